@@ -3,13 +3,13 @@
 use std::any::Any;
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
 use bonsaidb_local::AsyncStorage;
+use bonsaidb_wire::Secret;
 use tokio::sync::mpsc;
 
 use crate::Error;
@@ -37,7 +37,9 @@ pub struct Client {
     is_connected: AtomicBool,
     /// The handle for requests without a session.
     anonymous: AsyncStorage,
-    sessions: Mutex<HashMap<u64, AsyncStorage>>,
+    /// The sessions with their resumption secrets. Their numbers are local to the connection, and start at 1.
+    sessions: Mutex<HashMap<u64, (AsyncStorage, Secret)>>,
+    last_session: AtomicU64,
     has_rights: OnceLock<bool>,
     /// The backend's data for this client.
     pub(crate) data: Arc<dyn Any + Send + Sync>,
@@ -61,6 +63,7 @@ impl Client {
             anonymous: for_address(anonymous, counted_address(address)),
             has_rights: OnceLock::new(),
             sessions: Mutex::default(),
+            last_session: AtomicU64::new(0),
             data,
             sender,
             receiver: Mutex::new(Some(receiver)),
@@ -92,7 +95,7 @@ impl Client {
         lock(&self.receiver).take()
     }
 
-    pub(crate) fn sessions(&self) -> MutexGuard<'_, HashMap<u64, AsyncStorage>> {
+    pub(crate) fn sessions(&self) -> MutexGuard<'_, HashMap<u64, (AsyncStorage, Secret)>> {
         lock(&self.sessions)
     }
 
@@ -125,11 +128,41 @@ impl Client {
     /// Marks the client as disconnected, and returns the sessions that this ends.
     pub(crate) fn disconnect(&self) -> Vec<Session> {
         self.is_connected.store(false, Ordering::Release);
-        let sessions = std::mem::take(&mut *self.sessions());
-        let ended = sessions.values().chain([&self.anonymous]);
+        let ended = self.all_sessions();
+        let _dropped_unlocked = std::mem::take(&mut *self.sessions());
         ended
-            .filter_map(|storage| storage.session().cloned())
-            .collect()
+    }
+
+    /// Returns all sessions, the anonymous one last.
+    pub(crate) fn all_sessions(&self) -> Vec<Session> {
+        let sessions = self.sessions();
+        let all = sessions.values().map(|one| &one.0).chain([&self.anonymous]);
+        all.filter_map(HasSession::session).cloned().collect()
+    }
+
+    pub(crate) fn next_session_number(&self) -> u64 {
+        self.last_session.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    /// Returns the handle of a session. An unknown or ended session gets the anonymous handle.
+    pub(crate) fn storage_for(&self, session: u64) -> AsyncStorage {
+        match self.sessions().get(&session) {
+            Some((storage, _)) => storage.clone(),
+            None => self.anonymous.clone(),
+        }
+    }
+
+    /// Whether the connection has logins, all of them are revoked, and it may do nothing without one.
+    pub(crate) fn is_revoked(&self) -> bool {
+        let sessions = self.sessions();
+        let mut logins = sessions
+            .values()
+            .map(|(storage, _)| storage)
+            .filter(|storage| storage.session().and_then(Session::identity).is_some())
+            .peekable();
+        !self.has_anonymous_rights()
+            && logins.peek().is_some()
+            && logins.all(|storage| storage.as_blocking().is_revoked())
     }
 
     /// Fails, with a text for the client, unless the default permissions allow `Connect`.

@@ -5,10 +5,9 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use bonsaidb_core::api::Api;
-use bonsaidb_core::connection::{HasSession, Session, SessionId};
+use bonsaidb_core::connection::{Session, SessionId};
 use bonsaidb_core::serialization;
-use bonsaidb_wire::ApiMessage;
-use bonsaidb_wire::encode;
+use bonsaidb_wire::{ApiMessage, encode};
 
 use crate::client::Client;
 use crate::{Backend, Error, NoBackend, Transport};
@@ -83,10 +82,7 @@ impl<B: Backend> ConnectedClient<B> {
     /// Returns all sessions of the client, including the anonymous one.
     #[must_use]
     pub fn all_sessions<C: FromIterator<Session>>(&self) -> C {
-        let sessions = self.client.sessions();
-        let all = sessions.values().chain([self.client.anonymous()]);
-        all.filter_map(|storage| storage.session().cloned())
-            .collect()
+        self.client.all_sessions().into_iter().collect()
     }
 }
 

@@ -1,8 +1,7 @@
 //! A per-address concurrency limit on password logins, so that one client cannot occupy all hashing threads.
 
 use std::collections::HashMap;
-use std::net::SocketAddr;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex, Weak};
 
 use bonsaidb_core::Error;

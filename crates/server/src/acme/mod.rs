@@ -14,12 +14,10 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bonsaidb_local::AsyncDatabase;
-
 pub(crate) use challenge::PROTOCOL;
 pub(crate) use order::AcmeAccount;
 use rustls::ServerConfig;
 use rustls::server::ClientHello;
-
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 

@@ -12,9 +12,8 @@ use instant_acme::{
 use rcgen::{CertificateParams, DistinguishedName};
 use serde::{Deserialize, Serialize};
 
-use super::AcmeConfiguration;
-use super::challenge;
 use super::https::Https;
+use super::{AcmeConfiguration, challenge};
 use crate::Error;
 use crate::certificates::{CertificateSlot, chain_from_pem};
 

@@ -1,19 +1,22 @@
-//! Sending of responses and message streams, under flow control.
+//! Flow control and buffer accounting of a connection: responses, pushed messages and large requests.
 
-use std::pin::pin;
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bonsaidb_core::Error;
-
 use bonsaidb_core::pubsub::Receiver;
-
-use bonsaidb_wire::{Delivery, Fault, Unsent, encode};
-use tokio::sync::mpsc;
+use bonsaidb_local::CpuMeter;
+use bonsaidb_wire::{Delivery, Driver, Fault, Unsent, encode};
+use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 
-use super::Connection;
+use super::quota::ConnectionQuota;
+use crate::client::Client;
 use crate::idempotency::Outcome;
+use crate::quota::{self, MemoryPermit, paced};
+use crate::sync::lock;
 
 /// A response of this size is charged to the quota before the next request starts.
 const LONG_BYTES: usize = 64 << 10;
@@ -24,6 +27,17 @@ const UNREAD_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// The interval at which a stalled stream checks for revocation.
 const REVOCATION_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The limits of an unproven connection: bytes of pending requests, and of unread responses.
+pub(super) const UNPROVEN_PENDING_BYTES: usize = 64 << 10;
+const UNPROVEN_UNSENT_BYTES: usize = 256 << 10;
+
+/// The maximum length of an error text, in characters. A longer error reaches an unproven connection without its
+/// detail.
+const FAULT_MAX: usize = 2_000;
+
+/// The CPU time charged to an unproven connection for receiving a large request.
+const UNPROVEN_NANOSECONDS_PER_BYTE: u64 = 4;
 
 /// The response to a request.
 pub(super) enum Reply {
@@ -53,11 +67,116 @@ impl Messages {
     }
 }
 
-impl Connection {
-    pub(super) async fn answer(self: Arc<Self>, id: u32, body: Vec<u8>) {
-        let reply = self.reply(id, body).await;
+/// The I/O side of a connection: it sends responses, and charges its buffers to the quota.
+pub(super) struct Channel {
+    pub driver: Driver,
+    pub client: Arc<Client>,
+    pub quota: Arc<ConnectionQuota>,
+    /// Notified when the client grants flow-control credit.
+    pub credit: Notify,
+    pub buffers: Mutex<Buffers>,
+}
+
+#[derive(Default)]
+pub(super) struct Buffers {
+    /// The memory reserved for each large request, and the deadline for receiving it.
+    pub long: HashMap<u32, (MemoryPermit, Option<Instant>)>,
+    unsent: Option<quota::Unsent>,
+}
+
+impl Channel {
+    /// Runs the connection's I/O future within its limits. An offender's is paused, which applies back-pressure.
+    pub(super) fn limited<'a, F: Future>(
+        &'a self,
+        mut driven: Pin<&'a mut F>,
+    ) -> impl Future<Output = F::Output> + 'a {
+        let pause = || {
+            if self.quota.is_proven() || self.client.has_anonymous_rights() {
+                None
+            } else {
+                self.quota.address.offenders_pause()
+            }
+        };
+        paced(pause, move |context| {
+            let polled = if self.quota.is_proven() {
+                driven.as_mut().poll(context)
+            } else {
+                let polled = self.quota.unproven_meter.poll(driven.as_mut(), context);
+                self.quota
+                    .address
+                    .charge_without_rights(&self.quota.unproven_meter);
+                polled
+            };
+            let limit = if self.quota.is_proven() {
+                self.quota.current().pending_bytes_each()
+            } else {
+                UNPROVEN_PENDING_BYTES
+            };
+            if self
+                .driver
+                .with_quietly(|connection| connection.limit_pending(limit))
+            {
+                context.waker().wake_by_ref();
+            }
+            self.count_buffers();
+            polled
+        })
+    }
+
+    /// Charges unsent responses to the quota, and closes a connection that holds memory without making progress.
+    fn count_buffers(&self) {
+        let mut buffers = lock(&self.buffers);
+        let unsent = self
+            .driver
+            .with_quietly(|connection| connection.unsent_bytes());
+        quota::Unsent::update(&mut buffers.unsent, self.quota.current(), unsent);
+        let is_late = buffers
+            .long
+            .values()
+            .any(|(_, deadline)| deadline.is_some_and(|deadline| deadline < Instant::now()));
+        drop(buffers);
+        if is_late
+            || (unsent > UNPROVEN_UNSENT_BYTES
+                && (!self.quota.is_proven() || self.client.is_revoked()))
+        {
+            self.quota.close_signal.notify_one();
+        }
+    }
+
+    /// Shortens an error that repeats long input.
+    fn shortened(&self, mut fault: Fault) -> Fault {
+        if let Some((end, _)) = fault.text.char_indices().nth(FAULT_MAX) {
+            fault.text.replace_range(end.., "…");
+            if !self.quota.is_proven() {
+                fault.detail = Vec::new();
+            }
+        }
+        fault
+    }
+
+    /// Reserves memory for a large request, and then lets the client send it.
+    pub async fn admit(&self, id: u32, length: u32) {
+        if !self.quota.is_proven() {
+            // Charge in advance, so that throttling starts before most of the request is sent.
+            self.quota.unproven_meter.add(Duration::from_nanos(
+                u64::from(length) * UNPROVEN_NANOSECONDS_PER_BYTE,
+            ));
+        }
+        let room = self
+            .quota
+            .current()
+            .reserve_request_memory(length as usize)
+            .await;
+        // Hold the lock, so that a cancellation finds the reservation.
+        let mut buffers = lock(&self.buffers);
+        if self.driver.with(|connection| connection.admit(id, length)) {
+            buffers.long.insert(id, (room, Some(deadline(length))));
+        }
+    }
+
+    pub async fn respond(&self, id: u32, reply: Result<Reply, Fault>) {
         match reply {
-            Ok(Reply::Whole(answer)) => self.send(id, Ok(answer), false),
+            Ok(Reply::Whole(response)) => self.send(id, Ok(response), false),
             Ok(Reply::Messages(messages)) => {
                 self.send(id, Ok(Vec::new()), true);
                 self.forward(id, messages).await;
@@ -67,28 +186,28 @@ impl Connection {
     }
 
     /// Sends a response. If the request `is_kept` open, messages follow.
-    fn send(&self, id: u32, answer: Outcome, is_kept: bool) {
-        let is_long = answer
+    fn send(&self, id: u32, response: Outcome, is_kept: bool) {
+        let is_long = response
             .as_ref()
-            .is_ok_and(|answer| answer.len() >= LONG_BYTES);
+            .is_ok_and(|response| response.len() >= LONG_BYTES);
         self.driver.with(|connection| {
             let limit = connection.answer_bytes();
-            let answer = answer.and_then(|answer| match answer.len() {
+            let response = response.and_then(|response| match response.len() {
                 length if length > limit => {
                     let text =
                         format!("the answer has {length} bytes, and this client takes {limit}");
                     Err(Fault::from(&Error::limit_exceeded(text)))
                 }
-                _ => Ok(answer),
+                _ => Ok(response),
             });
-            match answer {
-                Ok(answer) => connection.answer(id, answer, is_kept),
+            match response {
+                Ok(response) => connection.answer(id, response, is_kept),
                 Err(fault) => {
                     connection.fault(id, encode(&self.shortened(fault)).unwrap_or_default());
                 }
             }
         });
-        if is_long || !self.is_proven() {
+        if is_long || !self.quota.is_proven() {
             self.count_buffers();
         }
     }
@@ -99,7 +218,12 @@ impl Connection {
             if self.await_credit(id, Duration::MAX).await.is_err() {
                 break;
             }
-            let Some(message) = self.quota().with_capacity(pin!(messages.next())).await else {
+            let Some(message) = self
+                .quota
+                .current()
+                .with_capacity(pin!(messages.next()))
+                .await
+            else {
                 break;
             };
             if self.push(id, message).await.is_err() {
@@ -110,12 +234,12 @@ impl Connection {
     }
 
     /// Sends a message as soon as there is credit.
-    pub(super) async fn push(&self, id: u32, mut message: Vec<u8>) -> Result<(), Gone> {
+    pub(super) async fn push(&self, id: u32, mut message: Vec<u8>) -> Result<(), Error> {
         let is_long = message.len() >= LONG_BYTES;
         loop {
             match self.driver.with(|connection| connection.push(id, message)) {
                 Ok(()) => break,
-                Err(Unsent::Gone) => return Err(Gone),
+                Err(Unsent::Gone) => return Err(stream_ended()),
                 Err(Unsent::Full(back)) => message = back,
             }
             self.await_credit(id, UNREAD_TIMEOUT).await?;
@@ -128,7 +252,7 @@ impl Connection {
 
     /// Waits for credit for one message, so that none is built before it can be sent. Fails after `timeout`, or when
     /// the connection's logins are revoked.
-    pub(super) async fn await_credit(&self, id: u32, timeout: Duration) -> Result<(), Gone> {
+    pub(super) async fn await_credit(&self, id: u32, timeout: Duration) -> Result<(), Error> {
         let mut since = None;
         loop {
             let room = self.credit.notified();
@@ -140,21 +264,21 @@ impl Connection {
             {
                 return Ok(());
             }
-            if since.get_or_insert_with(Instant::now).elapsed() >= timeout || self.is_revoked() {
-                return Err(Gone);
+            if since.get_or_insert_with(Instant::now).elapsed() >= timeout
+                || self.client.is_revoked()
+            {
+                return Err(stream_ended());
             }
             let _ = tokio::time::timeout(REVOCATION_INTERVAL, room).await;
         }
     }
 }
 
-/// The error of a stream that was cancelled, timed out or revoked.
-pub(super) struct Gone;
+/// Returns the deadline for receiving a large request: 30 seconds, plus one per 256 KiB.
+fn deadline(length: u32) -> Instant {
+    Instant::now() + Duration::from_secs(30 + u64::from(length >> 18))
+}
 
-impl From<Gone> for Error {
-    fn from(_: Gone) -> Self {
-        Self::expired(
-            "the stream has ended: it was not read for too long, or its login was revoked",
-        )
-    }
+fn stream_ended() -> Error {
+    Error::expired("the stream has ended: it was not read for too long, or its login was revoked")
 }

@@ -12,14 +12,14 @@ use bonsaidb_core::handle::AsyncStorageHandle;
 use bonsaidb_core::pubsub::{AsyncPubSub, Receiver, Subscriber};
 use bonsaidb_core::request::{Needs, Response, StorageRequest};
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_wire::{Control, Envelope, Fault, Login, NewSession, encode};
+use bonsaidb_wire::{Control, Envelope, Fault, Login, NewSession, Secret, encode};
 
 use super::channel::{Messages, Reply};
 use super::{Connection, limits};
 use crate::format::Format;
 use crate::handle::ApiCall;
 use crate::hosted::HOSTED;
-use crate::login_limiter::counted_address;
+use crate::login_limiter::{counted_address, for_address};
 
 impl Connection {
     pub(super) async fn serve_control(
@@ -31,7 +31,7 @@ impl Connection {
     ) -> Result<Reply, Fault> {
         let response = match control {
             Control::Storage(request) => {
-                let _permit = self.acquire_worker_for(envelope).await?;
+                let _permit = self.quota.acquire_worker_for(envelope).await?;
                 encode(&self.serve_storage(&storage, request).await?)
             }
             Control::Login(login) => encode(&self.log_in(envelope, &storage, login).await?),
@@ -89,31 +89,83 @@ impl Connection {
     ) -> Result<NewSession, Error> {
         let _permit = match login {
             Login::Authenticate(_) => None, // It has a limiter of its own.
-            _ => Some(self.acquire_worker_for(envelope).await?),
+            _ => Some(self.quota.acquire_worker_for(envelope).await?),
         };
-        limits::check_handles(self.lock().secrets.len(), "sessions")?;
+        limits::check_handles(self.client.sessions().len(), "sessions")?;
+        let (store, node) = (&self.server.state.sessions, self.server.state.node_id());
+        let address = counted_address(*self.client.address());
         let (storage, secret) = match login {
             Login::AssumeIdentity(identity) => (storage.assumed(identity).await?, None),
             Login::Authenticate(proof) => {
                 if matches!(proof, Authentication::Password { .. }) {
                     self.check_privacy()?;
                 }
-                let address = counted_address(*self.client.address());
+
                 let limiter = &self.server.state.login_limiter;
                 (limiter.authenticate(address, storage, proof).await?, None)
             }
             Login::Resume(secret) => match self.resumed_before(&secret) {
                 Some(resumed) => return Ok(resumed),
-                None => (self.resume(&secret).await?, Some(secret)),
+                None => (
+                    store.resume(node, self.number, &secret).await?,
+                    Some(secret),
+                ),
             },
         };
-        let new = self.begin_session(storage, secret).await?;
-        if new.session.identity().is_some() {
+        let session = storage.session().cloned().unwrap_or_default();
+        self.quota.prove_by_login(&session)?;
+        let secret = match secret {
+            Some(secret) => secret,
+            None => store.attach(node, self.number, &storage).await?,
+        };
+        let number = self.client.next_session_number();
+        {
+            let mut sessions = self.client.sessions();
+            // Concurrent logins may all have passed the first check.
+            limits::check_handles(sessions.len(), "sessions")?;
+            sessions.insert(number, (for_address(&storage, address), secret));
+        }
+        if session.identity().is_some() {
             self.server
-                .notify_authenticated(&self.client, &new.session)
+                .notify_authenticated(&self.client, &session)
                 .await;
         }
-        Ok(new)
+        Ok(NewSession {
+            number,
+            secret,
+            session,
+        })
+    }
+
+    /// Returns the session of a secret, if it is already on this connection.
+    fn resumed_before(&self, secret: &Secret) -> Option<NewSession> {
+        let sessions = self.client.sessions();
+        let (number, (storage, _)) = sessions.iter().find(|(_, (_, other))| other == secret)?;
+        let is_valid = *secret != Secret::default() && !storage.as_blocking().is_revoked();
+        is_valid.then_some(NewSession {
+            number: *number,
+            secret: *secret,
+            session: storage.session()?.clone(),
+        })
+    }
+
+    async fn end_session(&self, number: u64) {
+        let Some((storage, secret)) = self.client.sessions().remove(&number) else {
+            return;
+        };
+        self.server.state.sessions.log_out(&secret).await;
+        let session = storage.session().cloned().unwrap_or_default();
+        drop(storage);
+        self.server.notify_logged_out(&self.client, session).await;
+    }
+
+    pub(super) fn check_privacy(&self) -> Result<(), Error> {
+        if self.is_private {
+            return Ok(());
+        }
+        Err(Error::invalid_request(
+            "passwords need an encrypted connection: use `wss://` or `bonsaidb://`, or serve with `--behind-proxy` and the address of a proxy that terminates TLS",
+        ))
     }
 
     async fn create_subscriber(
@@ -149,7 +201,7 @@ impl Connection {
         if !self.server.api_names().contains(&name) {
             return Err(Error::ApiNotFound(name).into());
         }
-        let _permit = self.permits.acquire().await;
+        let _permit = self.quota.permits.acquire().await;
         let call = ApiCall {
             client: Arc::clone(&self.client),
             storage,
@@ -158,7 +210,7 @@ impl Connection {
             format: Format::Pot,
         };
         let response = self.server.call_api(call).await?;
-        self.prove_anonymous()?;
+        self.quota.prove_anonymous()?;
         Ok(response)
     }
 }

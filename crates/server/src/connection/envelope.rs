@@ -28,11 +28,11 @@ pub(super) enum Operation {
 
 impl Connection {
     pub(super) async fn decode(&self, body: &[u8]) -> Result<Incoming, Error> {
-        if self.is_proven() {
-            self.quota().await_capacity().await;
+        if self.quota.is_proven() {
+            self.quota.current().await_capacity().await;
         }
         let envelope = decode::<Envelope<'_>>(body)?;
-        let storage = self.storage_for(envelope.session);
+        let storage = self.client.storage_for(envelope.session);
         let (effect, operation) = if let Some(name) = envelope.database {
             limits::check_length(name)?;
             limits::authorize(&storage, name, envelope.operation)?;

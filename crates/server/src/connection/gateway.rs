@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use bonsaidb_core::Error;
 use bonsaidb_wire::{HttpResponse, encode};
-
 use tokio::time::sleep;
 
 use super::Connection;
@@ -33,7 +32,22 @@ impl Connection {
         request: &[u8],
     ) -> Result<Vec<u8>, Error> {
         let (head, body) = self.respond(session, request, true).await?;
-        self.send_response(id, &head, body).await?;
+        self.channel.push(id, encode(&head)?).await?;
+        match body {
+            Body::Whole(body) => {
+                let _unsent = self.quota.current().hold(body.len());
+                for chunk in body.chunks(CHUNK_BYTES) {
+                    self.channel.push(id, chunk.to_vec()).await?;
+                }
+            }
+            Body::Stream(mut stream) => {
+                while let Some(chunk) = self.next_chunk(id, &mut *stream).await? {
+                    if !chunk.is_empty() {
+                        self.channel.push(id, chunk).await?;
+                    }
+                }
+            }
+        }
         Ok(Vec::new())
     }
 
@@ -52,7 +66,7 @@ impl Connection {
         let caller = Caller {
             server: &self.server,
             client: &self.client,
-            storage: &self.storage_for(session),
+            storage: &self.client.storage_for(session),
         };
         let admission = gateway.admit(caller.storage, request, is_read)?;
         match admission {
@@ -61,30 +75,12 @@ impl Connection {
             Admission::Request | Admission::ApiCall => {}
         }
         let is_api_call = matches!(admission, Admission::ApiCall);
-        let _permit = self.acquire_worker().await;
+        let _permit = self.quota.acquire_worker().await;
         let (head, body) = gateway.respond(caller, request).await?;
         if is_api_call && head.status < 400 {
-            self.prove_anonymous()?;
+            self.quota.prove_anonymous()?;
         }
         Ok((head, body))
-    }
-
-    async fn send_response(&self, id: u32, head: &HttpResponse, body: Body) -> Result<(), Error> {
-        self.send_chunk(id, encode(head)?).await?;
-        match body {
-            Body::Whole(body) => {
-                let _unsent = self.quota().hold(body.len());
-                for part in body.chunks(CHUNK_BYTES) {
-                    self.send_chunk(id, part.to_vec()).await?;
-                }
-            }
-            Body::Stream(mut parts) => {
-                while let Some(part) = self.next_chunk(id, &mut *parts).await? {
-                    self.send_chunk(id, part).await?;
-                }
-            }
-        }
-        Ok(())
     }
 
     /// Returns the next chunk of a body. An endless stream does not delay a shutdown.
@@ -93,26 +89,21 @@ impl Connection {
         id: u32,
         parts: &mut dyn BodyStream,
     ) -> Result<Option<Vec<u8>>, Error> {
-        self.await_credit(id, super::channel::STALL_TIMEOUT).await?;
+        self.channel
+            .await_credit(id, super::channel::STALL_TIMEOUT)
+            .await?;
         let _permit = if parts.is_endless() {
             None
         } else {
-            Some(self.acquire_worker().await)
+            Some(self.quota.acquire_worker().await)
         };
         let over = async {
             self.server.state.shutdown.begun().await;
             sleep(SHUTDOWN_TIMEOUT).await;
         };
         tokio::select! {
-            part = async { self.quota().with_capacity(parts.next().as_mut()).await } => part,
-            () = over => Err(Error::unavailable( "the server shuts down")),
+            part = async { self.quota.current().with_capacity(parts.next().as_mut()).await } => part,
+            () = over => Err(Error::unavailable("the server shuts down")),
         }
-    }
-
-    async fn send_chunk(&self, id: u32, part: Vec<u8>) -> Result<(), Error> {
-        if part.is_empty() {
-            return Ok(());
-        }
-        Ok(self.push(id, part).await?)
     }
 }

@@ -1,168 +1,21 @@
 //! Checks of a request's size and database name, before it is decoded.
 
-use std::future::Future;
-use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
-
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{HasSession, Session};
+use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction,
     database_resource_name,
 };
 use bonsaidb_core::request::Needs;
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_wire::{Fault, decode_prefix};
-use tokio::time::Instant;
+use bonsaidb_wire::decode_prefix;
 
-use super::Connection;
-use crate::quota::{Meter, Principal, Quota, Unsent, paced};
+use super::channel::UNPROVEN_PENDING_BYTES;
 
-/// The limits of an unproven connection: bytes of pending requests, and of unread responses.
-const UNPROVEN_PENDING_BYTES: usize = 64 << 10;
-const UNPROVEN_UNSENT_BYTES: usize = 256 << 10;
 /// The maximum size of a read request's arguments.
 pub(super) const READ_BYTES_MAX: usize = 8 << 20;
-/// The maximum length of an error text, in characters. A longer error reaches an unproven connection without its
-/// detail.
-const FAULT_MAX: usize = 2_000;
 /// The maximum number of sessions, and of subscribers, per connection.
 const HANDLES_MAX: usize = 4_096;
-
-impl Connection {
-    /// The quota of the first login, or else that of the address.
-    pub(super) fn quota(&self) -> &Arc<Quota> {
-        self.identity_permit
-            .get()
-            .map_or(&self.address_quota, |permit| &permit.0)
-    }
-
-    pub(super) fn is_proven(&self) -> bool {
-        self.is_proven.load(Ordering::Relaxed)
-    }
-
-    /// Marks the connection as proven without a login.
-    pub(super) fn prove_anonymous(&self) -> Result<(), Error> {
-        if !self.is_proven() {
-            let _ = self
-                .address_permit
-                .set(self.address_quota.admit_connection()?);
-            self.prove();
-        }
-        Ok(())
-    }
-
-    pub(super) fn prove_by_login(&self, session: &Session) -> Result<(), Error> {
-        if session.identity().is_some() && self.identity_permit.get().is_none() {
-            let quota = self
-                .server
-                .state
-                .quotas
-                .of(Principal::of(session.identity()));
-            let _ = self.identity_permit.set(quota.admit_connection()?);
-            self.prove();
-        }
-        Ok(())
-    }
-
-    fn prove(&self) {
-        self.is_proven.store(true, Ordering::Relaxed);
-        self.server.state.unproven.remove(&self.close_signal);
-    }
-
-    /// Returns the meter for a new request.
-    pub(super) fn meter(&self) -> Arc<Meter> {
-        if self.is_proven() {
-            Meter::of(self.quota())
-        } else {
-            Arc::clone(&self.unproven_meter)
-        }
-    }
-
-    /// Runs the connection's I/O future within its limits. An offender's is paused, which applies back-pressure.
-    pub(super) fn limited<'a, F: Future>(
-        &'a self,
-        mut driven: Pin<&'a mut F>,
-    ) -> impl Future<Output = F::Output> + 'a {
-        let pause = || {
-            if self.is_proven() || self.client.has_anonymous_rights() {
-                None
-            } else {
-                self.address_quota.offenders_pause()
-            }
-        };
-        paced(pause, move |context| {
-            let polled = if self.is_proven() {
-                driven.as_mut().poll(context)
-            } else {
-                let polled = self.unproven_meter.poll(driven.as_mut(), context);
-                self.address_quota
-                    .charge_without_rights(&self.unproven_meter);
-                polled
-            };
-            let limit = if self.is_proven() {
-                self.quota().pending_bytes_each()
-            } else {
-                UNPROVEN_PENDING_BYTES
-            };
-            if self
-                .driver
-                .with_quietly(|connection| connection.limit_pending(limit))
-            {
-                context.waker().wake_by_ref();
-            }
-            self.count_buffers();
-            polled
-        })
-    }
-
-    /// Charges unsent responses to the quota, and closes a connection that holds memory without making progress.
-    pub(super) fn count_buffers(&self) {
-        let mut state = self.lock();
-        let unsent = self
-            .driver
-            .with_quietly(|connection| connection.unsent_bytes());
-        Unsent::update(&mut state.unsent, self.quota(), unsent);
-        let is_late = state
-            .long
-            .values()
-            .any(|(_, deadline)| deadline.is_some_and(|deadline| deadline < Instant::now()));
-        drop(state);
-        if is_late || (unsent > UNPROVEN_UNSENT_BYTES && (!self.is_proven() || self.is_revoked())) {
-            self.close_signal.notify_one();
-        }
-    }
-
-    /// Whether the connection has logins, all of them are revoked, and it may do nothing without one.
-    pub(super) fn is_revoked(&self) -> bool {
-        let sessions = self.client.sessions();
-        let mut logins = sessions
-            .values()
-            .filter(|storage| storage.session().and_then(Session::identity).is_some())
-            .peekable();
-        !self.client.has_anonymous_rights()
-            && logins.peek().is_some()
-            && logins.all(|storage| storage.as_blocking().is_revoked())
-    }
-
-    /// Shortens an error that repeats long input.
-    pub(super) fn shortened(&self, mut fault: Fault) -> Fault {
-        if let Some((end, _)) = fault.text.char_indices().nth(FAULT_MAX) {
-            fault.text.replace_range(end.., "…");
-            if !self.is_proven() {
-                fault.detail = Vec::new();
-            }
-        }
-        fault
-    }
-}
-
-/// Returns the deadline for receiving a large request: 30 seconds, plus one per 256 KiB.
-pub(super) fn deadline(length: u32) -> Instant {
-    Instant::now() + Duration::from_secs(30 + u64::from(length >> 18))
-}
 
 /// Fails if a connection has as many sessions or subscribers as it may.
 pub(super) fn check_handles(count: usize, what: &str) -> Result<(), Error> {

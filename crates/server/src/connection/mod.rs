@@ -5,34 +5,33 @@ mod control;
 mod envelope;
 mod gateway;
 mod limits;
+mod quota;
 mod requests;
-mod sessions;
 
 use std::collections::{HashMap, VecDeque};
+use std::mem::take;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::task::{Context, Waker};
 use std::time::Duration;
 
 use bonsaidb_core::boxed;
-use bonsaidb_local::CpuMeter;
 use bonsaidb_local::Subscriber;
-use bonsaidb_wire::Secret;
 use bonsaidb_wire::{Connection as Driven, Driver, Event, Identity, Limits, Side};
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 use tokio::task::AbortHandle;
-use tokio::time::Instant;
 
+use self::channel::Channel;
+use self::quota::ConnectionQuota;
 use crate::Transport;
 use crate::client::Client;
 use crate::handle::ServerHandle;
 use crate::login_limiter::counted_address;
 use crate::metrics::Protocol;
-use crate::quota::{ConnectionPermit, MemoryPermit, Meter, Principal, Quota, Unsent};
 use crate::service::ByteStream;
+use crate::sync::lock;
 
 /// Codes of a goodbye.
 const SHUTTING_DOWN: u16 = 0;
@@ -42,45 +41,28 @@ const GOODBYE_TIMEOUT: Duration = Duration::from_millis(50);
 /// The time that a rejected client gets to read the reason.
 const REJECTION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The CPU time charged to an unproven connection for receiving a large request.
-const UNPROVEN_NANOSECONDS_PER_BYTE: u64 = 4;
-
 /// The state that a connection's I/O task shares with its request tasks.
 struct Connection {
     number: u64,
     server: ServerHandle,
     client: Arc<Client>,
-    driver: Driver,
+    channel: Channel,
+    quota: Arc<ConnectionQuota>,
     /// The client's id, which is the same across reconnects.
     identity: OnceLock<Identity>,
     state: Mutex<State>,
-    /// Notified when the client grants flow-control credit.
-    credit: Notify,
-    /// Notified when the connection must close: it was replaced or evicted, or exceeded a limit.
-    close_signal: Arc<Notify>,
-    /// The per-client limit on concurrent requests.
-    permits: Semaphore,
+
     /// Whether others cannot read the connection, so that it may carry passwords.
     is_private: bool,
-    /// See [`limits`].
-    is_proven: AtomicBool,
-    unproven_meter: Arc<Meter>,
-    address_quota: Arc<Quota>,
-    address_permit: OnceLock<ConnectionPermit>,
-    identity_permit: OnceLock<ConnectionPermit>,
 }
 
+#[derive(Default)]
 struct State {
+    is_admitted: bool,
     /// Requests that wait for admission, or for the send buffer to drain.
     waiting: Option<VecDeque<(u32, Vec<u8>)>>,
     running: HashMap<u32, AbortHandle>,
     subscribers: HashMap<u32, Subscriber>,
-    /// The memory reserved for each large request, and the deadline for receiving it.
-    long: HashMap<u32, (MemoryPermit, Option<Instant>)>,
-    unsent: Option<Unsent>,
-    /// The secrets of sessions, by their numbers.
-    secrets: HashMap<u64, Secret>,
-    last_session: u64,
 }
 
 /// Serves a client until it disconnects. Passwords are refused unless the connection `is_private`.
@@ -93,56 +75,35 @@ pub(crate) async fn serve(
     is_private: bool,
 ) {
     static LAST: AtomicU64 = AtomicU64::new(0);
-    let shutdown = &server.state.shutdown;
+    let (state, shutdown) = (&*server.state, &server.state.shutdown);
     let _counted = shutdown.count();
     if shutdown.has_begun() {
         return;
     }
-    let _connected = server
-        .state
-        .metrics
-        .connect(Protocol::of(transport, &address));
+    let _connected = state.metrics.connect(Protocol::of(transport, &address));
     let limits = Limits {
         request_credit: server.state.clients.request_credit(),
         ..Limits::new(Side::Server)
     };
     let client = server.new_client(address, transport);
+    let quota = Arc::new(ConnectionQuota::new(state, counted_address(address)));
     let connection = Arc::new(Connection {
         number: LAST.fetch_add(1, Ordering::Relaxed) + 1,
         server: server.for_connection(),
+        channel: Channel {
+            driver: Driver::new(Side::Server, state.identity, limits),
+            client: Arc::clone(&client),
+            quota: Arc::clone(&quota),
+            credit: Notify::new(),
+            buffers: Mutex::default(),
+        },
         client,
-        driver: Driver::new(Side::Server, server.state.identity, limits),
+        quota,
         identity: OnceLock::new(),
-        state: Mutex::new(State {
-            waiting: Some(VecDeque::new()),
-            running: HashMap::new(),
-            subscribers: HashMap::new(),
-            long: HashMap::new(),
-            unsent: None,
-            secrets: HashMap::new(),
-            last_session: 0,
-        }),
-        credit: Notify::new(),
-        close_signal: Arc::default(),
-        permits: Semaphore::new(server.state.requests_per_client),
+        state: Mutex::default(),
         is_private,
-        is_proven: AtomicBool::new(false),
-        unproven_meter: Arc::default(),
-        address_quota: server
-            .state
-            .quotas
-            .of(Principal::Address(counted_address(address))),
-        address_permit: OnceLock::new(),
-        identity_permit: OnceLock::new(),
     });
-    server
-        .state
-        .clients
-        .insert(connection.number, &connection.client);
-    server
-        .state
-        .unproven
-        .add(counted_address(address), &connection.close_signal);
+    state.clients.insert(connection.number, &connection.client);
     let end = connection.drive(stream).await;
     tracing::debug!(%address, end, "a connection has ended");
     connection.end().await;
@@ -150,21 +111,25 @@ pub(crate) async fn serve(
 
 impl Connection {
     fn lock(&self) -> MutexGuard<'_, State> {
-        crate::sync::lock(&self.state)
+        lock(&self.state)
     }
 
     async fn drive(self: &Arc<Self>, stream: Pin<Box<dyn ByteStream + '_>>) -> String {
         let shutdown = &self.server.state.shutdown;
-        let driven = self.driver.run(stream, |event| self.handle_event(event));
+        let driven = self
+            .channel
+            .driver
+            .run(stream, |event| self.handle_event(event));
         tokio::pin!(driven);
-        let driven = self.limited(driven);
+        let driven = self.channel.limited(driven);
         tokio::pin!(driven);
         tokio::select! {
             end = &mut driven => return end,
-            () = self.close_signal.notified() => return "it was replaced, or has exceeded a limit".to_owned(),
+            () = self.quota.close_signal.notified() => return "it was replaced, or has exceeded a limit".to_owned(),
             () = shutdown.begun() => {}
         }
-        self.driver
+        self.channel
+            .driver
             .with(|connection| connection.bye(SHUTTING_DOWN, "the server shuts down"));
         let goodbye = tokio::time::sleep(GOODBYE_TIMEOUT);
         tokio::select! {
@@ -181,17 +146,17 @@ impl Connection {
                 self.server
                     .state
                     .clients
-                    .identify(identity, &self.close_signal);
+                    .identify(identity, &self.quota.close_signal);
                 let connection = Arc::clone(self);
                 self.run(0, async move { connection.accept().await });
             }
             Event::Request(id, body) => {
-                let is_full = self.driver.with_quietly(Driven::is_full);
-                let mut state = self.lock();
-                if let Some((_, deadline)) = state.long.get_mut(&id) {
+                let is_full = self.channel.driver.with_quietly(Driven::is_full);
+                if let Some((_, deadline)) = lock(&self.channel.buffers).long.get_mut(&id) {
                     *deadline = None;
                 }
-                if is_full && state.waiting.is_none() {
+                let mut state = self.lock();
+                if (is_full || !state.is_admitted) && state.waiting.is_none() {
                     state.waiting = Some(VecDeque::new());
                 }
                 if let Some(waiting) = &mut state.waiting {
@@ -200,10 +165,13 @@ impl Connection {
                 drop(state);
                 self.begin(id, body);
             }
-            Event::Drained => self.begin_waiting(),
+            Event::Drained if self.lock().is_admitted => self.begin_waiting(),
             Event::Large(id, length) => {
                 let connection = Arc::clone(self);
-                self.run(id, async move { connection.admit(id, length).await });
+                self.run(
+                    id,
+                    async move { connection.channel.admit(id, length).await },
+                );
             }
             Event::Cancelled(id) => {
                 let mut state = self.lock();
@@ -211,14 +179,14 @@ impl Connection {
                     waiting.retain(|(waiting, _)| *waiting != id);
                 }
                 let running = state.running.remove(&id);
-                let gone = (state.long.remove(&id), state.subscribers.remove(&id));
+                let _subscriber = state.subscribers.remove(&id);
                 drop(state);
-                drop(gone);
+                let _memory = lock(&self.channel.buffers).long.remove(&id);
                 if let Some(running) = running {
                     running.abort();
                 }
             }
-            Event::Room(_) => self.credit.notify_waiters(),
+            Event::Room(_) => self.channel.credit.notify_waiters(),
             _ => {}
         }
     }
@@ -226,7 +194,10 @@ impl Connection {
     /// Starts a request.
     fn begin(self: &Arc<Self>, id: u32, body: Vec<u8>) {
         let connection = Arc::clone(self);
-        self.run(id, async move { connection.answer(id, body).await });
+        self.run(id, async move {
+            let reply = connection.reply(id, body).await;
+            connection.channel.respond(id, reply).await;
+        });
     }
 
     /// Polls `work` once, and spawns a task only if it is pending. This saves two wake-ups for short requests.
@@ -254,14 +225,19 @@ impl Connection {
     async fn accept(self: &Arc<Self>) {
         let mut admitted = self.server.admit(&self.client).await;
         if admitted.is_ok() && self.client.has_anonymous_rights() {
-            admitted = self.prove_anonymous().map_err(|error| error.to_string());
+            admitted = self
+                .quota
+                .prove_anonymous()
+                .map_err(|error| error.to_string());
         }
         if let Err(refusal) = admitted {
-            self.driver
+            self.channel
+                .driver
                 .with(|connection| connection.bye(REJECTED, &refusal));
             tokio::time::sleep(REJECTION_TIMEOUT).await;
-            return self.close_signal.notify_one();
+            return self.quota.close_signal.notify_one();
         }
+        self.lock().is_admitted = true;
         self.begin_waiting();
     }
 
@@ -272,7 +248,7 @@ impl Connection {
             let Some(waiting) = &mut state.waiting else {
                 return;
             };
-            if self.driver.with_quietly(Driven::is_full) {
+            if self.channel.driver.with_quietly(Driven::is_full) {
                 return;
             }
             let Some((id, body)) = waiting.pop_front() else {
@@ -284,46 +260,20 @@ impl Connection {
         }
     }
 
-    /// Reserves memory for a large request, and then lets the client send it.
-    async fn admit(&self, id: u32, length: u32) {
-        if !self.is_proven() {
-            // Charge in advance, so that throttling starts before most of the request is sent.
-            self.unproven_meter.add(Duration::from_nanos(
-                u64::from(length) * UNPROVEN_NANOSECONDS_PER_BYTE,
-            ));
-        }
-        let room = self.quota().reserve_request_memory(length as usize).await;
-        // Hold the lock, so that a cancellation finds the reservation.
-        let mut state = self.lock();
-        if self.driver.with(|connection| connection.admit(id, length)) {
-            state
-                .long
-                .insert(id, (room, Some(limits::deadline(length))));
-        }
-    }
-
     /// Cancels the client's requests, releases its resources, and notifies the backend.
     async fn end(&self) {
         let server = &self.server.state;
-        let (running, subscribers, secrets) = {
-            let mut state = self.lock();
-            state.long.clear();
-            state.unsent = None;
-            let running = std::mem::take(&mut state.running);
-            let subscribers = std::mem::take(&mut state.subscribers);
-            (running, subscribers, std::mem::take(&mut state.secrets))
-        };
-        for (_, task) in running {
-            task.abort();
-        }
-        drop(subscribers);
-        for secret in secrets.values() {
+        drop(take(&mut *lock(&self.channel.buffers)));
+        let state = take(&mut *self.lock());
+        state.running.values().for_each(AbortHandle::abort);
+        drop(state);
+        for (_, secret) in self.client.sessions().values() {
             server.sessions.detach(self.number, secret);
         }
         server
             .clients
-            .remove(self.number, self.identity.get(), &self.close_signal);
-        server.unproven.remove(&self.close_signal);
+            .remove(self.number, self.identity.get(), &self.quota.close_signal);
+        server.unproven.remove(&self.quota.close_signal);
 
         self.server.notify_disconnected(&self.client).await;
     }

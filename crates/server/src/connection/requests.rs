@@ -4,12 +4,12 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::SystemTime;
 
+use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{HasSession, Selection, Session};
 use bonsaidb_core::request::{AsyncService, PAGE_BYTES, Request, RequestContext, Response};
-use bonsaidb_core::{Error, networking};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::{Control, Envelope, Fault, decode, encode};
 
@@ -18,12 +18,13 @@ use super::envelope::{Incoming, Operation};
 use super::{Connection, limits};
 use crate::metrics::{Protocol, SlowRequest};
 use crate::quota::Meter;
+use crate::sync::lock;
 
 impl Connection {
     /// Decodes and executes a request, unless it is the retry of a write whose result the server has.
     pub(super) async fn reply(self: &Arc<Self>, id: u32, body: Vec<u8>) -> Result<Reply, Fault> {
-        let memory = self.lock().long.remove(&id);
-        let (state, meter) = (&self.server.state, self.meter());
+        let memory = lock(&self.channel.buffers).long.remove(&id);
+        let (state, meter) = (&self.server.state, self.quota.meter());
         let incoming = match meter.run(pin!(self.decode(&body))).await {
             Ok(incoming) => incoming,
             Err(error) => {
@@ -43,7 +44,7 @@ impl Connection {
             .is_some();
         // The write completes even if the client disconnects, since a retry may need its result.
         let connection = Arc::clone(self);
-        let permits = (memory, self.quota().writes.admit(body.len()).await);
+        let permits = (memory, self.quota.current().writes.admit(body.len()).await);
         let work = Box::pin(async move {
             let _permits = permits;
             match connection.execute(id, &body, incoming, &meter).await? {
@@ -160,14 +161,14 @@ impl Connection {
             // It mostly runs inline, but takes a thread when the disk is slow.
             Request::Get(..) => {
                 let _permits = (
-                    self.permits.acquire().await,
-                    self.quota().reads.acquire().await,
+                    self.quota.permits.acquire().await,
+                    self.quota.current().reads.acquire().await,
                 );
-                self.quota().await_capacity().await;
+                self.quota.current().await_capacity().await;
                 database.call(request).await
             }
             _ => {
-                let _permit = self.acquire_worker_for(envelope).await?;
+                let _permit = self.quota.acquire_worker_for(envelope).await?;
                 database.call(request).await
             }
         };
@@ -181,7 +182,7 @@ impl Connection {
         database: &AsyncDatabase,
         selection: Selection,
     ) -> Result<Vec<u8>, Error> {
-        let mut permit = self.acquire_worker().await;
+        let mut permit = self.quota.acquire_worker().await;
         let mut pages = database.scan(selection, PAGE_BYTES).await?;
         loop {
             let page = pages.next_page().await?.unwrap_or_default();
@@ -190,31 +191,10 @@ impl Connection {
             if !has_more {
                 return Ok(page);
             }
-            self.push(id, page).await?;
-            self.await_credit(id, STALL_TIMEOUT).await?;
-            permit = self.acquire_worker().await;
+            self.channel.push(id, page).await?;
+            self.channel.await_credit(id, STALL_TIMEOUT).await?;
+            permit = self.quota.acquire_worker().await;
         }
-    }
-
-    /// Waits until this client, and all clients together, may occupy another blocking thread.
-    pub(super) async fn acquire_worker(&self) -> impl Sized + Send + use<'_> {
-        (
-            self.permits.acquire().await,
-            self.quota().acquire_worker().await,
-        )
-    }
-
-    /// The same, but it fails if the request has timed out meanwhile.
-    pub(super) async fn acquire_worker_for<'a>(
-        &'a self,
-        envelope: &Envelope<'_>,
-    ) -> Result<impl Sized + Send + use<'a>, Error> {
-        let deadline = Instant::now() + Duration::from_millis(envelope.timeout_ms.into());
-        let permit = self.acquire_worker().await;
-        if Instant::now() > deadline {
-            return Err(Error::Networking(networking::Error::RequestTimeout));
-        }
-        Ok(permit)
     }
 
     fn protocol(&self) -> Protocol {

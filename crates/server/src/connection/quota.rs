@@ -1,0 +1,112 @@
+//! The quota of one connection: that of its address at first, and that of its identity after a login.
+//!
+//! A connection is *unproven* until it has a permission: from the default permissions, a login, or a successful custom
+//! API call. Until then all its work is charged to its address, its buffers are small, and it can be evicted.
+
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::connection::Session;
+use bonsaidb_core::{Error, networking};
+use bonsaidb_wire::Envelope;
+use tokio::sync::{Notify, Semaphore};
+
+use crate::quota::{ConnectionPermit, Meter, Principal, Quota};
+use crate::state::ServerState;
+
+pub(super) struct ConnectionQuota {
+    server: Arc<ServerState>,
+    /// Notified when the connection must close: it was replaced or evicted, or exceeded a limit.
+    pub close_signal: Arc<Notify>,
+    /// The per-client limit on concurrent requests.
+    pub permits: Semaphore,
+    is_proven: AtomicBool,
+    pub unproven_meter: Arc<Meter>,
+    pub address: Arc<Quota>,
+    address_permit: OnceLock<ConnectionPermit>,
+    identity_permit: OnceLock<ConnectionPermit>,
+}
+
+impl ConnectionQuota {
+    /// Registers a new, unproven connection.
+    pub fn new(server: &Arc<ServerState>, address: Option<IpAddr>) -> Self {
+        let close_signal = Arc::default();
+        server.unproven.add(address, &close_signal);
+        Self {
+            server: Arc::clone(server),
+            close_signal,
+            permits: Semaphore::new(server.requests_per_client),
+            is_proven: AtomicBool::new(false),
+            unproven_meter: Arc::default(),
+            address: server.quotas.of(Principal::Address(address)),
+            address_permit: OnceLock::new(),
+            identity_permit: OnceLock::new(),
+        }
+    }
+
+    /// The quota of the first login, or else that of the address.
+    pub fn current(&self) -> &Arc<Quota> {
+        self.identity_permit
+            .get()
+            .map_or(&self.address, |permit| &permit.0)
+    }
+
+    pub fn is_proven(&self) -> bool {
+        self.is_proven.load(Ordering::Relaxed)
+    }
+
+    /// Marks the connection as proven without a login.
+    pub fn prove_anonymous(&self) -> Result<(), Error> {
+        if !self.is_proven() {
+            let _ = self.address_permit.set(self.address.admit_connection()?);
+            self.prove();
+        }
+        Ok(())
+    }
+
+    pub fn prove_by_login(&self, session: &Session) -> Result<(), Error> {
+        if session.identity().is_some() && self.identity_permit.get().is_none() {
+            let quota = self.server.quotas.of(Principal::of(session.identity()));
+            let _ = self.identity_permit.set(quota.admit_connection()?);
+            self.prove();
+        }
+        Ok(())
+    }
+
+    fn prove(&self) {
+        self.is_proven.store(true, Ordering::Relaxed);
+        self.server.unproven.remove(&self.close_signal);
+    }
+
+    /// Returns the meter for a new request.
+    pub fn meter(&self) -> Arc<Meter> {
+        if self.is_proven() {
+            Meter::of(self.current())
+        } else {
+            Arc::clone(&self.unproven_meter)
+        }
+    }
+
+    /// Waits until this client, and all clients together, may occupy another blocking thread.
+    pub async fn acquire_worker(&self) -> impl Sized + Send + use<'_> {
+        (
+            self.permits.acquire().await,
+            self.current().acquire_worker().await,
+        )
+    }
+
+    /// The same, but it fails if the request has timed out meanwhile.
+    pub async fn acquire_worker_for<'a>(
+        &'a self,
+        envelope: &Envelope<'_>,
+    ) -> Result<impl Sized + Send + use<'a>, Error> {
+        let deadline = Instant::now() + Duration::from_millis(envelope.timeout_ms.into());
+        let permit = self.acquire_worker().await;
+        if Instant::now() > deadline {
+            return Err(Error::Networking(networking::Error::RequestTimeout));
+        }
+        Ok(permit)
+    }
+}
