@@ -183,10 +183,10 @@ impl Connection {
             Some(begun) if begun.is_admitted => {}
             Some(begun) if self.limits.is_large(begun.length) => return Err(CREDIT_EXCEEDED),
             _ => {
-                self.request_credit = self;
+                self.request_credit = self
                     .request_credit
                     .checked_sub(bytes)
-                    .ok_or(CREDIT_EXCEEDED)?
+                    .ok_or(CREDIT_EXCEEDED)?;
             }
         }
         Ok(())
