@@ -1,11 +1,11 @@
-//! Backups of a storage to one place are made one after the other: of two at once, each would remove what the other one stores.
+//! Per-location backup locks. Concurrent backups to one location would delete each other's objects.
 
 use std::collections::HashSet;
 use std::sync::{Condvar, Mutex, PoisonError};
 
 use crate::sync::lock;
 
-/// The places that are in use. No lock is held meanwhile: places for backups are code of programs.
+/// The locations in use. No mutex is held during a backup, because locations are user code.
 #[derive(Debug, Default)]
 pub(crate) struct Turns {
     taken: Mutex<HashSet<String>>,
@@ -14,14 +14,14 @@ pub(crate) struct Turns {
     pub(crate) lineage: Mutex<()>,
 }
 
-/// Ends when it is dropped.
+/// Unlocks a location when dropped.
 pub(crate) struct Turn<'a> {
     turns: &'a Turns,
     place: String,
 }
 
 impl Turns {
-    /// Waits until no other thread has its turn at a place.
+    /// Blocks until the location is free, and locks it.
     pub fn take(&self, place: String) -> Turn<'_> {
         let mut taken = lock(&self.taken);
         while !taken.insert(place.clone()) {

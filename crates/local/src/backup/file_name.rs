@@ -1,28 +1,28 @@
-//! File names for objects, whose names may be any text. Other locations can use them as well.
+//! The encoding of arbitrary object names as file names, for folders and other locations.
 //!
-//! 1. A name that can be one is the name of its file.
-//! 2. The names of all other files begin with [`MARK`], with which no id of a document begins.
+//! 1. A valid file name encodes as itself.
+//! 2. All other encodings begin with [`MARK`], which starts no document id.
 
 use bonsaidb_core::document::Revision;
 use bonsaidb_core::hex;
 
-/// What stands in front of a name that is written otherwise.
+/// The prefix of a hex-encoded name.
 const MARK: &str = "$$";
-/// What stands in front of the checksum of a name that is too long. The name is in a file of its own.
+/// The prefix of the hash of an overlong name. A sidecar file holds the name itself.
 const LONG: &str = "$$long-";
 const APART: &str = "-name";
-/// What a file is called until it is whole.
+/// The temporary name of a file that is being written.
 pub(super) const UNFINISHED: &str = "$$new";
 
-/// What most file systems allow.
+/// The name limit of most file systems.
 const BYTES_MAX: usize = 255;
 
 /// The file of an object.
 #[derive(Debug, PartialEq, Eq)]
 pub struct FileName {
-    /// Its name.
+    /// The file name.
     pub file: String,
-    /// The file that has the name of the object, if that is too long.
+    /// The sidecar file that holds an overlong object name.
     pub apart: Option<String>,
 }
 
@@ -42,7 +42,7 @@ impl FileName {
         Self { file, apart }
     }
 
-    /// Returns the name of the object in a file. `read` returns what is in another one of the folder.
+    /// Decodes a file name, or returns `None` for a foreign file. `read` loads a sidecar file.
     ///
     /// # Errors
     ///
@@ -62,7 +62,7 @@ impl FileName {
             Some(read(&(file.to_owned() + APART))?)
         };
         let name = name.and_then(|name| String::from_utf8(name).ok());
-        // Other files are not ours.
+        // Only canonical encodings are ours.
         Ok(name.filter(|name| Self::of(name).file == file))
     }
 }

@@ -1,9 +1,9 @@
-//! A folder as a place for backups: `SCHEMA/DATABASE/CONTAINER/OBJECT`, a file for each object.
+//! The file-system backup location: one file per object, at `SCHEMA/DATABASE/CONTAINER/OBJECT`.
 //!
-//! Objects are not synced one by one, which would take hours for many: with one that is to be durable, the file system writes
-//! all that is there. What is in the folder beside them is left alone.
+//! Syncing each object would take hours, so a durable store syncs the whole file system once. Foreign files are left
+//! alone.
 //!
-//! Backups have tokens and private keys, so on Unix what is created is for its owner alone.
+//! Backups contain tokens and private keys, so on Unix only the owner can read new files and folders.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind, Write};
@@ -16,7 +16,7 @@ use bonsaidb_core::schema::{Qualified, SchemaName};
 use super::BackupLocation;
 use super::file_name::{FileName, UNFINISHED};
 
-/// Up to this length a file of an earlier backup is compared before it is replaced.
+/// Existing files up to this size are compared, and not rewritten if they are equal.
 const SHORT_BYTES: usize = 1 << 20;
 
 macro_rules! implement {
@@ -42,7 +42,7 @@ macro_rules! implement {
             }
 
             fn list_schemas(&self) -> Result<Vec<SchemaName>, io::Error> {
-                // A backup that is not there must not be taken for an empty one.
+                // A missing backup must not look like an empty one.
                 fs::metadata(self).map_err(|error| at(self, &error))?;
                 let names = Folder::of(self, &[]).names(Kind::Folders)?;
                 Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
@@ -115,7 +115,7 @@ macro_rules! implement {
 }
 implement!(Path PathBuf);
 
-/// A folder below that of the backups.
+/// A subfolder of the location.
 struct Folder(PathBuf);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -130,7 +130,7 @@ impl Folder {
         Self(names.fold(root.to_owned(), |path, name| path.join(name)))
     }
 
-    /// The file for an object. A name that is too long for one is written beside it.
+    /// Returns the file name of an object, and writes its sidecar file if it needs one.
     fn file(&self, name: &str) -> Result<String, io::Error> {
         let FileName { file, apart } = FileName::of(name);
         if let Some(apart) = apart {
@@ -150,7 +150,7 @@ impl Folder {
         written.map_err(|error| at(&path, &error))
     }
 
-    /// Whether a short object is there as it is: reading a file takes much less time than replacing it.
+    /// Whether a small object is already stored unchanged. Reading a file is much faster than replacing it.
     fn has(&self, file: &str, object: &[u8]) -> bool {
         let path = self.0.join(file);
         let length = fs::metadata(&path).map(|found| found.len());
@@ -169,13 +169,13 @@ impl Folder {
         fs::remove_file(&path).map_err(|error| at(&path, &error))
     }
 
-    /// Gives what was written last the name of its file. A file of an earlier backup is not written over: copies may share it.
+    /// Renames the temporary file. Old files are never overwritten in place, since they may have hard links.
     fn finish(&self, file: &str) -> Result<(), io::Error> {
         let path = self.0.join(file);
         fs::rename(self.0.join(UNFINISHED), &path).map_err(|error| at(&path, &error))
     }
 
-    /// Has the names of the files survive a loss of power.
+    /// Makes the directory entries durable.
     fn sync(&self) -> Result<(), io::Error> {
         let synced = File::open(&self.0).and_then(|folder| folder.sync_all());
         synced.map_err(|error| at(&self.0, &error))
@@ -190,7 +190,7 @@ impl Folder {
         Ok(names)
     }
 
-    /// Calls `visit` with the names of files, and of what is in them. A folder that is missing has none.
+    /// Calls `visit` with each file name and its decoded name. A missing folder is empty.
     fn visit(
         &self,
         kind: Kind,
@@ -218,7 +218,7 @@ impl Folder {
     }
 }
 
-/// Does what [`fs::write`] does. A new file is for its owner alone.
+/// Like [`fs::write`], with mode 0600.
 fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut options = File::options();
     options.write(true).create(true).truncate(true);
@@ -227,7 +227,7 @@ fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     options.open(path)?.write_all(bytes)
 }
 
-/// Does what [`fs::create_dir_all`] does. New folders are for their owner alone.
+/// Like [`fs::create_dir_all`], with mode 0700.
 fn create_private(folder: &Path) -> io::Result<()> {
     let mut builder = DirBuilder::new();
     #[cfg(unix)]
@@ -235,29 +235,29 @@ fn create_private(folder: &Path) -> io::Result<()> {
     builder.recursive(true).create(folder)
 }
 
-/// The absolute path, without links as far as it is there.
+/// Returns the absolute path, with symbolic links resolved in the part that exists.
 pub(crate) fn resolved(path: &Path) -> PathBuf {
     let path = path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let found = path.ancestors().find_map(|folder| {
         let rest = path.strip_prefix(folder).ok()?;
         Some(folder.canonicalize().ok()?.join(rest))
     });
-    // One that ends with a slash is the same.
+    // Drop a trailing slash.
     found.unwrap_or(path).components().collect()
 }
 
-/// The same error, with the path.
+/// Adds the path to an error.
 fn at(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// Has everything written that was given to the file system of a folder: one call for any number of files.
+/// Syncs the file system that contains `folder`: one call for any number of files.
 #[cfg(target_os = "linux")]
 fn sync_file_system(folder: &Path) -> io::Result<()> {
     Ok(rustix::fs::syncfs(File::open(folder)?)?)
 }
 
-/// Other systems have no such call. They write files in their own time.
+/// Other systems have no `syncfs`, so they write the files back later.
 #[cfg(not(target_os = "linux"))]
 fn sync_file_system(_folder: &Path) -> io::Result<()> {
     Ok(())

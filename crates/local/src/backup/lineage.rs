@@ -15,25 +15,26 @@ use crate::sync::lock;
 use crate::{Error, Storage};
 
 const FILE: &str = "backup-lineage";
-/// How many ids of plain backups are kept.
+/// The number of full-backup ids that are retained.
 const PLAIN_MAX: usize = 1024;
 
 /// The contents of the file, as JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Lineage {
-    /// For each series, by its id: the numbers and manifest names of the last backups that this storage descends from.
+    /// By incremental backup repository id: the numbers and manifest ids of the last backups that this storage descends
+    /// from.
     pub series: BTreeMap<String, BTreeMap<u32, String>>,
-    /// The [epochs](Storage::epoch) of the storages whose plain backups were restored into this one.
+    /// The epochs of the storages whose full backups were restored into this one.
     ancestors: BTreeSet<u64>,
-    /// The ids of the last plain backups that were made or restored, the oldest first.
+    /// The ids of the last full backups that were made or restored, oldest first.
     plain: VecDeque<u64>,
     /// Whether a backup of BonsaiDb 0.5 was restored. Those have neither an id nor an epoch.
     has_published: bool,
 }
 
 impl Lineage {
-    /// Fails unless the storage has made this plain backup, or was restored from it.
+    /// Fails unless the storage made this full backup, or was restored from it.
     pub fn expect_descendant(storage: &Storage, backup: &Contents) -> Result<(), Error> {
         let lineage = Self::read(storage)?;
         let descends = match (backup.id, backup.epoch) {
@@ -44,7 +45,7 @@ impl Lineage {
         descends.then_some(()).ok_or_else(foreign_backup)
     }
 
-    /// Records the id of a plain backup that is about to be made. Returns `None` if the folder cannot be written.
+    /// Records the id of the next full backup. Returns `None` if the folder cannot be written.
     pub fn new_id(storage: &Storage) -> Option<u64> {
         let id = RandomState::new().hash_one(storage.epoch());
         Self::update(storage, |lineage| lineage.push(id))
@@ -52,7 +53,7 @@ impl Lineage {
             .map(|()| id)
     }
 
-    /// Records that a plain backup was restored.
+    /// Records that a full backup was restored.
     pub fn add_restored(&mut self, backup: &Contents) {
         self.ancestors.extend(backup.epoch);
         self.has_published |= backup.is_published;
@@ -68,7 +69,7 @@ impl Lineage {
         self.plain.push_back(id);
     }
 
-    /// Reads the file. A missing or damaged one knows no backup.
+    /// Reads the file. A missing or damaged file is an empty lineage.
     pub fn read(storage: &Storage) -> Result<Self, Error> {
         let folder = storage.store().folder();
         let bytes = folder
@@ -98,7 +99,7 @@ impl Lineage {
 }
 
 impl Storage {
-    /// The epoch of the administration database: it tells this storage from a new one in the same folder.
+    /// Returns the epoch of the admin database, which distinguishes this storage from a new one in the same folder.
     pub(super) fn epoch(&self) -> u64 {
         self.registry().admin().transaction_log.epoch
     }

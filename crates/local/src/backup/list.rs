@@ -1,11 +1,12 @@
-//! The list of databases in a plain backup, which also says whether that is whole.
+//! The database list of a full backup, which is also its commit record.
 //!
-//! 1. A first backup stores it empty before anything else, and replaces it when all else is durable.
-//! 2. A later backup leaves it alone until a whole copy is *staged* in containers of other names, and points it there. Then it
-//!    overwrites the usual containers, and points it back.
-//! 3. What a location has of other databases is of an earlier backup, and is not restored.
+//! 1. A first backup stores an empty list first, and replaces it when everything else is durable.
+//! 2. A later backup first *stages* a complete copy in other containers, and points the list there. Then it overwrites
+//!    the usual containers, and points the list back.
+//! 3. Databases that are not listed belong to an earlier backup, and are not restored.
 //!
-//! Each line is `SCHEMA/DATABASE`, `epoch N`, `id N` or `staged`. The published BonsaiDb 0.5 has no list: then everything counts that is there.
+//! Each line is `SCHEMA/DATABASE`, `epoch N`, `id N` or `staged`. A backup of BonsaiDb 0.5 has no list, so all of its
+//! databases count.
 
 use std::io;
 
@@ -23,11 +24,11 @@ const NAME: &str = "databases";
 /// A database of a backup.
 pub(super) type Listed = (SchemaName, String);
 
-/// What the list of a whole backup says.
+/// The decoded list of a complete backup.
 #[derive(Debug, Default)]
 pub(super) struct Contents {
     pub databases: Vec<Listed>,
-    /// The [epoch](crate::Storage::epoch) of the storage, if it is known.
+    /// The epoch of the storage, if it is known.
     pub epoch: Option<u64>,
     /// The random id under which its storage has [recorded](super::lineage) this backup. A read-only storage records none.
     pub id: Option<u64>,
@@ -42,7 +43,7 @@ pub(super) fn container_name(name: &str, is_staged: bool) -> String {
     format!("{}{name}", if is_staged { "_next-" } else { "" })
 }
 
-/// The list, which is an object of the administration database.
+/// The list object, stored under the admin database.
 pub(super) struct List<'a> {
     objects: &'a dyn Objects,
     schema: SchemaName,
@@ -62,12 +63,12 @@ impl<'a> List<'a> {
         }
     }
 
-    /// Says that a backup is being made.
+    /// Marks the backup as unfinished.
     pub fn begin(&self) -> Result<(), Error> {
         self.objects.store_durably(self.at(), NAME, &[])
     }
 
-    /// Says that it is whole, and has these databases: one at least.
+    /// Commits the backup. `contents` must list at least one database.
     pub fn finish(&self, contents: &Contents) -> Result<(), Error> {
         let databases = contents
             .databases
@@ -104,7 +105,7 @@ impl<'a> List<'a> {
         })
     }
 
-    /// Returns the whole backup that the location has, if it has one.
+    /// Returns the complete backup in the location, if there is one.
     pub fn earlier(&self) -> Result<Option<Contents>, Error> {
         // A location may be unable to list a folder that is not there yet.
         match self.objects.stored(self.at()) {
@@ -120,14 +121,14 @@ impl<'a> List<'a> {
         }
     }
 
-    /// All databases of which there is something.
+    /// Lists the databases that have any objects.
     fn find(&self) -> Result<Vec<Listed>, Error> {
         let mut found = Vec::new();
         for schema in self.objects.schemas()? {
             let databases = self.objects.databases(&schema)?.into_iter();
             found.extend(databases.map(|database| (schema.clone(), database)));
         }
-        // Another folder may have anything.
+        // The location may be an unrelated folder.
         let is_ours =
             |name: &str| name == ADMIN_DATABASE_NAME || is_database_name(shards::name::plain(name));
         if found.is_empty() || !found.iter().all(|(_, name)| is_ours(name)) {

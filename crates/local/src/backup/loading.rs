@@ -1,4 +1,4 @@
-//! Loading many objects, several at once: a place that is far away takes its time for each.
+//! Parallel loading of backup objects, which hides the latency of remote locations.
 
 use std::sync::Mutex;
 use std::sync::mpsc::{self, SyncSender};
@@ -8,10 +8,10 @@ use super::location::{Container, Objects};
 use crate::Error;
 use crate::sync::lock;
 
-/// How many objects are loaded at once, and in memory.
+/// The number of objects in flight and in memory.
 const AT_ONCE: usize = 32;
 
-/// Calls `take` with the index of each name and its object, about in the order of the names.
+/// Calls `take` with the index of each name and its object, roughly in order.
 pub(super) fn load_all(
     objects: &dyn Objects,
     at: Container<'_>,
@@ -25,7 +25,7 @@ pub(super) fn load_all(
         while let Some((index, name)) = next() {
             let object = objects.load(at, name);
             if loaded.send((index, object)).is_err() {
-                break; // What was loaded before was not taken.
+                break; // The consumer has failed.
             }
         }
     };

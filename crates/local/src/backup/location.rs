@@ -1,4 +1,4 @@
-//! Backup locations: objects of bytes, each under a name in a container of a database.
+//! Backup locations: object stores addressed by schema, database, container and name.
 
 use std::fmt::{self, Display};
 
@@ -7,10 +7,10 @@ use bonsaidb_core::schema::SchemaName;
 
 use crate::Error;
 
-/// A place for backups.
+/// A destination for backups.
 ///
-/// `std::path::Path` and `PathBuf` are one: a folder. A program can have others, such as a bucket of a cloud, by
-/// storing, listing and loading objects. Names may hold any text, and be long.
+/// `std::path::Path` and `PathBuf` implement it as a folder. Implement it for any other store that can write, list and
+/// read objects. Object names are arbitrary text, and may be long.
 ///
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -104,14 +104,14 @@ use crate::Error;
 /// # }
 /// ```
 pub trait BackupLocation: Send + Sync {
-    /// What can go wrong.
+    /// The error of the underlying store.
     type Error: AnyError;
 
     /// Stores an object, replacing one of the same name.
     ///
     /// # Errors
     ///
-    /// Whatever keeps the object from being stored. The backup fails then.
+    /// Any error fails the backup.
     fn store(
         &self,
         schema: &SchemaName,
@@ -121,18 +121,18 @@ pub trait BackupLocation: Send + Sync {
         object: &[u8],
     ) -> Result<(), Self::Error>;
 
-    /// Returns the schemas of all databases of which something is stored.
+    /// Returns the schemas of all databases that have objects.
     ///
     /// # Errors
     ///
-    /// Whatever keeps them from being listed. Restoring fails then.
+    /// Any error fails the restore.
     fn list_schemas(&self) -> Result<Vec<SchemaName>, Self::Error>;
 
     /// Returns the names of the databases with this schema.
     ///
     /// # Errors
     ///
-    /// As of [`list_schemas`](Self::list_schemas).
+    /// As for [`list_schemas`](Self::list_schemas).
     fn list_databases(&self, schema: &SchemaName) -> Result<Vec<String>, Self::Error>;
 
     /// Returns the names of the objects in a container, as they were given to [`store`](Self::store); none if there is
@@ -140,7 +140,7 @@ pub trait BackupLocation: Send + Sync {
     ///
     /// # Errors
     ///
-    /// As of [`list_schemas`](Self::list_schemas).
+    /// As for [`list_schemas`](Self::list_schemas).
     fn list_stored(
         &self,
         schema: &SchemaName,
@@ -148,11 +148,11 @@ pub trait BackupLocation: Send + Sync {
         container: &str,
     ) -> Result<Vec<String>, Self::Error>;
 
-    /// Returns an object. Restoring calls this in several threads at once.
+    /// Returns an object. A restore calls this from several threads at once.
     ///
     /// # Errors
     ///
-    /// Whatever keeps it from being read, also if it is not there. Restoring fails then.
+    /// A missing object is an error. Any error fails the restore.
     fn load(
         &self,
         schema: &SchemaName,
@@ -161,13 +161,12 @@ pub trait BackupLocation: Send + Sync {
         name: &str,
     ) -> Result<Vec<u8>, Self::Error>;
 
-    /// Stores the first and the last object of a backup, which say whether it is whole. When this returns, the object and all
-    /// that were stored before must be durable; and there must be all of it or what was there before. Calls [`store`](Self::store)
-    /// unless a location does more.
+    /// Stores the commit record of a backup. The write must be atomic. When it returns, this object and all earlier
+    /// ones must be durable. The default calls [`store`](Self::store).
     ///
     /// # Errors
     ///
-    /// As of [`store`](Self::store).
+    /// As for [`store`](Self::store).
     fn store_durably(
         &self,
         schema: &SchemaName,
@@ -179,12 +178,13 @@ pub trait BackupLocation: Send + Sync {
         self.store(schema, database_name, container, name, object)
     }
 
-    /// Removes the objects of a container whose names `is_kept` does not want: they are of an earlier backup. Does nothing unless a
-    /// location can; then [`restore`](crate::Storage::restore) brings back what was deleted between two backups into the same place.
+    /// Removes the objects of a container for which `is_kept` returns false. The default does nothing:
+    /// [`restore`](crate::Storage::restore) then brings back documents that were deleted between two backups to this
+    /// location.
     ///
     /// # Errors
     ///
-    /// As of [`store`](Self::store).
+    /// As for [`store`](Self::store).
     fn retain(
         &self,
         schema: &SchemaName,
@@ -196,8 +196,8 @@ pub trait BackupLocation: Send + Sync {
         Ok(())
     }
 
-    /// Returns what tells this place from others, such as its path. A storage makes backups to the same place one after the other, and those to others
-    /// meanwhile. Unless a location says more, it is taken for the same as all that do not either.
+    /// Returns a unique name of this location, such as its path. A storage serializes backups to locations with the
+    /// same identity. The default is empty.
     fn identity(&self) -> String {
         String::new()
     }
@@ -205,7 +205,7 @@ pub trait BackupLocation: Send + Sync {
 
 /// Any [`BackupLocation`].
 pub trait AnyBackupLocation: Send + Sync {
-    /// Returns the location without its type.
+    /// Returns the type-erased location.
     fn erased(&self) -> Box<dyn Objects + '_>;
 }
 
@@ -215,7 +215,7 @@ impl<L: BackupLocation + ?Sized> AnyBackupLocation for L {
     }
 }
 
-/// The objects of a location. Its errors say what was asked for.
+/// A type-erased location, whose errors name the failed operation.
 pub trait Objects: Send + Sync {
     fn store(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error>;
     fn store_durably(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error>;
@@ -236,7 +236,7 @@ pub struct Container<'a> {
 }
 
 impl Container<'_> {
-    /// What is told of an object in it that is not as it should be.
+    /// Returns an error that names an object of this container.
     pub fn error(self, name: &str, source: impl AnyError) -> Error {
         failed(&self.object(name), source)
     }
@@ -297,7 +297,7 @@ impl<L: BackupLocation + ?Sized> Objects for Erased<'_, L> {
     }
 }
 
-/// What a location has answered, and what it was asked for.
+/// An error of a location, with the operation that failed.
 #[derive(Debug)]
 struct LocationError {
     asked: String,

@@ -1,10 +1,10 @@
-//! What a backup lacks because it is damaged. Everything else is copied all the same.
+//! The tally of data that a backup or restore skips because it is damaged or unavailable.
 
 use std::fmt::Display;
 
 use crate::Error;
 
-/// How many documents, keys and databases, and what is wrong with the first.
+/// The number of skipped documents, entries and databases, and the reason for the first.
 #[derive(Debug, Default)]
 pub(super) struct Missing(Option<(u64, String)>);
 
@@ -13,7 +13,7 @@ impl Missing {
         self.0.get_or_insert_with(|| (0, error.to_string())).0 += 1;
     }
 
-    /// Returns the error that tells of them.
+    /// Fails with [`Error::IncompleteBackup`] if anything was skipped.
     pub fn check(self) -> Result<(), Error> {
         match self.0 {
             None => Ok(()),

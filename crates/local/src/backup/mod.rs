@@ -1,7 +1,7 @@
-//! Backups: copies of all databases of a storage in another place, made while it is used.
+//! Online full backups and restores, and the parts that incremental backups share with them.
 //!
-//! A [`BackupLocation`] holds objects under names. [`Storage::backup`] stores one for each document and key, as the
-//! [published] BonsaiDb 0.5 does, whose backups can be restored therefore, and a [list] of the databases.
+//! [`Storage::backup`] stores one object per document and key-value entry in a [`BackupLocation`], in the layout of
+//! BonsaiDb 0.5, plus a list of the databases.
 
 mod file_name;
 mod folder;
@@ -53,24 +53,27 @@ impl Storage {
 
     /// Copies all databases, users, groups and roles included, to `location`, such as the path of a folder.
     ///
-    /// **What is encrypted in the storage is plain in the backup**, and so are the hashes of passwords: protect the place, or encrypt
-    /// the objects in a [`BackupLocation`] of your own.
+    /// **The backup is not encrypted**, even if the storage is, and it contains the password hashes. Protect the
+    /// location, or encrypt the objects in your own [`BackupLocation`].
     ///
-    /// Each database is copied as it is at one moment, which is nearly the same for all (for up to 64 at once), while reads and
-    /// writes go on. One that is deleted meanwhile is left out, and so are documents of collections that its schema does not have any more. There is an object for each document with its contents, which in a folder
-    /// is a file. Ids that differ in upper and lower case alone need a file system that tells them apart.
+    /// Each database is copied from one snapshot, while reads and writes continue. Up to 64 snapshots are taken at
+    /// nearly the same time. Databases that are deleted meanwhile are skipped, and so are collections that the schema
+    /// no longer has. Each document becomes one object, which is a file in a folder. Ids that differ only in case need
+    /// a case-sensitive file system.
     ///
-    /// A backup takes the place of an earlier one in the same folder, if that is of this storage or was restored into it. One of the two can
-    /// be restored at every moment: the new one is first stored beside the old one, which takes twice the time and room. A listener for [progress](crate::config::Builder::on_backup_progress) is told how far it is.
+    /// The backup replaces an earlier one in the location, if this storage made that one or was restored from it. One
+    /// of the two is always restorable: the new one is staged first, which doubles the time and space. Progress goes to
+    /// the [listener](crate::config::Builder::on_backup_progress).
     ///
     /// # Errors
     ///
-    /// [`Error::Backup`] if the location fails, a full disk included; a first backup is [not restored](Error::UnfinishedBackup) then.
-    /// [`core::Error::Other`](bonsaidb_core::Error) if the location has a backup of another storage.
-    /// [`Error::IncompleteBackup`] if documents, keys or whole databases are damaged: all others are stored, and what an earlier backup in this place
-    /// has of these stays.
-    /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything, and
-    /// [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error): nothing is stored then.
+    /// - [`Error::Backup`] if the location fails or is full. A first backup then stays
+    ///   [unfinished](Error::UnfinishedBackup).
+    /// - [`core::Error::InvalidRequest`](bonsaidb_core::Error) if the location has a backup of another storage.
+    /// - [`Error::IncompleteBackup`] if documents, entries or databases are damaged. All others are stored, and the
+    ///   earlier backup's copies of the damaged ones remain.
+    /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything, and
+    ///   [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error). Nothing is stored then.
     pub fn backup<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<(), Error> {
         let objects = location.erased();
         let _turn = self.backup_turn(objects.identity())?;
@@ -80,19 +83,21 @@ impl Storage {
         Ok(())
     }
 
-    /// Restores all databases of a backup, users, groups and roles included. Those of the published BonsaiDb 0.5 are restored as well.
+    /// Restores all databases of a backup, including users, groups and roles. It also reads backups of BonsaiDb 0.5.
     ///
-    /// Schemas must be registered. A database that is not there is created, and can be seen when it is whole. One that
-    /// is there takes in everything in one transaction, or nothing if there is a document with the same id. Its keys get the values of the backup.
-    /// Documents keep their revisions, and the ids of deleted ones are not assigned again. Several objects are loaded at once.
+    /// Schemas must be registered. A missing database is created, and becomes visible when it is complete. An existing
+    /// one is restored in one transaction, which fails if a document id is taken, and overwrites key-value entries.
+    /// Documents keep their revisions, and the ids of deleted ones are not reused.
     ///
-    /// If it is interrupted, begin again in a new folder, or restore the databases alone that are [not there yet](RestoreOptions::only).
+    /// After an interruption, start again in a new folder, or restore [only](RestoreOptions::only) the missing
+    /// databases.
     ///
     /// # Errors
     ///
     /// [`Error::NoBackup`], [`Error::UnfinishedBackup`], [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error) and [`core::Error::SchemaMismatch`](bonsaidb_core::Error), before anything is restored.
-    /// [`core::Error::DocumentConflict`](bonsaidb_core::Error) if a database has a document of the backup, as after a restoration that was interrupted, and [`Error::Backup`] if the location fails: the database in
-    /// question is as it was, and those before it, by schema and name, are restored.
+    /// [`core::Error::DocumentConflict`](bonsaidb_core::Error) if a database already has a document of the backup, and
+    /// [`Error::Backup`] if the location fails: that database is unchanged, and those before it, by schema and name,
+    /// are restored.
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may create and insert everything.
     pub fn restore<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<(), Error> {
         self.restore_with(location, &RestoreOptions::default())
@@ -102,7 +107,7 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// Those of [`restore`](Self::restore), and [`Error::NotInBackup`] if the backup does not have one that is named.
+    /// Those of [`restore`](Self::restore), and [`Error::NotInBackup`] if the backup lacks a named database.
     pub fn restore_with<L: AnyBackupLocation + ?Sized>(
         &self,
         location: &L,

@@ -1,4 +1,4 @@
-//! The place of a backup as a command line names it: a folder, or a URL such as `s3://bucket/prefix`.
+//! A backup location that is chosen at run time: a folder, or a URL such as `s3://bucket/prefix`.
 
 use std::fmt::{self, Debug};
 use std::path::Path;
@@ -20,22 +20,22 @@ impl BackupPlace {
         Self(Arc::new(location))
     }
 
-    /// Has `s3://` open what `open` makes of a bucket and a prefix, in this process.
+    /// Registers the process-wide handler for `s3://` URLs. `open` gets the bucket and the prefix.
     pub fn support_s3(open: fn(&str, &str) -> Self) {
         S3.get_or_init(|| open);
     }
 
-    /// Returns whether `path` is a URL, and no folder.
+    /// Returns whether `path` is a URL.
     #[must_use]
     pub fn is_url(path: &Path) -> bool {
         split(path).is_some()
     }
 
-    /// Returns the place that `path` names. Nothing is read or created yet.
+    /// Returns the location that `path` names, without accessing it.
     ///
     /// # Errors
     ///
-    /// [`bonsaidb_core::Error::Other`] for a URL that this program cannot use.
+    /// [`bonsaidb_core::Error::InvalidRequest`] for an unsupported URL.
     pub fn open(path: &Path) -> Result<Self, Error> {
         let reason = match (split(path), S3.get()) {
             (None, _) => return Ok(Self::new(path.to_owned())),
@@ -55,7 +55,7 @@ impl BackupPlace {
 }
 
 fn split(path: &Path) -> Option<(&str, &str)> {
-    // With a slash too few, it is still no folder.
+    // A mistyped `s3:/bucket` must not become a folder.
     let text = path.to_str()?;
     text.split_once("://")
         .or_else(|| text.starts_with("s3:").then_some(("", text)))

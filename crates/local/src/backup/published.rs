@@ -1,6 +1,6 @@
-//! The backup layout of the published BonsaiDb 0.5, which [`Storage::backup`](crate::Storage::backup) writes as well:
+//! The backup layout of BonsaiDb 0.5, which [`Storage::backup`](crate::Storage::backup) also writes:
 //!
-//! | container | name of an object | what it is |
+//! | container | object name | object |
 //! |---|---|---|
 //! | the collection | the id of a document as text, in [its encoding](KeyLayout::to_published) | the contents |
 //! | [`KEYS`] | `NAMESPACE._key._KEY` | the entry in Pot |
@@ -21,7 +21,7 @@ use crate::keyvalue::{Entry, row_key_of};
 /// The container of the key-value store.
 pub(super) const KEYS: &str = "_kv";
 
-/// What stands between a namespace and a key.
+/// The separator between a namespace and a key.
 const SEPARATOR: &str = "._key._";
 
 /// An entry of the key-value store.
@@ -35,14 +35,14 @@ struct StoredEntry {
 
 /// Returns the name of a document's object. `layout` is that of the collection's ids.
 pub(super) fn document_name(layout: &KeyLayout, id: &DocumentId) -> Result<String, Error> {
-    // Programs may store documents under ids that are no keys.
+    // An id need not be a valid key of the collection's type.
     let published = layout.to_published(id);
     let mut name = match &published {
         Some(bytes) => DocumentId::try_from(&bytes[..])?.to_string(),
         None => id.to_string(),
     };
     if is_text(layout) && !is_plain_text(id) && name.contains('$') {
-        name.insert(0, '0'); // As 0.5 never writes it, which leaves no doubt.
+        name.insert(0, '0'); // 0.5 never writes this form, so it is unambiguous.
     }
     if document_id(layout, &name).as_ref() != Some(id) {
         let id = shown::Id(id);
@@ -54,11 +54,11 @@ pub(super) fn document_name(layout: &KeyLayout, id: &DocumentId) -> Result<Strin
     Ok(name)
 }
 
-/// Returns the id of the document in an object, or nothing if that has none.
+/// Parses an object name as a document id.
 pub(super) fn document_id(layout: &KeyLayout, name: &str) -> Option<DocumentId> {
     let verbatim = || DocumentId::try_from(name.as_bytes()).ok();
     match name.parse::<DocumentId>() {
-        // 0.5 writes text as it is, also where it reads the same text as a number.
+        // 0.5 writes text verbatim, even if it would parse that text as a number.
         Ok(id) if is_text(layout) && !is_plain_text(&id) && id.to_string() == name => verbatim(),
         Err(_) if is_text(layout) => verbatim(),
         Err(_) => None,
@@ -77,16 +77,16 @@ fn is_plain_text(id: &[u8]) -> bool {
     std::str::from_utf8(id).is_ok_and(|text| !text.contains(char::is_control))
 }
 
-/// Returns the name of the object for the entry with this key in its table.
+/// Returns the object name for the row key of an entry.
 pub(super) fn key_name(row: &[u8]) -> Option<String> {
     let (namespace, key) = split_row_key(row)?;
     let name = [namespace, SEPARATOR, key].concat();
-    // The namespace may have something like a separator in it, or at its end.
+    // The namespace may contain the separator, or end with a part of it.
     let is_read = row_key(&name).is_some_and(|read| read == row);
     Some(if is_read { name } else { hex::encode(row) })
 }
 
-/// Returns the key of the entry of an object in its table, or nothing if that has none.
+/// Parses an object name as the row key of an entry.
 pub(super) fn row_key(name: &str) -> Option<Vec<u8>> {
     match name.split_once(SEPARATOR) {
         Some((namespace, key)) => row_key_of(Some(namespace), key).ok(),
@@ -137,7 +137,7 @@ mod tests {
             assert!(!seen.contains(&stored), "{stored}");
             seen.push(stored);
         }
-        // What 0.5 writes and cannot read itself.
+        // 0.5 writes these names, but cannot read them back.
         for name in ["$100", "a$5", "with $ign", "cafe$"] {
             assert_eq!(
                 document_id(&text, name),

@@ -1,7 +1,8 @@
-//! Restoring, as far as it is the same for all kinds of backups.
+//! The write path of a restore, shared by full and incremental backups.
 //!
-//! 1. A database that is not there is made with all that is restored, or not at all.
-//! 2. One that is there takes in everything in one transaction, or nothing. If it is sharded, that takes many, and a failure leaves some.
+//! 1. A missing database is created atomically, with all of its data.
+//! 2. An existing database is restored in one transaction. A sharded one takes many, so a failure can leave part of the
+//!    data.
 
 use bonsaidb_core::request::Scope;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,14 +27,14 @@ use crate::keyvalue::Entry;
 use crate::shards::{self, Part};
 use crate::{Database, Error, Storage};
 
-/// How much is inserted into a new database at once.
+/// The batch size for a new database.
 const BATCH_BYTES: usize = 8 << 20;
-/// How much is inserted into one that is there.
+/// The size limit of a restore into an existing database.
 const TRANSACTION_BYTES_MAX: usize = 1 << 30;
-/// What an insertion takes beside the id and the contents.
+/// The memory overhead of an insert.
 const OPERATION_BYTES: usize = 200;
 
-/// Which databases of a backup are restored, and under which names.
+/// The selection and renaming of databases in a restore.
 ///
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -72,8 +73,8 @@ pub struct RestoreOptions {
 }
 
 impl RestoreOptions {
-    /// Restores this database alone; after several calls, these. The name of a part of a sharded database, such as `notes_2of4`,
-    /// restores only that part.
+    /// Restricts the restore to this database. Call it again to add others. A shard name, such as `notes_2of4`, selects
+    /// only that shard.
     pub fn only(mut self, database: impl Into<String>) -> Self {
         self.only.insert(database.into());
         self
@@ -90,20 +91,20 @@ impl RestoreOptions {
 pub(super) struct Stored<T> {
     pub schema: SchemaName,
     pub name: String,
-    /// Whether it was encrypted. Then the restored one is, whatever the configuration says.
+    /// Whether it was encrypted. If so, the restored one is too, whatever the configuration says.
     pub is_encrypted: bool,
-    /// What is known of what is in it.
+    /// The backup format's handle to the data.
     pub contents: T,
 }
 
-/// Restores those databases that the options say. `fill` gives what is in one.
+/// Restores the selected databases. `fill` supplies the data of each.
 pub(super) fn restore_all<T>(
     storage: &Storage,
     databases: Vec<Stored<T>>,
     options: &RestoreOptions,
     mut fill: impl FnMut(&T, &mut Filling<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    // What is wrong with one of them is found before any is restored.
+    // All databases are validated before any is restored.
     for Selected {
         schema,
         name,
@@ -167,13 +168,13 @@ pub(super) fn restore_all<T>(
     Ok(())
 }
 
-/// A database that is being restored.
+/// The batching writer of a database that is being restored.
 pub(super) struct Filling<'a> {
     database: &'a Database,
     reporter: &'a mut ProgressReporter<BackupProgress>,
-    /// Whether nothing else is in it, and is seen before all is there.
+    /// Whether the database is new, and therefore invisible until it is complete.
     is_new: bool,
-    /// What is to be inserted together.
+    /// The pending batch.
     documents: Transaction,
     keys: KeyTransaction,
     restored: Restored,
@@ -206,7 +207,7 @@ impl Filling<'_> {
         contents: Vec<u8>,
     ) -> Result<(), Error> {
         if *collection == admin::Database::collection_name() {
-            return Ok(()); // It lists what was there, and there is a list.
+            return Ok(()); // Creating the databases rebuilds the catalog.
         }
         let bytes = id.len() + contents.len();
         let insertion = Operation::insert(collection.clone(), Some(id), contents);
@@ -250,7 +251,7 @@ impl Filling<'_> {
         }
     }
 
-    /// Inserts what was added, durably.
+    /// Commits the pending batch durably.
     fn insert(&mut self) -> Result<(), Error> {
         self.reporter.check()?;
         let (mut documents, keys) = (take(&mut self.documents), take(&mut self.keys));

@@ -1,4 +1,4 @@
-//! Restoring plain backups, which have an object for each document and key: ours, and those of BonsaiDb 0.5.
+//! The reader of full backups, including those of BonsaiDb 0.5.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,10 +17,10 @@ use super::state::{self, State};
 use crate::changeset::key_of;
 use crate::{Error, Storage};
 
-/// How many objects an upgrade has in memory to put them in order.
+/// The number of objects that an upgrade buffers, to process them in order.
 const UPGRADED_AT_ONCE: usize = 256;
 
-/// Restores what is in a location.
+/// Restores the full backup in a location.
 pub(super) fn restore(
     storage: &Storage,
     objects: &dyn Objects,
@@ -74,7 +74,7 @@ pub(super) fn restore(
     Ok(())
 }
 
-/// Returns the schema that a database is restored with. A server of 0.5 has its certificate in one of another name, which is left out
+/// Maps a schema name of the backup to the current one. The server database of 0.5 has another name, and is skipped
 /// unless a server restores it.
 fn present_schema(storage: &Storage, schema: &SchemaName) -> Option<SchemaName> {
     if *schema != SchemaName::new("khonsulabs", "hosted") {
@@ -90,11 +90,11 @@ fn present_schema(storage: &Storage, schema: &SchemaName) -> Option<SchemaName> 
     Some(present)
 }
 
-/// A database with an object for each document and key.
+/// The reader of one database in a full backup.
 struct Objectwise<'a> {
     objects: &'a dyn Objects,
     schematic: &'a Schematic,
-    /// The names that it has in the backup.
+    /// The schema and name in the backup.
     schema: &'a SchemaName,
     name: &'a str,
     is_staged: bool,

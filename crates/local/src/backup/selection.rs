@@ -24,7 +24,7 @@ pub(super) struct Selected<T> {
     pub parts: Vec<(Part, T)>,
 }
 
-/// Returns the databases that are to be restored, under the names that they are to have.
+/// Returns the validated databases to restore, under their new names.
 pub(super) fn select<T>(
     storage: &Storage,
     mut databases: Vec<Stored<T>>,
@@ -50,7 +50,7 @@ pub(super) fn select<T>(
     let listed = storage.unrestricted().list_databases()?;
     let mut names = BTreeSet::new();
     for database in &mut selected {
-        // Otherwise its parts were asked for by their own names.
+        // Otherwise, single shards were selected by name.
         if options.only.is_empty() || options.only.contains(&database.name) {
             database.check_whole()?;
         } else if database.check_whole().is_err() {
@@ -85,7 +85,7 @@ pub(super) fn select<T>(
     Ok(selected)
 }
 
-/// Puts the parts of each database together.
+/// Groups shards by their database.
 fn group<T>(stored: Vec<Stored<T>>) -> Vec<Selected<T>> {
     let mut databases = Vec::<Selected<T>>::new();
     for Stored {
@@ -131,7 +131,7 @@ impl<T> Selected<T> {
     }
 }
 
-/// Fails unless the handle may do what restoring a database does.
+/// Checks the permissions for restoring a database.
 fn check(storage: &Storage, schematic: &Schematic, name: &str) -> Result<(), Error> {
     let check = |needs: Needs<'_>| needs.check(storage.session(), name);
     check(Needs::storage(

@@ -1,4 +1,4 @@
-//! A database at one moment, as it is read for a backup.
+//! The source of a backup: a snapshot of one database's documents and key-value entries.
 
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::request::Scope;
@@ -28,13 +28,13 @@ use crate::registry::OpenDatabase;
 use crate::shards::{self, Part};
 use crate::{Database, Error, Storage};
 
-/// Of so many databases the state of the same moment is read. Each needs its file open until it is copied.
+/// The number of snapshots that are taken together. Each keeps its file open until it is copied.
 const AT_ONCE: usize = 64;
 
-/// About how much is read before it is stored.
+/// The approximate size of one read.
 pub(super) const PAGE_BYTES: usize = 1 << 20;
 
-/// A database, and its state at one moment.
+/// A database and its snapshot.
 pub(super) struct Source {
     /// Dropped before the handle: the last one closes the storage.
     moment: Moment<Entry>,
@@ -45,7 +45,8 @@ pub(super) struct Source {
 }
 
 impl Source {
-    /// Returns all databases that are here, if the handle may read everything that is in them, and the names of those on other nodes.
+    /// Returns the local databases, and the names of those on other nodes. Fails unless the handle may read all of
+    /// their data.
     pub fn list(storage: &Storage) -> Result<(Vec<connection::Database>, BTreeSet<String>), Error> {
         let mut databases = storage
             .catalog()
@@ -76,7 +77,7 @@ impl Source {
         Ok((databases, elsewhere))
     }
 
-    /// Calls `copy` with each of these databases, or why it cannot be read, but for those that are deleted before it has returned.
+    /// Calls `copy` with the snapshot of each database, or its error. Skips databases that are deleted meanwhile.
     pub fn visit_all(
         storage: &Storage,
         databases: &[connection::Database],
@@ -88,7 +89,7 @@ impl Source {
                 (database, opened)
             });
             let opened = opened.collect::<Vec<_>>();
-            // Opening them takes longer than this, which therefore comes as near to one moment as it can.
+            // Open all first, so that the snapshots are as close in time as possible.
             let sources = opened
                 .into_iter()
                 .map(|(database, opened)| (database, opened.and_then(Self::take)));
@@ -124,7 +125,7 @@ impl Source {
         })
     }
 
-    /// Tells of documents that are left out, because the schema does not have their collection.
+    /// Warns of stored collections that the backup skips, because the schema lacks them.
     fn warn_of_unknown_collections(&self) {
         let known = self.collections();
         for (name, table) in self.snapshot().tables() {
@@ -182,12 +183,12 @@ impl Source {
         collections
     }
 
-    /// Returns the documents of a collection, also those that are damaged.
+    /// Returns a cursor over a collection, which reports damaged documents.
     pub fn documents(&self, collection: &CollectionName) -> Result<Cursor, Error> {
         self.listed(collection, |list| list)
     }
 
-    /// Does the same, and fails where a page is damaged: it does not tell which documents it had.
+    /// Like `documents`, but fails at a damaged page, whose document ids are unknown.
     pub fn known_documents(&self, collection: &CollectionName) -> Result<Cursor, Error> {
         self.listed(collection, List::ending_at_damaged_pages)
     }
@@ -225,7 +226,7 @@ impl Source {
         Documents { reader, collection }.get(&DocumentId::try_from(id)?)
     }
 
-    /// Whether a document was there, damaged or not.
+    /// Whether a document exists, even if it is damaged.
     pub fn has(&self, collection: &CollectionName, id: &DocumentId) -> bool {
         let collection = self.database.data.collection(collection);
         collection.is_ok_and(|collection| {
@@ -237,7 +238,7 @@ impl Source {
         })
     }
 
-    /// Whether a key was there, damaged or not, by that of its row.
+    /// Whether an entry with this row key exists, even if it is damaged.
     pub fn has_key(&self, row: &[u8]) -> bool {
         match self.entry(row) {
             Ok(entry) => entry.is_some_and(|entry| !entry.has_expired(self.taken_at)),
@@ -250,18 +251,17 @@ impl Source {
         self.moment.get(row, decode)
     }
 
-    /// Returns an entry as the snapshot has it.
+    /// Returns the committed entry, ignoring buffered changes.
     pub fn stored_entry(&self, row: &[u8]) -> Result<Option<Entry>, Error> {
         self.moment.stored(row, decode)
     }
 
-    /// Returns the keys of the rows that are not in the snapshot as they were.
+    /// Returns the row keys that have buffered, uncommitted changes.
     pub fn unwritten_keys(&self) -> impl Iterator<Item = &[u8]> {
         self.moment.unwritten_keys()
     }
 
-    /// Calls `copy` with the entries of the key-value store that have not expired, also those that are damaged, and the keys
-    /// of their rows.
+    /// Calls `copy` with the row key of each unexpired entry, and the entry or its damage.
     pub fn visit_keys(
         &self,
         mut copy: impl FnMut(&[u8], Result<Entry, Error>) -> Result<(), Error>,
@@ -280,7 +280,7 @@ impl Source {
                     })
                 })?;
             let last = page.last().map(|(key, _)| key.clone());
-            // The location is code of the program, and called with nothing open or locked.
+            // The location is user code, so no lock or cursor is held here.
             for (key, entry) in page {
                 let has_expired = |entry: &Entry| entry.has_expired(self.taken_at);
                 if !entry.as_ref().is_ok_and(has_expired) {

@@ -1,4 +1,4 @@
-//! The object of a plain backup that holds what 0.5 does not store of a database: id counters and revision numbers.
+//! The id counters and revision numbers in a full backup, which the layout of 0.5 lacks.
 //!
 //! Length of the JSON, varint ‖ the [counters](IdCounters) as JSON ‖ a [changeset](crate::changeset) from collection and object name to
 //! the revision number, varint, for each document whose number is not 0.
@@ -20,7 +20,7 @@ pub(super) struct State {
     pub revisions: HashMap<Vec<u8>, u32>,
 }
 
-/// Notes the revision number of the document with this [key](changeset::key_of).
+/// Records the revision number of the document with this [key](changeset::key_of).
 pub(super) fn push_revision(revisions: &mut Changeset, key: &[u8], number: u32) {
     let mut value = Vec::new();
     varint::push(number.into(), &mut value);

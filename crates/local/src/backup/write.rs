@@ -1,4 +1,4 @@
-//! Writing a backup with an object for each document and key, as the [published](super::published) database does.
+//! The writer of full backups: one object per document and key-value entry.
 
 use bonsaidb_core::connection;
 use bonsaidb_core::schema::{CollectionName, Qualified};
@@ -44,7 +44,7 @@ pub(super) fn write(storage: &Storage, objects: &dyn Objects) -> Result<(), Erro
     missing.check()
 }
 
-/// Copies the databases, and then has the list name the copy. Returns what is damaged.
+/// Copies the databases, and commits the copy by writing the list. Returns the skipped damage.
 fn write_all(
     storage: &Storage,
     objects: &dyn Objects,
@@ -60,7 +60,7 @@ fn write_all(
     let mut copied = Vec::<Listed>::new();
     Source::visit_all(storage, databases, |database, source| {
         match source.and_then(|source| writer.copy(&source)) {
-            // An earlier backup may have it.
+            // It stays listed, since an earlier backup may have it.
             Err(error) if error.is_damage() => writer.missing.add(&error),
             copied => copied?,
         }
@@ -78,7 +78,7 @@ fn write_all(
     Ok(writer.missing)
 }
 
-/// Removes the staged objects of databases, where the location can.
+/// Removes the staged objects, if the location supports removal.
 fn remove_staged(
     storage: &Storage,
     objects: &dyn Objects,
@@ -140,7 +140,7 @@ impl Writer<'_> {
         })?;
         let is_kept = |name: &str| {
             published::row_key(name).is_none_or(|row| {
-                // Another name for the same key is of 0.5.
+                // Another name for the same key was written by 0.5.
                 source.has_key(&row) && published::key_name(&row).is_some_and(|own| own == name)
             })
         };

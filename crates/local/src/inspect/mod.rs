@@ -1,8 +1,6 @@
-//! Databases as they describe themselves: collections, views, documents and mappings, read without the
-//! program's types. For consoles and tools.
+//! Schema-less inspection: reads collections, views, documents and mappings without the application's types.
 //!
-//! Nothing is written, and no schema is needed. A storage that is opened read-only for this may have been
-//! left by any program.
+//! It writes nothing, so it also works on a read-only storage of another program.
 //!
 //! ```
 //! # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -68,25 +66,25 @@ use crate::views::{StoredView, stored_views};
 use crate::{Error, Storage};
 use bonsaidb_engine::stored_schema;
 
-/// One state of a database, as the database describes it. Later writes do not change it.
+/// A snapshot of a database, read through its stored metadata.
 pub struct Inspection {
     storage: Storage,
     name: String,
     snapshot: Snapshot,
-    /// These have the documents and mappings, if the database is sharded.
+    /// The shards, which hold the documents and mappings of a sharded database.
     shards: Vec<Self>,
 }
 
-/// A collection, also one that the schema does not have any more.
+/// A stored collection, which the schema may no longer have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Collection {
     /// The name.
     pub name: CollectionName,
-    /// What the primary keys are, if the database says it.
+    /// The layout of the primary key, if it is recorded.
     pub key: Option<KeyLayout>,
-    /// The format of documents, `pot` or another name, if the program said it.
+    /// The document format, such as `pot`, if it is recorded.
     pub format: Option<String>,
-    /// The version of new documents, as the program has it that opened the database last.
+    /// The version of new documents in the program that last opened the database.
     pub version: u16,
 }
 
@@ -97,9 +95,9 @@ pub struct View {
     pub name: ViewName,
     /// The version of its functions.
     pub version: u64,
-    /// When it is brought up to date. A lazy view may be behind its documents.
+    /// The update policy. A lazy view may lag behind its documents.
     pub policy: ViewUpdatePolicy,
-    /// What the keys are, if the database says it.
+    /// The layout of the key, if it is recorded.
     pub key: Option<KeyLayout>,
     /// The format of values, if it is known.
     pub format: Option<String>,
@@ -118,7 +116,7 @@ pub struct Document {
     pub contents: Contents,
 }
 
-/// What a document emitted into a view.
+/// An entry that a document emitted into a view.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Mapping {
     /// The encoded id of the document, and its revision when it was mapped.
@@ -134,14 +132,14 @@ pub struct Mapping {
 /// The contents of a document, or the value of a mapping.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Contents {
-    /// What was serialized as Pot.
+    /// A Pot value, converted to JSON.
     Pot(Value),
     /// Bytes of another format.
     Other(Vec<u8>),
 }
 
 impl Contents {
-    /// Reads contents without a version before them, or a value.
+    /// Decodes a value, or document contents without their version prefix.
     #[must_use]
     pub fn read(bytes: &[u8]) -> Self {
         json::from_pot(bytes).map_or_else(|| Self::Other(bytes.to_vec()), Self::Pot)
@@ -162,7 +160,7 @@ impl Contents {
 }
 
 impl Storage {
-    /// Returns the present state of a database, to be read without its schema.
+    /// Takes a snapshot of a database, which can be read without its schema.
     ///
     /// # Errors
     ///
@@ -191,7 +189,7 @@ impl Storage {
 }
 
 impl Inspection {
-    /// Returns the name of the schema that the database was opened with last, if it says it.
+    /// Returns the schema that the database was last opened with, if it is recorded.
     ///
     /// # Errors
     ///
@@ -249,8 +247,8 @@ impl Inspection {
         Ok(views.into_iter().map(describe).collect())
     }
 
-    /// Returns how many documents were stored or changed that the index of a view does not have yet, or nothing if there is no index.
-    /// Takes time for each of them.
+    /// Counts the changed documents that a view has not indexed yet, in linear time. Returns `None` if there is no
+    /// index.
     ///
     /// # Errors
     ///
@@ -270,7 +268,7 @@ impl Inspection {
             .transpose()
     }
 
-    /// Returns about how many bytes the index of a view takes, or 0 if there is none. Reads about a hundredth of the index.
+    /// Estimates the size of a view's index in bytes, from a sample of about 1 %. Returns 0 if there is none.
     ///
     /// # Errors
     ///
@@ -289,7 +287,7 @@ impl Inspection {
         view.map_or(Ok(0), |view| view.bytes(&self.snapshot))
     }
 
-    /// Returns how long the file of the database is. What was written last may be in the log alone.
+    /// Returns the size of the database's files in bytes. Recent writes may be only in the WAL.
     ///
     /// # Errors
     ///
@@ -306,7 +304,7 @@ impl Inspection {
 
     /// Returns at most `limit` documents of a collection in the order of their ids, from an id on.
     ///
-    /// What follows a page begins with `Bound::Excluded` of its last document's `header.id`.
+    /// The next page starts at `Bound::Excluded` of the last document's `header.id`.
     ///
     /// # Errors
     ///
@@ -353,7 +351,7 @@ impl Inspection {
     /// Returns at most `limit` mappings of a view in the order of their keys, from the mapping of an encoded
     /// key and a document on.
     ///
-    /// What follows a page begins with `Bound::Excluded` of its last mapping's `key_bytes` and `source.id`.
+    /// The next page starts at `Bound::Excluded` of the last mapping's `key_bytes` and `source.id`.
     ///
     /// # Errors
     ///
@@ -388,7 +386,7 @@ impl Inspection {
         Ok(read.collect())
     }
 
-    /// Returns the first `limit` of what is read of all shards.
+    /// Merges the results of all shards, and returns the first `limit`.
     fn first_of_shards<T, K: Ord>(
         &self,
         limit: usize,

@@ -18,11 +18,11 @@ use crate::{Database, DatabaseNonBlocking, Error};
 pub struct UnreadableDocument {
     /// The view.
     pub view: ViewName,
-    /// The encoded id and the revision. That is zero if the document is damaged and does not tell it.
+    /// The encoded id and the revision, which is zero if it is damaged.
     pub header: Header,
     /// The id.
     pub id: Value,
-    /// What was wrong when the view looked at it.
+    /// The error that the indexer got.
     pub reason: String,
 }
 
@@ -73,11 +73,11 @@ impl Inspection {
 }
 
 impl Database {
-    /// Returns the documents that views leave out because they cannot be read, by view: another program wrote them, or a type
-    /// has changed. One that is left out of several views is there for each of them.
+    /// Returns the documents that views skip because they cannot be read, for example after a type has changed. They
+    /// are sorted by view, and listed once per view.
     ///
-    /// A lazy view notices when it is brought up to date. A document is left out until it is changed, or until a view is brought up to
-    /// date by a program that can read it. This takes the time to read as many documents as are left out.
+    /// A lazy view finds them when it is updated. A document is skipped until it changes, or until a program that can
+    /// read it updates the view. The cost is linear in the result.
     ///
     /// # Errors
     ///

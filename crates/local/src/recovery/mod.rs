@@ -1,7 +1,7 @@
-//! Saving what can be read of a damaged database.
+//! Offline recovery of a damaged database.
 //!
-//! The store makes a new file of all rows that match their checksums, whatever is damaged around them. Here that is made a database
-//! again ([`repair`]): documents that are not whole are taken out, and indexes are left to be built anew.
+//! The store salvages all rows that match their checksums into a new file. [`repair`] then restores the invariants of a
+//! database: it removes incomplete documents, and drops the indexes so that they are rebuilt.
 
 mod repair;
 
@@ -26,65 +26,65 @@ const UNFINISHED: Mark<'_> = Mark {
     key: UNFINISHED_RECOVERY_KEY,
 };
 
-/// How many ids are in the text of what was lost.
+/// The number of lost ids that the report prints.
 const SHOWN_MAX: usize = 10;
 
-/// What came of [`Storage::recover_database`].
+/// The report of [`Storage::recover_database`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[allow(clippy::struct_excessive_bools)] // each is a doubt of its own
+#[allow(clippy::struct_excessive_bools)] // they are independent
 pub struct RecoveredDatabase {
     /// The name of the database.
     pub database: String,
-    /// Where the damaged file is now. It is as it was.
+    /// The new path of the damaged file, whose contents are unchanged.
     pub damaged_file: PathBuf,
     /// The collections, in the order of their names.
     pub collections: Vec<RecoveredCollection>,
-    /// How many entries of the key-value store were saved.
+    /// The number of recovered key-value entries.
     pub keys: u64,
-    /// How many were found that are damaged.
+    /// The number of entries that were found damaged.
     pub lost_keys: u64,
-    /// Whether others may be missing.
+    /// Whether more entries may be missing.
     pub lacks_keys: bool,
-    /// How many rows were left out, because it is lost to which collection or view they belonged.
+    /// The number of rows that were dropped because their collection or view is unknown.
     pub nameless: u64,
-    /// Whether it is lost what was deleted or changed last: deleted documents may be there again, and former revisions of others.
+    /// Whether deleted documents or old revisions may have reappeared.
     pub is_uncertain: bool,
-    /// Whether what was written last before a crash may be missing: it is in the log, and it is lost where the file ended in that.
+    /// Whether the last writes before a crash may be missing, because the file's WAL position is lost.
     pub lacks_log: bool,
-    /// Whether an earlier recovery was interrupted. What that found to be lost may not be told here.
+    /// Whether an earlier recovery was interrupted. This report may then omit its losses.
     pub was_interrupted: bool,
 }
 
-/// What is left of the documents of a collection.
+/// The recovery report of one collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RecoveredCollection {
     /// The name.
     pub name: CollectionName,
-    /// How many documents were saved.
+    /// The number of recovered documents.
     pub documents: u64,
-    /// How many are known to be lost: what is left of them is damaged, or a view knows them.
+    /// The number of documents known to be lost: their rows are damaged, or a view references them.
     pub lost_count: u64,
     /// The ids of these, up to 10,000.
     pub lost: Vec<DocumentId>,
-    /// Where others may be missing: behind the first id, up to the second.
+    /// The id ranges in which more may be missing: after the first id, up to the second.
     pub gaps: Vec<(Option<DocumentId>, Option<DocumentId>)>,
 }
 
 impl Storage {
-    /// Makes a new file of a database, with all that can be read of the damaged one, also if that does not open.
+    /// Rebuilds a database from the readable parts of its damaged file, even if that file does not open.
     ///
-    /// The storage must not be open. The damaged file gets another name and stays as it is. Views are built anew when the database is
-    /// opened. `docs/operations/damage.md` shows the steps.
+    /// The storage must be closed. The damaged file is renamed and left unchanged. Views are rebuilt when the database
+    /// is opened. `docs/operations/damage.md` has the steps.
     ///
-    /// It takes the time to read and write all of the database, and the space for a second file.
+    /// It reads and writes the whole database, and needs space for a second file.
     ///
     /// # Errors
     ///
-    /// [`Error::Store`] if there is no such database, if nothing in its file says what is in it, or if the new file cannot be written;
-    /// those of [`open`](Self::open) that are about the folder. Then the damaged file stays where it was. If it is interrupted later, the
-    /// database is refused until it is recovered again.
+    /// [`Error::Store`] if the database does not exist, its table catalog is lost, or the new file cannot be written;
+    /// the folder errors of [`Storage::open`](bonsaidb_local::Storage::open). The damaged file then stays in place.
+    /// After a later interruption, the database does not open until it is recovered again.
     pub fn recover_database(
         mut configuration: StorageConfiguration,
         database: &str,

@@ -1,10 +1,10 @@
-//! Making a database of the rows that were saved of one.
+//! The repair of salvaged rows, which restores these invariants:
 //!
-//! 1. Every document is whole. What is left of others is removed.
-//! 2. Nothing is in the way of new documents: their ids are greater than all that there are.
-//! 3. There are no indexes, nor changes for them to follow: they are made anew when the database is opened.
-//! 4. Until all is done, the database does not open.
-//! 5. The list of executed transactions has all that led to what there is, or begins anew.
+//! 1. Every document is complete. Fragments of others are removed.
+//! 2. The id counters are at least the greatest stored ids.
+//! 3. There are no indexes or change records. They are rebuilt when the database is opened.
+//! 4. The database does not open until the repair is finished.
+//! 5. The transaction log is complete, or starts afresh.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
@@ -26,14 +26,14 @@ use crate::verify::greater_id;
 use crate::views::stored_views;
 use bonsaidb_engine::write::once::OUTCOMES_TABLE;
 
-/// How many rows are changed at once.
+/// The number of row changes per transaction.
 const CHANGES_AT_ONCE: usize = 10_000;
-/// Of how many lost documents the ids are kept.
+/// The limit on reported ids of lost documents.
 const IDS_MAX: usize = 10_000;
 
 const ALL: (Bound<&[u8]>, Bound<&[u8]>) = (Bound::Unbounded, Bound::Unbounded);
 
-/// Repairs a database that was made of saved rows. Returns what is in it, and what is lost.
+/// Repairs a salvaged database, and reports the recovered and the lost data.
 pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<RecoveredDatabase, Error> {
     let snapshot = database.snapshot()?;
     let repair = Repair {
@@ -73,7 +73,7 @@ pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<Recovere
 #[derive(Default)]
 struct Lost {
     ids: BTreeSet<DocumentId>,
-    /// How many there are beside these.
+    /// The number of lost documents beyond `ids`.
     others: u64,
 }
 
@@ -93,14 +93,14 @@ impl Lost {
 
 /// A change of a row in a table.
 enum Change {
-    /// One without a value.
+    /// Inserts a row with an empty value.
     Add(TableId, Vec<u8>),
     Remove(TableId, Vec<u8>),
 }
 
 struct Repair<'a> {
     database: &'a Database,
-    /// The rows as they were saved.
+    /// The salvaged rows, before any repair.
     snapshot: &'a Snapshot,
     salvaged: &'a Salvaged,
 }
@@ -110,7 +110,7 @@ impl Repair<'_> {
         self.snapshot.find_table(name, Scope::Replicated)
     }
 
-    /// Calls `look` with the rows of a table, and makes the changes that it adds to a list, many at once.
+    /// Calls `visit` with each row of a table, and applies the changes that it collects in batches.
     fn change(
         &self,
         table: TableId,
@@ -142,7 +142,7 @@ impl Repair<'_> {
         }
     }
 
-    /// Removes the rows of a table that are not `wanted`. Returns how many others there are.
+    /// Removes the unwanted rows of a table. Returns the number of remaining rows.
     fn keep(
         &self,
         table: TableId,
@@ -210,7 +210,7 @@ impl Repair<'_> {
         })
     }
 
-    /// Notes that a document is lost, if it is not there.
+    /// Records a document as lost if it is missing.
     fn note_missing(&self, documents: TableId, id: &[u8], lost: &mut Lost) -> Result<(), Error> {
         if !self.snapshot.visit_value(documents, id, &mut |_| ())? {
             lost.add(id);
@@ -218,7 +218,7 @@ impl Repair<'_> {
         Ok(())
     }
 
-    /// Notes the documents that are lost and that indexes know, as far as these can be read.
+    /// Records the missing documents that readable indexes reference.
     fn note_indexed(
         &self,
         name: &CollectionName,
@@ -226,7 +226,7 @@ impl Repair<'_> {
         lost: &mut Lost,
     ) -> Result<(), Error> {
         if self.salvaged.is_uncertain {
-            return Ok(()); // They may know documents that were deleted.
+            return Ok(()); // They may reference deleted documents.
         }
         let views = stored_views(self.snapshot).unwrap_or_default();
         for view in views.iter().filter(|view| view.name.collection == *name) {
@@ -241,7 +241,7 @@ impl Repair<'_> {
         Ok(())
     }
 
-    /// Whether a document has the contents of its revision. Pieces of them may be missing, or those of another one.
+    /// Whether a document matches its revision hash. Chunks may be missing, or belong to another revision.
     fn is_whole(&self, packing: &Packing, id: &[u8], value: &[u8]) -> Result<bool, Error> {
         let document = packed::document(self.snapshot, packing, value, DocumentId::try_from(id)?);
         match document {
@@ -254,7 +254,7 @@ impl Repair<'_> {
         }
     }
 
-    /// Sees to it that no new document is given the id of one that is there.
+    /// Advances the id counter past all stored documents.
     fn raise_greatest_id(&self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
         let Some((_, greatest)) = greater_id(self.snapshot, name, documents)? else {
             return Ok(());
@@ -267,7 +267,7 @@ impl Repair<'_> {
         Ok(())
     }
 
-    /// Removes keys that cannot be read, and sees to it that the others expire. Returns how many of both there are.
+    /// Removes unreadable entries, and rebuilds missing expiration rows. Returns the numbers of kept and lost entries.
     fn keys(&self) -> Result<(u64, u64), Error> {
         let (Some(keys), Some(expirations)) = (self.find(KEYS_TABLE), self.find(EXPIRATIONS_TABLE))
         else {
@@ -301,11 +301,11 @@ impl Repair<'_> {
         Ok((kept, lost))
     }
 
-    /// Removes the records of transactions, and what was there before them, so that all who follow them compare what they have with what there is. No client waits for
-    /// the outcome of a write now.
+    /// Drops the transaction log and the history, which makes change-feed readers resynchronize. Drops the idempotency
+    /// records too, since no client is retrying now.
     fn drop_records(&self) -> Result<(), Error> {
         if let Some(transactions) = self.find(TRANSACTIONS_TABLE) {
-            // Also those who have seen the last one lack a record then.
+            // Consume one id, so that readers that are up to date see a gap too.
             self.database.transact(|plan| {
                 KeyRecord::default().append_to(plan, transactions);
                 Ok::<_, Error>(())
@@ -322,7 +322,7 @@ impl Repair<'_> {
         Ok(())
     }
 
-    /// Removes the mark that there is something left to be done.
+    /// Removes the marker of an unfinished recovery.
     fn finish(&self) -> Result<(), Error> {
         let Some(meta) = self.find(UNFINISHED.table) else {
             return Ok(());

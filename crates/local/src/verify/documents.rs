@@ -1,4 +1,4 @@
-//! Documents: whole, of their revision, and with no greater id than the next new one is given.
+//! Integrity checks of documents: revision hashes, chunks and id counters.
 
 use std::ops::{Bound, ControlFlow};
 
@@ -14,11 +14,11 @@ use crate::description::{Description, show_ids};
 use crate::documents::{Packing, contents, packed};
 use crate::user_code;
 
-/// Among how many of the last documents one with a key of the collection's type is looked for.
+/// The number of trailing documents that are searched for a valid primary key.
 const LAST_MAX: usize = 1_000;
 
 impl Check<'_> {
-    /// Checks one collection. What does not match its checksum is known already.
+    /// Checks one collection. The store has already reported checksum failures.
     pub(super) fn collection(&mut self, name: &CollectionName) -> Result<(), Error> {
         let Some(documents) = self
             .snapshot
@@ -70,7 +70,7 @@ impl Check<'_> {
         self.greatest_id(name, documents)
     }
 
-    /// Decodes a document as the type of its collection, if the program has that.
+    /// Decodes a document as the type of its collection, if the schema is registered.
     fn decode(&self, name: &CollectionName, document: &OwnedDocument) -> Result<(), Error> {
         let Some(schematic) = self.schematic else {
             return Ok(());
@@ -80,7 +80,7 @@ impl Check<'_> {
         })
     }
 
-    /// Looks for pieces of long contents that belong to no document.
+    /// Finds orphaned chunks of large documents.
     fn pieces(&mut self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
         let Some(apart) = self
             .snapshot
@@ -118,7 +118,7 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Compares the greatest id that is noted with those of the last documents.
+    /// Compares the id counter with the greatest stored ids.
     fn greatest_id(&mut self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
         if let Some((noted, id)) = greater_id(self.snapshot, name, documents)? {
             let [id, noted] = [&id[..], &noted].map(|id| show_ids(self.snapshot, name, id, 1));
@@ -132,7 +132,7 @@ impl Check<'_> {
     }
 }
 
-/// The greatest id that is noted of a collection, and that of a document if there is one with a greater one.
+/// Returns the id counter of a collection and a stored id that exceeds it, if there is one.
 pub(crate) fn greater_id(
     snapshot: &Snapshot,
     name: &CollectionName,

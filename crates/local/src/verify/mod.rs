@@ -1,8 +1,7 @@
-//! Reading all of a storage or a database, to tell what is wrong with it.
+//! The online integrity check of a storage or a database.
 //!
-//! The store compares pages and values with their checksums. What these say is compared here, in one state: documents with
-//! their revisions and pieces ([`documents`]), views with their documents ([`views`](crate::views)), and all other records
-//! ([`records`]). Without the schema, the functions of views are left out.
+//! The store verifies the checksums of pages and values. This module checks logical consistency in one snapshot:
+//! [`documents`], indexes and the other [`records`]. Without the schema, view functions are not run.
 
 mod documents;
 mod records;
@@ -27,17 +26,17 @@ use crate::shards::{self, Part};
 
 use crate::{Database, DatabaseNonBlocking, Error, Storage};
 
-/// Something that is wrong with a database.
+/// An integrity problem in a database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Problem {
     /// The name of the database.
     pub database: String,
-    /// The collection, if it is about the documents of one.
+    /// The affected collection, if any.
     pub collection: Option<CollectionName>,
-    /// The view, if it is about the index of one. A new version of the view builds another index.
+    /// The affected view, if any. A new version of the view rebuilds its index.
     pub view: Option<ViewName>,
-    /// What is wrong, in words.
+    /// A description for people.
     pub detail: String,
 }
 
@@ -55,7 +54,7 @@ impl Display for Problem {
 }
 
 impl Storage {
-    /// Reads all databases, and returns what is wrong with them: nothing, if all is well. Changes nothing.
+    /// Checks all databases, and returns their problems. Changes nothing.
     ///
     /// A database whose files are missing or cannot be opened is a problem as well. See
     /// [`Database::verify`] for what is checked of the others. `docs/operations/damage.md` says what to do.
@@ -94,16 +93,15 @@ impl Storage {
 }
 
 impl Database {
-    /// Reads all of the database from the disk, and returns what is wrong: nothing, if all is well. Changes
-    /// nothing.
+    /// Reads the whole database from disk, and returns its problems. Changes nothing.
     ///
-    /// Every page that holds data and every stored value is compared with its checksum; documents with their revisions; what is in
-    /// views with what documents emitted, and with what the functions of the views make of them now; partial reductions with what
-    /// they are of; keys with the times at which they expire.
+    /// It checks data pages and values against their checksums, documents against their revisions, view entries against
+    /// the recorded and the recomputed mappings, reduce trees against their entries, and key-value entries against the
+    /// expiration index.
     ///
-    /// Reads and writes go on meanwhile. It takes the time to read the whole file, and to map every document for each view.
-    /// [`on_verification_progress`](crate::config::Builder::on_verification_progress) tells how far it is. What is checked
-    /// without it, when data is read, is in `docs/operations/damage.md`.
+    /// Reads and writes continue meanwhile. It reads the whole file, and maps every document for each view. Progress
+    /// goes to [`on_verification_progress`](crate::config::Builder::on_verification_progress).
+    /// `docs/operations/damage.md` lists the checks that ordinary reads make.
     ///
     /// # Errors
     ///
@@ -131,10 +129,10 @@ fn check_permission(handle: &impl HasSession, database: &str) -> Result<(), Erro
     Ok(needs.check(handle.session(), database)?)
 }
 
-/// After how many rows the listener is told.
+/// The number of rows between progress reports.
 const ROWS_TOLD: u64 = 1 << 14;
 
-/// One state of a database while it is checked.
+/// The check of one snapshot.
 struct Check<'a> {
     database: &'a str,
     snapshot: &'a Snapshot,
@@ -175,7 +173,7 @@ fn verify(
     for problem in found.problems {
         check.add_stored(problem);
     }
-    // A replica that waits for its first copy has views, and no documents.
+    // A replica that awaits its first snapshot has views, but no documents.
     if !stored.is_replicated()
         || snapshot
             .tables()
@@ -209,7 +207,7 @@ impl Check<'_> {
         self.go_on(None, None, checked)
     }
 
-    /// Goes on behind something that cannot be read, and takes note of that unless the store has.
+    /// Records a read error as a problem, unless the store has reported it. Fails only if the check must stop.
     fn go_on(
         &mut self,
         collection: Option<&CollectionName>,
@@ -245,7 +243,7 @@ impl Check<'_> {
         });
     }
 
-    /// Takes note of rows that were read. Fails if no more are to be.
+    /// Counts rows and reports progress. Fails if the check was cancelled.
     fn read(&mut self, rows: u64) -> Result<(), Error> {
         let before = self.rows;
         self.rows += rows;
@@ -260,7 +258,7 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Adds what the store has found.
+    /// Adds a problem that the store found.
     fn add_stored(&mut self, problem: store::Problem) {
         let table = problem.table.as_deref().unwrap_or_default();
         // `kind/collection` or `kind/view/generation`

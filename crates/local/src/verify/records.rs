@@ -1,4 +1,4 @@
-//! What a database has beside documents and views: keys, outcomes of writes, executed transactions, changes.
+//! Integrity checks of the key-value store, idempotency records, transaction log and change records.
 
 use bonsaidb_engine::tables::{changes_name, collection_of};
 use bonsaidb_store::{Scope, Snapshot, TableId};
@@ -45,7 +45,7 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Takes note of a record that is not what was written. What does not match its checksum is known already.
+    /// Records a malformed row as a problem. The store has already reported checksum failures.
     fn note(&mut self, checked: Result<(), Error>) -> Result<(), Error> {
         match checked {
             Err(Error::Damaged { what }) => {

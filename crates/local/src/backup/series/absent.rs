@@ -1,4 +1,4 @@
-//! The stand-in for backup keys without the feature `encryption`.
+//! The no-op keyring of builds without the feature `encryption`.
 
 use super::archive::{Damage, Name};
 use crate::backup::location::Objects;
@@ -7,7 +7,7 @@ use crate::{Error, Storage};
 #[derive(Default)]
 pub(super) struct Keys;
 
-#[allow(clippy::unused_self, clippy::unnecessary_wraps)] // as the other one
+#[allow(clippy::unused_self, clippy::unnecessary_wraps)] // mirrors the real keyring
 impl Keys {
     pub fn open(_: &dyn Objects, _: &Storage) -> Result<Self, Error> {
         Ok(Self)

@@ -1,7 +1,7 @@
-//! Adding a backup to a series.
+//! The writer of one incremental backup.
 //!
-//! A database that the last backup has gets a run of what has changed since one of its runs. If that is not known, or there are many runs of
-//! about the same length as all there is, it gets one of everything.
+//! Each database gets a sorted run of its changes since an earlier run. Runs of similar size are replaced by one, as in
+//! size-tiered compaction. If the changes are unknown, or no run remains, the whole database is copied.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,9 +24,9 @@ use crate::config::{BackupProgress, ProgressReporter};
 use crate::transactions::retention;
 use crate::{Error, Storage};
 
-/// So many runs of about the same length are replaced by one. So there are few, and each change is copied a few times.
+/// The number of similar-sized runs that one run replaces. It bounds both the run count and the write amplification.
 const ALIKE: usize = 8;
-/// How many runs a database has. All are read at once when it is restored.
+/// The limit on runs per database. A restore reads all of them at once.
 const RUNS_MAX: usize = 64;
 
 /// Adds a backup of all databases.
@@ -35,13 +35,13 @@ pub(super) fn add(
     archive: Archive<'_>,
     claim: Claim<'_>,
 ) -> Result<Manifest, Error> {
-    // Before the data, so that no deleted database gets the id of the next one of its name.
+    // Read the catalog before the data, so that a deleted database never gets the id of its successor.
     let listed = storage.listed().ok();
     let (databases, elsewhere) = Source::list(storage)?;
     let listed = listed.filter(|_| storage.is_node() || !elsewhere.is_empty());
     let ids = listed.map(|listed| listed.into_iter().map(|(id, one)| (one.name, id)).collect());
     let backups = archive.backups()?;
-    // Of those that cannot be read, nothing is known.
+    // Unreadable backups cannot serve as a base.
     let mut readable = backups.iter().rev();
     let last = readable.find_map(|number| Manifest::load(archive, *number).ok());
 
@@ -100,19 +100,19 @@ pub(super) fn add(
     adding.missing.check().map(|()| manifest)
 }
 
-/// A backup that is being added.
+/// The state of a backup in progress.
 struct Adding<'a> {
     archive: Archive<'a>,
     additions: Additions<'a>,
-    /// What the series is called.
+    /// The id of the repository.
     series: String,
-    /// Whether the last backup is encrypted with the same key. What another one is for, or none, does not stay in use.
+    /// Whether the last backup has the same encryption key. Otherwise none of its objects are reused.
     has_same_key: bool,
     missing: Missing,
 }
 
 impl Adding<'_> {
-    /// Copies a database, given what the last backup has under its name.
+    /// Copies a database. `last` is the database of the same name in the last backup.
     fn copy(
         &mut self,
         source: &Source,
@@ -130,7 +130,7 @@ impl Adding<'_> {
                 ))
             })
             .collect::<Result<BTreeMap<_, _>, Error>>()?;
-        // All are looked at, also when one is not whole: what is there of them need not be stored again.
+        // Visit all runs, even after an incomplete one, so that their objects are deduplicated.
         let runs = last.iter().flat_map(|last| &last.runs);
         let are_whole = runs.filter(|run| !self.additions.recognize(run)).count() == 0;
         // Another database may have had the name.
@@ -166,7 +166,7 @@ impl Adding<'_> {
         }
         let damaged = damaged.finish(transaction)?;
         let history = history::copy(source, &mut self.additions, &mut self.missing)?;
-        // Without a mark, the next backup looks at everything again. A storage that is read-only makes none.
+        // Without a mark, the next backup reads everything again. A read-only storage cannot write one.
         let make_mark = |_| marks::make(source.data(), snapshot, &self.series, former).ok();
         Ok(StoredDatabase {
             name: source.name().to_owned(),
@@ -183,8 +183,7 @@ impl Adding<'_> {
         })
     }
 
-    /// Returns how many runs of the last backup stay, and the keys of what has changed after them. Without these, everything is
-    /// to be copied.
+    /// Returns the number of runs to reuse, and the keys that changed after them. `None` calls for a full copy.
     fn changed(
         &mut self,
         source: &Source,
@@ -196,7 +195,7 @@ impl Adding<'_> {
             let Some(run) = runs.last().filter(|_| kept < RUNS_MAX) else {
                 break;
             };
-            // The record may reach back to the last one alone, or be whole from there on.
+            // The transaction log may be trimmed or damaged before the last run.
             match changed::after(source, run.transaction) {
                 Err(error) if error.is_damaged_value() => damage = Some(error),
                 changed => {
@@ -215,7 +214,7 @@ impl Adding<'_> {
         Ok((0, None))
     }
 
-    /// Adds the keys of what was damaged when the last backup was made. Returns whether there was room.
+    /// Adds the keys that were damaged during the last backup. Returns whether they fit in memory.
     fn add_damaged(&self, last: &StoredDatabase, changed: &mut Changed) -> Result<bool, Error> {
         let Some(run) = &last.damaged else {
             return Ok(true);
@@ -229,7 +228,7 @@ impl Adding<'_> {
         Ok(true)
     }
 
-    /// Returns what the last backup has of a database that cannot be read any more, unless that is damaged as well.
+    /// Returns the last backup's copy of an unreadable database, unless that copy is damaged too.
     fn take_over(&mut self, last: &StoredDatabase) -> Result<Option<StoredDatabase>, Error> {
         if self.has_same_key {
             return Ok(Some(last.clone()));
@@ -240,7 +239,7 @@ impl Adding<'_> {
         }
     }
 
-    /// Copies a database of the last backup.
+    /// Rewrites a database of the last backup with the current key.
     fn copy_again(&mut self, last: &StoredDatabase) -> Result<StoredDatabase, Error> {
         let mut merged = Merged::of(self.archive, &last.runs, last.has_revisions)?;
         let mut run = RunWriter::new(&mut self.additions);
@@ -260,7 +259,7 @@ impl Adding<'_> {
     }
 }
 
-/// How many runs stay if those of about the same length are replaced by one.
+/// Returns the number of runs that remain when trailing runs of similar size are replaced.
 fn few(runs: &[Run]) -> usize {
     let mut few = runs.len();
     while few >= ALIKE && runs[few - ALIKE].bytes / ALIKE as u64 <= runs[few - 1].bytes {

@@ -1,4 +1,4 @@
-//! Storing what a backup has and the location has not.
+//! The deduplicating object writer of an incremental backup.
 
 use std::collections::HashSet;
 
@@ -6,12 +6,12 @@ use super::archive::{Archive, Name};
 use super::run::Run;
 use crate::Error;
 
-/// The objects of a series while a backup is added.
+/// A writer that skips objects which the repository already has.
 pub(super) struct Additions<'a> {
     archive: Archive<'a>,
-    /// Those that were there before. A backup that was interrupted may have left halves.
+    /// The objects that existed before. An interrupted backup may have left partial ones.
     found: HashSet<Name>,
-    /// Those that are known to be whole.
+    /// The objects that are known to be complete.
     whole: HashSet<Name>,
 }
 
@@ -24,7 +24,7 @@ impl<'a> Additions<'a> {
         })
     }
 
-    /// Takes note of a run of a backup, and returns whether all of it is there.
+    /// Trusts the objects of a committed run, and returns whether all of them exist.
     pub fn recognize(&mut self, run: &Run) -> bool {
         let Ok(objects) = run.objects(self.archive) else {
             return false;
@@ -36,7 +36,7 @@ impl<'a> Additions<'a> {
         is_whole
     }
 
-    /// Stores an object, unless it is there.
+    /// Stores an object, unless an intact copy exists.
     pub fn store(&mut self, content: &[u8]) -> Result<Name, Error> {
         let name = self.archive.keys.name(content);
         if !self.whole.contains(&name) {

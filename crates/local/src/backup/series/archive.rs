@@ -1,7 +1,7 @@
-//! The objects of a series of backups.
+//! The content-addressed object store of a backup repository, with compression and encryption.
 //!
-//! 1. An object is named after its content. So it is told whether it is whole, and what is there already is not stored again.
-//! 2. A backup is there when the reference to its [manifest](super::manifest) is, which is stored last.
+//! 1. An object's id is the hash of its content, which gives integrity checks and deduplication.
+//! 2. A backup is committed by the reference to its manifest, which is stored last.
 
 use std::collections::HashSet;
 use std::fmt::{self, Debug, Display};
@@ -19,28 +19,28 @@ use crate::backup::location::{Container, Objects};
 use crate::config::Compression;
 use crate::{Error, compression};
 
-/// What a location has the objects under.
+/// The pseudo-schema and database under which a location holds the repository.
 static SCHEMA: LazyLock<SchemaName> = LazyLock::new(|| SchemaName::new("bonsaidb", "backups"));
 const DATABASE: &str = "series";
 
-/// The container of everything that backups consist of.
+/// The container of all content-addressed objects.
 const OBJECTS: &str = "objects";
 /// The container of references, each under the number of its backup.
 const BACKUPS: &str = "backups";
 
-/// What an object begins with. Its form follows, which are the bits of what was done to the content, in this order.
+/// The prefix of an object. A flag byte follows; compression is applied before encryption.
 const MAGIC: &[u8; 8] = b"BonsaiBk";
 const COMPRESSED: u8 = 1;
 const ENCRYPTED: u8 = 2;
 const HEADER_BYTES: usize = MAGIC.len() + 1;
 
-/// The name of an object.
+/// The content address of an object.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub(super) struct Name(pub [u8; 32]);
 
 impl Name {
-    /// Returns the SHA-256 of the content, which the name is unless that is secret.
+    /// Returns the SHA-256 of the content, which is the id of an unencrypted object.
     pub fn of(content: &[u8]) -> Self {
         Self(Revision::new(content).sha256)
     }
@@ -63,7 +63,7 @@ impl FromStr for Name {
 
     fn from_str(text: &str) -> Result<Self, Damage> {
         let bytes = hex::decode(text).and_then(|bytes| bytes.try_into().ok());
-        // In capital letters it is another object.
+        // An upper-case name belongs to a foreign object.
         let name = bytes.map(Self).filter(|name| name.to_string() == text);
         name.ok_or(Damage::Changed)
     }
@@ -83,7 +83,7 @@ impl TryFrom<String> for Name {
     }
 }
 
-/// Why the content of an object cannot be used.
+/// The reason that an object is unreadable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Damage {
     #[error("it is damaged")]
@@ -102,13 +102,12 @@ pub(super) enum Damage {
 }
 
 impl Damage {
-    /// Whether the objects of a backup are damaged or missing, by an error of it. If not, they may be there the next time: the location has
-    /// failed, or a key is not there.
+    /// Whether the error is permanent: an object is damaged or missing. A failed location or a missing key may recover.
     pub fn has_caused(error: &Error) -> bool {
         matches!(Self::of(error), Some(Self::Changed | Self::Missing))
     }
 
-    /// Whether an error is that an object is encrypted for a vault key that is not there.
+    /// Whether the error is a missing vault key.
     pub fn is_missing_key(error: &Error) -> bool {
         Self::of(error) == Some(&Self::NoKey)
     }
@@ -121,7 +120,7 @@ impl Damage {
     }
 }
 
-/// The objects of one series.
+/// The objects of one repository.
 #[derive(Clone, Copy)]
 pub(super) struct Archive<'a> {
     pub objects: &'a dyn Objects,
@@ -129,7 +128,7 @@ pub(super) struct Archive<'a> {
 }
 
 impl Archive<'_> {
-    /// Stores what has the [name](Keys::name) of its content.
+    /// Stores `content`, whose id must be `name`.
     pub fn store(&self, name: Name, content: &[u8]) -> Result<(), Error> {
         let object = wrap(self.keys, name, content);
         self.objects.store(at(OBJECTS), &name.to_string(), &object)
@@ -139,13 +138,13 @@ impl Archive<'_> {
     pub fn load(&self, name: Name) -> Result<Vec<u8>, Error> {
         match self.objects.load(at(OBJECTS), &name.to_string()) {
             Ok(object) => unwrap(self.keys, name, &object),
-            // Each location has an error of its own for what is not there.
+            // Locations have no common "not found" error.
             Err(_) if !self.names()?.contains(&name) => Err(failed(name, Damage::Missing)),
             Err(error) => Err(error),
         }
     }
 
-    /// Returns the names of all objects that are there, whole or not.
+    /// Lists all objects, including partial ones.
     pub fn names(&self) -> Result<HashSet<Name>, Error> {
         let names = self.objects.stored(at(OBJECTS))?;
         Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
@@ -156,7 +155,7 @@ impl Archive<'_> {
         numbers(self.objects, BACKUPS)
     }
 
-    /// Returns the name of a backup's manifest.
+    /// Returns the id of a backup's manifest.
     pub fn manifest(&self, number: u32) -> Result<Name, Error> {
         let file = name_of(number);
         let name = String::from_utf8(self.objects.load(at(BACKUPS), &file)?);
@@ -166,27 +165,27 @@ impl Archive<'_> {
         name.map_err(|damage| at(BACKUPS).error(&file, damage))
     }
 
-    /// Adds a backup whose objects are all stored.
+    /// Commits a backup whose objects are all stored.
     pub fn add(&self, number: u32, manifest: Name) -> Result<(), Error> {
         let name = manifest.to_string();
         self.objects
             .store_durably(at(BACKUPS), &name_of(number), name.as_bytes())
     }
 
-    /// Removes backups, where the location can.
+    /// Removes backups, if the location supports removal.
     pub fn retain_backups(&self, is_kept: &dyn Fn(u32) -> bool) -> Result<(), Error> {
         let is_kept = |name: &str| number_of(name).is_none_or(is_kept);
         self.objects.retain(at(BACKUPS), &is_kept)
     }
 
-    /// Removes objects, where the location can.
+    /// Removes objects, if the location supports removal.
     pub fn retain_objects(&self, is_kept: &dyn Fn(Name) -> bool) -> Result<(), Error> {
         let is_kept = |name: &str| name.parse().map_or(true, is_kept);
         self.objects.retain(at(OBJECTS), &is_kept)
     }
 }
 
-/// An error of an object whose content cannot be used.
+/// Returns the error for an unreadable object.
 pub(super) fn failed(name: Name, why: impl AnyError) -> Error {
     at(OBJECTS).error(&name.to_string(), why)
 }
@@ -199,7 +198,7 @@ pub(super) fn at(container: &str) -> Container<'_> {
     }
 }
 
-/// Returns the numbers that objects in a container have for names, in order.
+/// Lists the numbered objects of a container, in order.
 pub(super) fn numbers(objects: &dyn Objects, container: &str) -> Result<Vec<u32>, Error> {
     let names = objects.stored(at(container))?;
     let mut numbers = names
@@ -210,18 +209,18 @@ pub(super) fn numbers(objects: &dyn Objects, container: &str) -> Result<Vec<u32>
     Ok(numbers)
 }
 
-/// The name for a number, which sorts as that does.
+/// Formats a number as a sortable name.
 pub(super) fn name_of(number: u32) -> String {
     format!("{number:06}")
 }
 
-/// Returns the number of a name, which is never so great that there is none after it.
+/// Parses a name as a number that has a successor.
 fn number_of(name: &str) -> Option<u32> {
     let number = name.parse().ok().filter(|number| *number < u32::MAX);
     number.filter(|number| name_of(*number) == name)
 }
 
-/// Returns the object for some content.
+/// Compresses and encrypts content into an object.
 fn wrap(keys: &Keys, name: Name, content: &[u8]) -> Vec<u8> {
     let mut object = MAGIC.to_vec();
     object.push(0);
@@ -243,7 +242,7 @@ fn wrap(keys: &Keys, name: Name, content: &[u8]) -> Vec<u8> {
     object
 }
 
-/// Returns the content of an object.
+/// Decodes and verifies an object.
 fn unwrap(keys: &Keys, name: Name, object: &[u8]) -> Result<Vec<u8>, Error> {
     let failed = |damage: Damage| failed(name, damage);
     let Some((&form, rest)) = object.strip_prefix(MAGIC).and_then(<[u8]>::split_first) else {
@@ -262,7 +261,7 @@ fn unwrap(keys: &Keys, name: Name, object: &[u8]) -> Result<Vec<u8>, Error> {
     if form & COMPRESSED != 0 {
         content = decompress(name, &content)?;
     }
-    // What is encrypted is bound to its name, which is a secret's.
+    // An encrypted object has a keyed id, which the AEAD has authenticated.
     if is_encrypted || Name::of(&content) == name {
         Ok(content)
     } else {
@@ -284,7 +283,7 @@ fn decompress(name: Name, bytes: &[u8]) -> Result<Vec<u8>, Error> {
     }
 }
 
-/// What an encrypted object is bound to.
+/// Returns the associated data of an encrypted object.
 fn associated(name: Name, form: u8) -> [u8; 33] {
     let mut bytes = [form; 33];
     bytes[..32].copy_from_slice(&name.0);
@@ -307,7 +306,7 @@ mod tests {
             for place in 0..object.len() {
                 let mut changed = object.clone();
                 changed[place] ^= 1;
-                // Some compressed blocks differ, and their contents do not.
+                // Different compressed blocks can have equal contents.
                 if let Ok(read) = unwrap(&keys, name, &changed) {
                     assert_eq!(read, content);
                 }

@@ -1,4 +1,4 @@
-//! The changes of a database, read from the record of executed transactions.
+//! The keys that changed since an earlier backup, read from the transaction log.
 
 use std::collections::BTreeSet;
 
@@ -12,12 +12,12 @@ use crate::changeset::{KEYS, key_of};
 use crate::keyvalue::row_key_of;
 use crate::transactions;
 
-/// The keys may take one in so many bytes of the memory budget. If there are more, to copy everything does not take much longer.
+/// The keys may use 1/N of the memory budget. Beyond that, a full copy is hardly slower.
 const SHARE: usize = 4;
-/// What a key takes beside its bytes.
+/// The memory overhead of a key.
 const KEY_BYTES: usize = 40;
 
-/// The [keys](crate::changeset) of documents and entries, as many as there is room for.
+/// A memory-bounded set of changeset keys.
 pub(super) struct Changed {
     pub keys: BTreeSet<Vec<u8>>,
     bytes: usize,
@@ -33,7 +33,7 @@ impl Changed {
         }
     }
 
-    /// Adds a key. Returns whether there is room for more.
+    /// Adds a key. Returns whether the set is within its budget.
     pub fn add(&mut self, key: Vec<u8>) -> bool {
         let bytes = KEY_BYTES + key.len();
         if self.keys.insert(key) {
@@ -43,7 +43,7 @@ impl Changed {
         self.bytes <= self.reservation.budget().bytes() / SHARE
     }
 
-    /// Adds what a transaction has changed.
+    /// Adds the keys of one transaction.
     fn add_changes(&mut self, changes: &Changes) -> Result<bool, Error> {
         match changes {
             Changes::Documents(documents) => {
@@ -66,7 +66,7 @@ impl Changed {
     }
 }
 
-/// Returns the keys of all that has changed after a transaction. Nothing if the record does not reach back, or they are too many.
+/// Returns the keys that changed after transaction `id`, or `None` if the log was trimmed or they exceed the budget.
 pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<Changed>, Error> {
     let snapshot = source.snapshot();
     let mut changed = Changed::new(source);
@@ -82,14 +82,14 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<Changed>, Err
             }
         }
     }
-    // These have changed as well, and are recorded when they are written.
+    // Buffered key-value changes are not in the log yet.
     let has_room = source
         .unwritten_keys()
         .all(|row| changed.add(key_of(KEYS, row)));
     Ok(has_room.then_some(changed))
 }
 
-/// Returns the keys of what a transaction has changed, unless its record is damaged or was trimmed.
+/// Returns the keys that one transaction changed, unless its record is damaged or trimmed.
 pub(super) fn by(source: &Source, id: u64) -> Result<Option<Changed>, Error> {
     let table = source.data().transaction_log.table;
     let executed = match transactions::list(source.snapshot(), table, Some(id), Some(1)) {

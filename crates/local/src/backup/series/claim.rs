@@ -1,4 +1,5 @@
-//! The right to add the next backup to a series: only a descendant of the last one has it, and only one storage at a time.
+//! Writer fencing for a backup repository: only a descendant of the last backup may add the next, and only one at a
+//! time.
 //!
 //! Locations have no atomic creation, so concurrent storages are fenced by what they list after writing:
 //!
@@ -40,7 +41,7 @@ impl<'a> Claim<'a> {
             archive
                 .objects
                 .store(at(CLAIMS), &format!("{}-{id}", name_of(number)), &[])?;
-            // In a tie the greater id claims again, so that not both give up.
+            // In a tie, the greater id claims again, so that one of the two succeeds.
             if !matches!(greatest_rival(archive, &id)?, (other, rival) if other == number && rival < id)
             {
                 break;
@@ -64,7 +65,7 @@ impl<'a> Claim<'a> {
         Ok(())
     }
 
-    /// Adds the backup, whose objects are all stored.
+    /// Commits the backup, whose objects are all stored.
     pub fn commit(
         self,
         archive: Archive<'_>,
@@ -74,7 +75,7 @@ impl<'a> Claim<'a> {
         manifest.is_recorded = true;
         let mut name = manifest.store(additions)?;
         self.check(archive)?;
-        // Before the backup is there, so that no crash leaves one that its storage does not know.
+        // Record it before the commit, so that no crash leaves a backup that its storage does not know.
         if record(self.storage, &manifest.series, self.number, name).is_err() {
             manifest.is_recorded = false;
             name = manifest.store(additions)?;
@@ -92,7 +93,7 @@ impl<'a> Claim<'a> {
     }
 }
 
-/// Notes that the storage descends from a backup. The one before it is kept, in case that this one is never added.
+/// Records that the storage descends from a backup. The previous one is retained, in case this one is never committed.
 fn record(storage: &Storage, series: &str, number: u32, name: Name) -> Result<(), Error> {
     Lineage::update(storage, |lineage| {
         let known = lineage.series.entry(series.to_owned()).or_default();
@@ -104,7 +105,7 @@ fn record(storage: &Storage, series: &str, number: u32, name: Name) -> Result<()
     })
 }
 
-/// Lets a storage that was restored from a backup of the series continue it, also if that was not the last one.
+/// Lets a restored storage continue the repository, even if it was restored from an older backup.
 pub(super) fn record_restore(
     storage: &Storage,
     archive: Archive<'_>,
@@ -117,7 +118,7 @@ pub(super) fn record_restore(
     }
 }
 
-/// Fails unless the storage has made the last of `backups`, or was restored from the series when that was the last one.
+/// Fails unless the storage made the last of `backups`, or was restored while that was the last.
 pub(super) fn expect_descendant(
     storage: &Storage,
     archive: Archive<'_>,
@@ -135,16 +136,16 @@ pub(super) fn expect_descendant(
             return Ok(());
         }
         let manifest = match Manifest::load(archive, number) {
-            // The one before it says whose series this is.
+            // The previous backup identifies the owner.
             Err(error) if Damage::has_caused(&error) => continue,
             Err(error) if Damage::is_missing_key(&error) => return Err(foreign_backup()),
             manifest => manifest?,
         };
-        // The folder is an older copy if it knows the series only up to an earlier backup, or another one of this number.
+        // The folder is a stale copy if it knows only earlier backups, or a different one with this number.
         let is_behind = manifest.is_recorded
             && match lineage.series.get(&manifest.series) {
                 Some(known) => known.keys().all(|known| *known <= number),
-                // Or it is from before the series, unless only the file is lost.
+                // It also is if it predates the repository, unless only the lineage file was lost.
                 None => !has_mark(storage, &manifest)?,
             };
         return if manifest.is_of(storage) && !is_behind {
@@ -172,7 +173,7 @@ fn has_mark(storage: &Storage, manifest: &Manifest) -> Result<bool, Error> {
     )
 }
 
-/// Returns the greatest claim of another storage than `id`, or the number 0.
+/// Returns the greatest claim of any storage but `id`, or the number 0.
 fn greatest_rival(archive: Archive<'_>, id: &str) -> Result<(u32, String), Error> {
     let claims = archive.objects.stored(at(CLAIMS))?;
     let rivals = claims

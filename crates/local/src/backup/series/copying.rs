@@ -1,6 +1,6 @@
-//! Copying documents and keys of a database into a run.
+//! The copier of one database's documents and key-value entries into a sorted run.
 //!
-//! What is damaged is passed: the backup has it as the last one has it, if that knows it.
+//! A damaged value is replaced by its copy in the last backup, if there is one.
 
 use bonsaidb_engine::limits::Room;
 use std::collections::BTreeMap;
@@ -20,28 +20,28 @@ use crate::backup::source::{PAGE_BYTES, Source};
 use crate::changeset::{KEYS, State, key_of, split_key};
 use crate::config::{BackupProgress, ProgressReporter};
 
-/// After how many changes the listener is told.
+/// The number of changes between progress reports.
 const TOLD_EVERY: u64 = 10_000;
 
 /// A database that is being copied.
 pub(super) struct Copying<'a, 'b> {
     source: &'a Source,
-    /// What the ids of documents are, by the encoded names of collections.
+    /// The primary key layouts, by encoded collection name.
     collections: &'a BTreeMap<String, KeyLayout>,
     run: RunWriter<'a, 'b>,
     earlier: Earlier<'b>,
     missing: &'a mut Missing,
     reporter: ProgressReporter<BackupProgress>,
     copied: u64,
-    /// The keys of what is damaged, and whether there was room for all of them.
+    /// The keys of damaged values, and whether all of them fit in memory.
     damaged: Changed,
     has_room: bool,
 }
 
-/// What came of it.
+/// The result of copying a database.
 pub(super) struct Copied {
     pub run: Option<Run>,
-    /// The keys of what is damaged, unless they are too many.
+    /// The keys of damaged values, unless they are too many.
     pub damaged: Option<Changed>,
 }
 
@@ -67,7 +67,7 @@ impl<'a, 'b> Copying<'a, 'b> {
         }
     }
 
-    /// Copies what these keys have now, or everything.
+    /// Copies the current values of the changed keys, or everything.
     pub fn copy(mut self, changed: Option<Changed>) -> Result<Copied, Error> {
         match changed {
             Some(changed) => self.copy_changed(changed)?,
@@ -83,7 +83,7 @@ impl<'a, 'b> Copying<'a, 'b> {
 
     fn copy_all(&mut self) -> Result<(), Error> {
         let collections = self.source.collections().into_iter();
-        // Keys begin with the encoded names, which sort otherwise.
+        // Keys begin with the encoded names, which sort differently.
         let collections = collections.map(|collection| (collection.encoded(), collection));
         for (container, collection) in collections.collect::<BTreeMap<_, _>>() {
             self.copy_documents(&container, &collection)?;
@@ -100,7 +100,7 @@ impl<'a, 'b> Copying<'a, 'b> {
         container: &str,
         collection: &CollectionName,
     ) -> Result<(), Error> {
-        // Which documents a damaged page had is not known, so they could not be taken over one by one.
+        // The ids on a damaged page are unknown, so its documents cannot fall back one by one.
         let mut pages = if self.earlier.has_any() {
             self.source.known_documents(collection)?
         } else {
@@ -160,14 +160,14 @@ impl<'a, 'b> Copying<'a, 'b> {
         }
     }
 
-    /// Copies what the last backup has of something that is damaged.
+    /// Copies the last backup's version of a damaged value.
     fn take_over(&mut self, key: &[u8], why: &dyn Display) -> Result<(), Error> {
         self.missing.add(why);
         self.has_room &= self.damaged.add(key.to_vec());
         match self.earlier.find(key, self.collections)? {
             Some(State::Value(value)) => self.push(key, Some(&value)),
             Some(State::Nothing) => self.push(key, None),
-            // A run that is kept may have it.
+            // A reused run may have it.
             Some(State::Damaged) | None => Ok(()),
         }
     }

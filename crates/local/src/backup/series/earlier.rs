@@ -1,6 +1,4 @@
-//! The last backup's copies of documents and keys that are now unreadable.
-//!
-//! The next one keeps some of its runs. What the others have is looked up here.
+//! The fallback for damaged values: a lookup in those runs of the last backup that the new one replaces.
 
 use std::collections::BTreeMap;
 
@@ -12,20 +10,20 @@ use super::run::{Merged, Row, Run};
 use crate::Error;
 use crate::changeset::{State, split_key};
 
-/// The runs that are not kept.
+/// A forward-only cursor over the replaced runs.
 pub(super) struct Earlier<'a> {
     archive: Archive<'a>,
     runs: Vec<Run>,
     has_revisions: bool,
-    /// What the ids of documents are in them, by the encoded names of collections.
+    /// Their primary key layouts, by encoded collection name.
     collections: BTreeMap<String, KeyLayout>,
-    /// Read when something is looked up.
+    /// Opened by the first lookup.
     merged: Option<Merged<'a>>,
     next: Option<Row>,
 }
 
 impl<'a> Earlier<'a> {
-    /// Given what the last backup has, if that is a former state of the database, and how many of its runs are kept.
+    /// `last` must be an ancestor of the database. Its first `kept` runs are reused.
     pub fn new(archive: Archive<'a>, last: Option<&StoredDatabase>, kept: usize) -> Self {
         Self {
             archive,
@@ -37,12 +35,12 @@ impl<'a> Earlier<'a> {
         }
     }
 
-    /// Whether there may be anything.
+    /// Whether a lookup can succeed.
     pub fn has_any(&self) -> bool {
         !self.runs.is_empty()
     }
 
-    /// Returns what there is under a key, which is greater than the one before, or nothing if that is not known.
+    /// Returns the state of a key, if it is known. Keys must ascend from call to call.
     pub fn find(
         &mut self,
         key: &[u8],
@@ -63,7 +61,7 @@ impl<'a> Earlier<'a> {
         Ok(self.next.take_if(|next| next.0 == key).map(|next| next.1))
     }
 
-    /// Goes on to a key, or the one after it.
+    /// Seeks to the first key that is not less than `key`.
     fn advance(&mut self, key: &[u8]) -> Result<(), Error> {
         let merged = match &mut self.merged {
             Some(merged) => merged,

@@ -1,8 +1,7 @@
-//! The history of a database in a backup: with it, what the database had after any transaction can be restored.
+//! The undo history in an incremental backup, for point-in-time restore.
 //!
-//! It is what the [history](crate::transactions::history) of the database was when the backup was made. Its changes are sorted by their keys, as many at once
-//! as there is memory for, and each such part is a run of its own. A value is the number of the transaction, 8 bytes little-endian; and 0
-//! if there was nothing before it, 1 and what there was, or 2 if that was damaged.
+//! The database's before-images are sorted by key in memory-sized batches, and each batch becomes a run. A value is the
+//! transaction id (8 bytes, little-endian) and a tag: 0 for absent, 1 followed by the before-image, or 2 for damaged.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,20 +14,20 @@ use crate::backup::source::Source;
 use crate::changeset::{KEYS, State, key_of};
 use crate::transactions::history;
 
-/// How much is sorted at once.
+/// The size of a sort batch.
 const PART_BYTES: usize = 64 << 20;
-/// What a change takes beside its bytes.
+/// The memory overhead of a change.
 const CHANGE_BYTES: usize = 64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct History {
-    /// The first transaction after which the state is known: that before the first one that was kept.
+    /// The earliest restorable transaction: the one before the first in the history.
     pub since: u64,
-    /// The first one first.
+    /// Oldest first.
     pub runs: Vec<Run>,
 }
 
-/// Copies what there is of a database, or returns nothing if none is kept.
+/// Copies the history of a database, if it keeps one.
 pub(super) fn copy(
     source: &Source,
     additions: &mut Additions<'_>,
@@ -49,7 +48,7 @@ pub(super) fn copy(
         match changes.and_then(|changes| part.push_all(transaction, &changes)) {
             Err(error) if error.is_damaged_value() => {
                 missing.add(&error);
-                // The record says which keys it is about. Without that, no state before is known.
+                // The transaction log names the affected keys. Without it, no earlier state is restorable.
                 if let Some(changed) = changed::by(source, transaction)? {
                     for key in changed.keys {
                         part.push(key, transaction, State::Damaged);
@@ -67,7 +66,7 @@ pub(super) fn copy(
         }
         Ok(())
     })?;
-    // The state has these as they are now. The next transaction writes them.
+    // The backup includes buffered key-value changes, which belong to the next transaction.
     for row in source.unwritten_keys() {
         let key = key_of(KEYS, row);
         match source.stored_entry(row) {
@@ -82,7 +81,7 @@ pub(super) fn copy(
     Ok(Some(copied))
 }
 
-/// Some changes, in the order of the transactions.
+/// A batch of changes, in transaction order.
 #[derive(Default)]
 struct Part {
     changes: Vec<(Vec<u8>, Vec<u8>)>,
@@ -118,7 +117,7 @@ impl Part {
         additions: &mut Additions<'_>,
     ) -> Result<Option<Run>, Error> {
         let mut changes = std::mem::take(self).changes;
-        // Those of one key stay in their order.
+        // The sort is stable, so the changes of one key stay in order.
         changes.sort_by(|(a, _), (b, _)| a.cmp(b));
         let mut run = RunWriter::new(additions);
         for (key, value) in changes {
@@ -128,7 +127,7 @@ impl Part {
     }
 }
 
-/// Returns the transaction of a change, and what there was before it.
+/// Decodes a value into its transaction id and before-image.
 pub(super) fn split(value: &[u8]) -> Option<(u64, State<&[u8]>)> {
     let (transaction, rest) = value.split_first_chunk()?;
     let before = match rest.split_first()? {

@@ -1,4 +1,4 @@
-//! Removing the oldest backups of a series, and what belongs to none.
+//! Backup retention: prunes old backups, and collects unreferenced objects.
 
 use std::collections::HashSet;
 
@@ -7,7 +7,7 @@ use super::archive::{Archive, Name};
 use super::manifest::Manifest;
 use crate::Error;
 
-/// Keeps the last backups, `count` of which can be read. Returns those among them that cannot.
+/// Retains backups from the newest on, until `count` are readable. Returns the unreadable ones among them.
 pub(super) fn keep_last(
     archive: Archive<'_>,
     count: usize,
@@ -26,9 +26,9 @@ pub(super) fn keep_last(
             Err(error) => unreadable.push(UnreadableBackup::new(number, &error)),
         }
     }
-    // In this order, so that there is no backup without its objects.
+    // References go first, so that no backup outlives its objects.
     archive.retain_backups(&|number| number >= first_kept)?;
-    // What the others need is not known.
+    // An unreadable backup may reference any object.
     if unreadable.is_empty() {
         archive.retain_objects(&|name| needed.contains(&name))?;
     }
@@ -36,7 +36,7 @@ pub(super) fn keep_last(
     Ok(unreadable)
 }
 
-/// Adds the names of all objects that a backup consists of.
+/// Adds the ids of all objects that a backup references.
 fn add_needed(archive: Archive<'_>, number: u32, needed: &mut HashSet<Name>) -> Result<(), Error> {
     needed.insert(archive.manifest(number)?);
     for run in Manifest::load(archive, number)?.runs() {

@@ -1,8 +1,8 @@
-//! The keys that the objects of a series are encrypted with.
+//! The encryption keys of a backup repository.
 //!
-//! Each is an object of its own, named by its number: the id of a storage, 8 bytes little-endian, and 32 random bytes, encrypted so that the vault
-//! key of that storage opens them. A new one is made when the last one is not for the present vault key: then that was changed, perhaps
-//! because it got into wrong hands, or the storage is a restored one.
+//! Each key is a numbered object: a storage id (8 bytes, little-endian), and 32 random bytes wrapped with that
+//! storage's vault key. A new key is created if the last one is not wrapped with the current vault key, which happens
+//! after a rotation or a restore.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,16 +19,16 @@ use crate::{Error, Storage, StorageId};
 const KEYS: &str = "keys";
 const KEY_BYTES: usize = 32;
 
-/// What stands before a key where a secret for names is made of it.
+/// The domain separator for deriving the id secret from a key.
 const NAMES: &[u8] = b"names of objects";
 
-/// The keys that could be opened.
+/// The keys that the vault could unwrap.
 #[derive(Default)]
 pub(super) struct Keys {
     opened: Option<MasterKeys>,
-    /// The last one, for what is new.
+    /// The key for new objects.
     last: Option<Last>,
-    /// Why others could not be read, by their numbers. What they are for cannot be read either.
+    /// The errors of unreadable keys, by key number.
     unreadable: BTreeMap<u32, String>,
 }
 
@@ -37,12 +37,12 @@ type Key = (Zeroizing<[u8; KEY_BYTES]>, bool);
 
 struct Last {
     number: u32,
-    /// What names are made with, so that they tell nothing of the contents.
+    /// Keys the object ids, so that they reveal nothing about the contents.
     secret: Zeroizing<[u8; KEY_BYTES]>,
 }
 
 impl Keys {
-    /// Reads those that the vault of a storage opens.
+    /// Loads the keys that the storage's vault can unwrap.
     pub fn open(objects: &dyn Objects, storage: &Storage) -> Result<Self, Error> {
         let mut found = Self::default();
         let Some(vault) = storage.state.vault.as_ref() else {
@@ -63,7 +63,7 @@ impl Keys {
         Ok(found)
     }
 
-    /// Sees to it that what is new is encrypted if it is in the storage, unless it is to be `plain`.
+    /// Selects or creates the key for new objects, if the storage is encrypted and `is_plain` is false.
     pub fn prepare(
         &mut self,
         objects: &dyn Objects,
@@ -107,17 +107,17 @@ impl Keys {
         self.last = Some(Last { number, secret });
     }
 
-    /// Whether what is new is encrypted.
+    /// Whether new objects are encrypted.
     pub fn are_used(&self) -> bool {
         self.last.is_some()
     }
 
-    /// The number of the key for what is new.
+    /// The number of the key for new objects.
     pub fn number(&self) -> Option<u32> {
         self.last.as_ref().map(|last| last.number)
     }
 
-    /// Returns the name of an object with this content.
+    /// Returns the id of an object with this content.
     pub fn name(&self, content: &[u8]) -> Name {
         let name = Name::of(content);
         match &self.last {
@@ -126,7 +126,7 @@ impl Keys {
         }
     }
 
-    /// Encrypts what `bytes` has from `start` on.
+    /// Encrypts `bytes[start..]` in place.
     pub fn encrypt(&self, associated: &[u8], bytes: &mut Vec<u8>, start: usize) {
         if let Some(keys) = &self.opened {
             keys.encrypt(associated, bytes, start);
@@ -146,7 +146,7 @@ impl Keys {
     }
 }
 
-/// Returns a key, unless the vault does not open it.
+/// Loads a key, or returns `None` if the vault cannot unwrap it.
 fn read(objects: &dyn Objects, vault: &Vault, number: u32) -> Result<Option<Key>, Error> {
     let object = objects.load(at(KEYS), &name_of(number))?;
     let Some((id, encrypted)) = object.split_first_chunk() else {

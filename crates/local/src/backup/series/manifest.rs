@@ -1,4 +1,4 @@
-//! The manifest of a backup: what it has, in JSON.
+//! The JSON manifest of an incremental backup: its databases and their runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -19,16 +19,16 @@ use crate::{Error, shards};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Manifest {
     pub number: u32,
-    /// A random text, the same in all backups of a series.
+    /// The random id of the repository.
     #[serde(default)]
     pub series: String,
-    /// The id of the storage that it is of.
+    /// The id of the source storage.
     #[serde(default)]
     pub storage: String,
-    /// The [epoch](crate::Storage::epoch) of that storage.
+    /// The epoch of that storage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
-    /// Whether the storage has noted the backup in its [lineage](crate::backup::lineage). A read-only one, or one on a full disk, cannot.
+    /// Whether the storage recorded the backup in its lineage. It cannot if it is read-only or its disk is full.
     #[serde(default)]
     pub is_recorded: bool,
     /// In milliseconds since 1970.
@@ -37,10 +37,10 @@ pub(super) struct Manifest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<u32>,
     pub databases: Vec<StoredDatabase>,
-    /// The databases and shards that were on other nodes, by their names on the list.
+    /// The catalog names of the databases and shards that were on other nodes.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub elsewhere: BTreeSet<String>,
-    /// The id of each name on the list of a cluster. A database that is created again gets another one.
+    /// The catalog id of each database of a cluster. A recreated database gets a new one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ids: Option<BTreeMap<String, u64>>,
 }
@@ -50,11 +50,11 @@ pub(super) struct Manifest {
 pub(super) struct StoredDatabase {
     pub name: String,
     pub schema: SchemaName,
-    /// What the ids of documents are, by the encoded names of collections.
+    /// The primary key layouts, by encoded collection name.
     pub collections: BTreeMap<String, KeyLayout>,
-    /// What the database has is what remains of these, the first one first.
+    /// The runs, oldest first. Merging them gives the contents of the database.
     pub runs: Vec<Run>,
-    /// Whether the value of a document in these begins with its revision number, varint.
+    /// Whether document values begin with their revision number, as a varint.
     #[serde(default)]
     pub has_revisions: bool,
     /// Whether its file was encrypted. Earlier formats do not say.
@@ -63,14 +63,14 @@ pub(super) struct StoredDatabase {
     /// The id counters of the collections.
     #[serde(default)]
     pub counters: Vec<IdCounters>,
-    /// The last transaction that is in it.
+    /// The last included transaction.
     pub transaction: u64,
-    /// What there was before, if that was kept.
+    /// The undo history, if the storage keeps one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<History>,
-    /// What a [successor](super::marks) of this state has.
+    /// The [mark](super::marks) that successors of this state have.
     pub mark: Option<String>,
-    /// The keys of what could not be read, without values. The next backup looks at them again.
+    /// The keys of unreadable values. The next backup retries them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub damaged: Option<Run>,
 }
@@ -82,7 +82,7 @@ impl StoredDatabase {
         (since.unwrap_or(self.transaction)..=self.transaction).contains(&transaction)
     }
 
-    /// All that is stored of it.
+    /// Returns the runs of data, history and damaged keys.
     pub fn all_runs(&self) -> impl Iterator<Item = &Run> {
         let history = self.history.iter().flat_map(|history| &history.runs);
         self.runs.iter().chain(history).chain(&self.damaged)
@@ -93,18 +93,18 @@ impl Manifest {
     pub fn load(archive: Archive<'_>, number: u32) -> Result<Self, Error> {
         let name = archive.manifest(number)?;
         let manifest = serde_json::from_slice::<Self>(&archive.load(name)?);
-        // It is what was written.
+        // The hash matched, so a parse error means a newer format.
         let mut manifest = manifest.map_err(|_| failed(name, Damage::Later))?;
         for database in &mut manifest.databases {
             database.is_encrypted.get_or_insert(manifest.key.is_some());
         }
         if manifest.number != number {
-            return Err(failed(name, Damage::Changed)); // References were exchanged.
+            return Err(failed(name, Damage::Changed)); // Two references were swapped.
         }
         Ok(manifest)
     }
 
-    /// Stores it as an object, and returns its name.
+    /// Stores the manifest, and returns its id.
     pub fn store(&self, additions: &mut Additions<'_>) -> Result<Name, Error> {
         additions.store(&serde_json::to_vec(self).map_err(std::io::Error::from)?)
     }
@@ -120,7 +120,7 @@ impl Manifest {
         self.databases.iter().flat_map(StoredDatabase::all_runs)
     }
 
-    /// Whether it was made by the storage in this folder, in any of its states. Earlier formats say less.
+    /// Whether this storage made the backup, in any of its states. Earlier formats lack these fields.
     pub fn is_of(&self, storage: &Storage) -> bool {
         (self.storage.is_empty() || self.storage == storage.unique_id().to_string())
             && self.epoch.is_none_or(|epoch| epoch == storage.epoch())

@@ -1,9 +1,10 @@
-//! Marks: random texts by which a database is recognized as the successor of a state that was backed up.
+//! Continuity marks: random tokens that prove that a database descends from a backed-up state.
 //!
-//! What has changed since is known by the ids of transactions. But if the folder is replaced by an older copy and goes on from there, other
-//! transactions get the same ids. Such a database lacks the mark, which is written after the state was read.
+//! Changes are found by transaction id. If the folder is replaced by an older copy, other transactions reuse these ids.
+//! Such a database lacks the mark, which is written after the snapshot.
 //!
-//! Each series has a row with two marks: that of its last backup, and that of the one that is being added, which may be interrupted.
+//! Each repository has a row with two marks: that of its last backup, and that of the backup in progress, which may be
+//! interrupted.
 
 use std::io;
 use std::sync::Arc;
@@ -15,17 +16,17 @@ use super::manifest::StoredDatabase;
 use crate::Error;
 use crate::registry::OpenDatabase;
 
-/// The table of the marks: what a series is called in its manifests -> its marks, with a space between them.
+/// Maps a repository id to its marks, separated by a space.
 const MARKS_TABLE: &str = "backups";
 
-/// Returns a new text, for a mark or a series.
+/// Returns a random mark or repository id.
 pub(super) fn random() -> Result<String, Error> {
     let mut random = [0; 16];
     getrandom::fill(&mut random).map_err(|error| Error::Io(io::Error::other(error)))?;
     Ok(hex::encode(&random))
 }
 
-/// Whether a database has been in a state that a backup of the series has.
+/// Whether the snapshot descends from a backed-up state.
 pub(super) fn is_successor(
     snapshot: &Snapshot,
     series: &str,
@@ -44,15 +45,15 @@ pub(super) fn is_successor(
     }
 }
 
-/// Returns the mark of the state of a snapshot. The next backup finds it after a crash as well, and then everything that the state had. `last`
-/// is what the last backup has, if that is a former state.
+/// Writes and returns the mark of a snapshot, and makes both durable. `last` is the database in the last backup, if
+/// that is an ancestor.
 pub(super) fn make(
     data: &Arc<OpenDatabase>,
     snapshot: &Snapshot,
     series: &str,
     last: Option<&StoredDatabase>,
 ) -> Result<String, Error> {
-    // A backup has keys that are in memory alone. After a crash without the mark, the next one looks at all of them.
+    // The backup includes buffered entries. After a crash without the mark, the next backup reads all entries.
     data.key_value.write_all()?;
     let former = last.and_then(|last| Some((last.mark.clone()?, last.transaction)));
     let mark = match &former {

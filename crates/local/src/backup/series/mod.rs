@@ -1,8 +1,8 @@
-//! Series of backups, each of which has what changed since the ones before.
+//! Incremental backups and point-in-time restore.
 //!
-//! A backup is a [manifest](manifest) with [runs](run) of changes for each database. It shares with others what they have in common,
-//! down to [objects](archive) that are named after their contents. So adding one that was interrupted again stores what is missing, and each can be restored, and
-//! removed, whatever becomes of the others.
+//! A *repository* is the set of backups in one location. A backup is a manifest with sorted runs of changes for each
+//! database. Backups share content-addressed objects, so a retry stores only the missing ones, and each backup can be
+//! restored or removed independently.
 
 mod add;
 mod additions;
@@ -35,10 +35,10 @@ pub use verify::UnreadableBackup;
 use super::{AnyBackupLocation, RestoreOptions};
 use crate::{Error, Storage};
 
-/// Backups of a storage in one place, each of which adds what has changed since the last one.
+/// A repository of incremental backups of one storage.
 ///
-/// The first one copies everything; others take as long as what was changed in between, so one can be made every few minutes. Every
-/// backup is of a moment, and can be restored by itself.
+/// The first backup copies everything. Later ones take time in proportion to the changes, so they can run every few
+/// minutes. Each backup is a snapshot that can be restored by itself.
 ///
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -80,17 +80,17 @@ use crate::{Error, Storage};
 /// # }
 /// ```
 ///
-/// A series takes a place of its own. Only the storage that made the last backup, or one that was restored from the series since, can
-/// [add](Self::add) or [remove](Self::keep_last) backups. Async programs call it
-/// in `tokio::task::spawn_blocking`, with the storage that `AsyncStorage::as_blocking` returns.
+/// A repository needs a location of its own. Only the storage that made the last backup, or one that was restored from
+/// the repository since, can [add](Self::add) or [remove](Self::keep_last) backups. All methods block: async programs
+/// call them in `tokio::task::spawn_blocking`, with `AsyncStorage::as_blocking`.
 ///
 /// # Encryption
 ///
-/// If any database of the storage is encrypted, so are the backups, unless they are to be [plain](Self::plain). The one with users, which always is, counts if
-/// the vault key is elsewhere. They can be read with the vault key
-/// of the storage alone, which has to be [elsewhere](crate::config::StorageConfiguration::vault_key_storage): give the storage that
-/// they are restored into the same `vault_key_storage`. After the vault key was changed, the next backup copies everything; those before it are read with the former key, which stays in that place.
-/// Visible are the number of backups and when they were made, and the sizes of their objects.
+/// If any database is encrypted, so are the backups, unless they are [plain](Self::plain). The admin database, which
+/// always is, counts only with an external vault key. Reading them requires the storage's vault key, which must be
+/// external: give the restored storage the same `vault_key_storage`. After a rotation of the vault key, the next backup
+/// copies everything, and earlier ones need the former key, which stays in the key storage. The number and times of
+/// backups and the sizes of objects remain visible.
 #[derive(Clone, Debug)]
 pub struct BackupSeries<L> {
     storage: Storage,
@@ -98,13 +98,13 @@ pub struct BackupSeries<L> {
     is_plain: bool,
 }
 
-/// A backup of a [series](BackupSeries).
+/// The summary of one backup in [`BackupSeries`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SeriesBackup {
-    /// Greater than those of the backups before it.
+    /// Its number, which is greater than those of earlier backups.
     pub number: u32,
-    /// When it was made.
+    /// Its creation time.
     pub made_at: SystemTime,
     /// The names of the databases in it.
     pub databases: Vec<String>,
@@ -125,7 +125,7 @@ impl From<Manifest> for SeriesBackup {
 }
 
 impl<L: AnyBackupLocation> BackupSeries<L> {
-    /// Returns the series in a place, such as the path of a folder, for a storage. There need not be any backups yet.
+    /// Returns the repository in `location`, such as the path of a folder. It may be empty or missing.
     pub fn new(storage: &Storage, location: L) -> Self {
         Self {
             storage: storage.clone(),
@@ -134,7 +134,7 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
         }
     }
 
-    /// Leaves backups plain that are added from now on, though the storage is encrypted.
+    /// Disables encryption for new backups, even if the storage is encrypted.
     #[must_use]
     pub fn plain(mut self) -> Self {
         self.is_plain = true;
@@ -150,18 +150,21 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
 
     /// Adds a backup of all databases, users, groups and roles included.
     ///
-    /// Each database is copied as it is at one moment, while reads and writes go on. What has changed is known by the record of executed
-    /// transactions. Where that [was trimmed](crate::config::StorageConfiguration::transactions_kept), or a database was restored in between, all is read,
-    /// and stored as far as it is new. After an interruption, call it again: what is stored already is not stored again.
+    /// Each database is copied from one snapshot, while reads and writes continue. Changes are found in the transaction
+    /// log. If that [was trimmed](crate::config::StorageConfiguration::transactions_kept), or a database was restored
+    /// since, everything is read, and only new objects are stored. A retry after an interruption also skips the stored
+    /// objects.
     ///
-    /// A listener for [progress](crate::config::Builder::on_backup_progress) is told how far it is.
+    /// Progress goes to the [listener](crate::config::Builder::on_backup_progress).
     ///
     /// # Errors
     ///
-    /// [`core::Error::Other`](bonsaidb_core::Error) if the last backup is of another storage, or another one adds a backup meanwhile.
-    /// [`Error::Backup`] if the location fails; the backups before are not touched. [`Error::IncompleteBackup`] if something is damaged in the storage:
-    /// there is a backup with everything else, and with damaged documents, keys and databases as the one before has them. They are told of each time, until they are written anew.
-    /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything.
+    /// - [`core::Error::InvalidRequest`](bonsaidb_core::Error) if another storage made the last backup, or adds one
+    ///   meanwhile.
+    /// - [`Error::Backup`] if the location fails. Earlier backups are unaffected.
+    /// - [`Error::IncompleteBackup`] if the storage is damaged. The backup is made, with the previous backup's version
+    ///   of the damaged data. Every backup reports this until that data is rewritten.
+    /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything.
     pub fn add(&self) -> Result<SeriesBackup, Error> {
         let objects = self.location.erased();
         let _turn = self.storage.backup_turn(objects.identity())?;
@@ -181,16 +184,17 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
         Ok(backup)
     }
 
-    /// Fails unless this storage may add to the series: it has made the last backup, or was restored from it, or there is none.
+    /// Checks that this storage may add backups: it made the last one or was restored from it, or there is none.
     ///
     /// # Errors
     ///
-    /// [`core::Error::Other`](bonsaidb_core::Error) if the last backup is of another storage; [`Error::Backup`] if the location fails.
+    /// [`core::Error::InvalidRequest`](bonsaidb_core::Error) if another storage made the last backup; [`Error::Backup`]
+    /// if the location fails.
     pub fn check_lineage(&self) -> Result<(), Error> {
         self.read(|archive| claim::expect_descendant(&self.storage, archive, &archive.backups()?))
     }
 
-    /// Returns the backups that there are, the last one last, and in the place of those that cannot be read, why.
+    /// Lists the backups, oldest first. A backup with an unreadable manifest is an `Err`.
     ///
     /// # Errors
     ///
@@ -227,11 +231,11 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
         self.read(|archive| restore::restore(&self.storage, archive, number, options))
     }
 
-    /// Restores a database as it was after a transaction, under another name: before a deletion that was a mistake, for example. `transaction`
-    /// is an id as [`list_executed_transactions`](bonsaidb_core::connection::Connection::list_executed_transactions) returns them.
+    /// Point-in-time restore: restores a database as of a transaction, under a new name. `transaction` is an id from
+    /// [`list_executed_transactions`](bonsaidb_core::connection::Connection::list_executed_transactions).
     ///
-    /// That is possible for the state of the backup before and each transaction since, if the storage [keeps history](crate::config::StorageConfiguration::keep_history), up to the last
-    /// one in a backup; [add](Self::add) one first if it is not there yet.
+    /// If the storage [keeps history](crate::config::StorageConfiguration::keep_history), each backup covers every
+    /// transaction since the previous one. [Add](Self::add) a backup first to reach newer transactions.
     ///
     /// # Errors
     ///
@@ -243,10 +247,11 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
         })
     }
 
-    /// Reads all backups, and returns those that cannot be restored as a whole: none, if all is well. What they have in common is read once.
+    /// Reads all backups, and returns those that cannot be fully restored. Shared runs are read once.
     ///
-    /// To mend a backup that [is damaged](UnreadableBackup::is_damaged), remove the object that is named, if it is there, and [add](Self::add) another one: that stores again what the storage still
-    /// has of it. Remove nothing of the others, but verify again when the place can be reached, and with the key that they need.
+    /// To repair a [damaged](UnreadableBackup::is_damaged) backup, remove the named object and [add](Self::add) a
+    /// backup, which stores it again if the storage still has its data. For other failures, remove nothing: verify
+    /// again when the location and the key are available.
     ///
     /// # Errors
     ///
@@ -255,11 +260,11 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
         self.read(verify::verify)
     }
 
-    /// Removes all backups but the last `count` that can be read, and what belongs to none of these, such as the remains of one that was interrupted. Does nothing unless
-    /// the location can [remove](crate::BackupLocation::retain) objects.
+    /// Removes all but the last `count` readable backups, and all unreferenced objects. Does nothing unless the
+    /// location can [remove](crate::BackupLocation::retain) objects.
     ///
-    /// Returns those among the last ones that cannot be read. They are kept beside the others, and so are all objects, since it is not known which ones they need, until `count`
-    /// backups have followed. To give one up before, remove its number from `backups` in the place.
+    /// Returns the unreadable backups among the retained ones. They may reference any object, so no object is removed
+    /// until `count` backups have followed them. To drop one earlier, delete its number from `backups` in the location.
     ///
     /// # Errors
     ///

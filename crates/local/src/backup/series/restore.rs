@@ -1,4 +1,4 @@
-//! Restoring a backup of a series.
+//! Restores from incremental backups: of one backup, of several cluster nodes, or to a point in time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,14 +40,15 @@ pub(super) fn restore(
 }
 
 impl<L: AnyBackupLocation> BackupSeries<L> {
-    /// Restores the last backups of this series and of `others`, which other nodes of a cluster have made. Each database and each shard
-    /// comes from the newest one that has it. What had been deleted when the newest of all was made is left out.
+    /// Restores a cluster from the last backups of this repository and of `others`, which other nodes made. Each
+    /// database and shard comes from the newest backup that has it. Databases that were deleted before the newest
+    /// backup are skipped.
     ///
     /// # Errors
     ///
-    /// Those of [`restore_backup`](Self::restore_backup), and [`Error::NoBackup`] if a series is empty.
-    /// [`Error::IncompleteBackup`] if no series has a database that the newest backup knows to be on another node, unless the options
-    /// name what to restore: all others are restored.
+    /// Those of [`restore_backup`](Self::restore_backup), and [`Error::NoBackup`] if a repository is empty.
+    /// [`Error::IncompleteBackup`] if no repository has a database that the newest backup lists on another node, unless
+    /// the options select databases. All others are restored then.
     pub fn restore_together(&self, others: &[Self], options: &RestoreOptions) -> Result<(), Error> {
         let last = |archive: Archive<'_>| {
             Manifest::load(archive, archive.backups()?.pop().ok_or(Error::NoBackup)?)
@@ -110,7 +111,7 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
     }
 }
 
-/// Takes note of databases of which no series has these parts. All are named, since only the first that is missing is told of.
+/// Records the databases whose parts no repository has. Each message names all, since only the first is reported.
 fn add_lacking(parts: &BTreeSet<String>, missing: &mut Missing) {
     let databases = parts.iter().map(|part| shards::name::plain(part));
     let databases = databases.collect::<BTreeSet<_>>();
@@ -134,9 +135,9 @@ pub(super) fn restore_until(
     if listed.iter().any(|listed| listed.name == name) {
         return Err(core::Error::DatabaseNameAlreadyTaken(name.to_owned()).into());
     }
-    // The last one first: the database may have been replaced by an older state, and gone on from there.
+    // Newest first: the database may have been rolled back, and diverged from there.
     let backups = archive.backups()?.into_iter().rev();
-    // One that is damaged is as good as missing.
+    // Damaged backups are skipped.
     let backups = backups.filter_map(|number| Manifest::load(archive, number).ok());
     let databases = backups.flat_map(|backup| backup.databases);
     let plain = shards::name::plain(database);
@@ -147,7 +148,7 @@ pub(super) fn restore_until(
         return Err(refusals::no_history(plain).into());
     }
     let databases = databases.take_while(|one| one.name == database);
-    // What is behind an earlier end is another database of this name, or a state that was given up.
+    // An older backup with a later transaction is of another database of this name, or of an abandoned timeline.
     let mut end = u64::MAX;
     let mut databases = databases.take_while(|one| {
         let is_the_same = (transaction..=end).contains(&one.transaction);
@@ -242,7 +243,7 @@ fn fill(
     Ok(())
 }
 
-/// Refuses documents whose ids would be read as other ones.
+/// Refuses a collection whose primary key type has changed incompatibly.
 fn check_keys(database: &StoredDatabase, schematic: &Schematic) -> Result<(), Error> {
     for collection in schematic.collections() {
         let wanted = schematic.collection_key_layout(collection);

@@ -1,7 +1,7 @@
-//! Runs: sorted [changes](crate::changeset) of a database, cut into objects of some megabytes.
+//! Sorted runs of changes in an incremental backup: writer, reader and merge.
 //!
-//! Where an object ends depends on its last key alone, most of the time. So a stretch that did not change since another run
-//! becomes the same objects, which are there already.
+//! Content-defined chunking cuts a run into objects, by the hash of the last key. An unchanged key range therefore
+//! yields the same objects, which are deduplicated.
 
 use std::vec;
 
@@ -17,26 +17,26 @@ use crate::Error;
 use crate::changeset::{self, Changeset, KEYS, State, split_key};
 use crate::varint;
 
-/// About how long objects are. One of each run is in memory when a backup is read.
+/// The target size of an object. A reader holds one object per run in memory.
 const OBJECT_BYTES: u64 = 1 << 20;
-/// Shorter ones do not end before the last change.
+/// The minimum size of all objects but the last.
 const OBJECT_BYTES_MIN: usize = 64 << 10;
-/// From this length on they end with any key.
+/// The size at which an object ends at any key.
 const OBJECT_BYTES_MAX: usize = 4 << 20;
 
-/// A run that is stored.
+/// The descriptor of a stored run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Run {
-    /// The object with the names of all others, in their order.
+    /// The object that lists the data objects, in order.
     pub list: Name,
     pub changes: u64,
     pub bytes: u64,
-    /// The last transaction that it knows of.
+    /// The last included transaction.
     pub transaction: u64,
 }
 
 impl Run {
-    /// Returns the names of the objects with the changes.
+    /// Returns the ids of the data objects.
     pub fn objects(&self, archive: Archive<'_>) -> Result<Vec<Name>, Error> {
         let list = archive.load(self.list)?;
         let (names, rest) = list.as_chunks::<32>();
@@ -47,7 +47,7 @@ impl Run {
     }
 }
 
-/// Whether an object of a length ends with this change: one in as many as there are in an object of the usual length.
+/// Whether this change is a chunk boundary. The probability is its size divided by the target size.
 fn is_end(length: usize, key: &[u8], value_bytes: usize) -> bool {
     let bytes = (key.len() + value_bytes) as u64;
     let is_chosen = u64::from(crc32fast::hash(key)) * OBJECT_BYTES < bytes << 32;
@@ -93,7 +93,7 @@ impl<'a, 'b> RunWriter<'a, 'b> {
         Ok(())
     }
 
-    /// Ends the run. Returns nothing if there is nothing in it.
+    /// Finishes the run. Returns `None` if it is empty.
     pub fn finish(mut self, transaction: u64) -> Result<Option<Run>, Error> {
         if self.changes == 0 {
             return Ok(None);
@@ -110,7 +110,7 @@ impl<'a, 'b> RunWriter<'a, 'b> {
     }
 }
 
-/// What has become of a key: its value, or nothing if it was deleted.
+/// A key and its value, or `None` for a tombstone.
 pub(super) type Change = (Vec<u8>, Option<Vec<u8>>);
 
 /// Reads the changes of a run, in their order.
@@ -118,11 +118,11 @@ pub(super) struct RunReader<'a> {
     archive: Archive<'a>,
     run: Run,
     objects: vec::IntoIter<Name>,
-    /// The object that is being read, and how much of it was.
+    /// The current object, and the offset in it.
     name: Name,
     object: Vec<u8>,
     read: usize,
-    /// The last key in it.
+    /// The previous key, for prefix decompression.
     key: Vec<u8>,
     changes: u64,
 }
@@ -162,7 +162,7 @@ impl<'a> RunReader<'a> {
         Ok(Some(change))
     }
 
-    /// The error for an object whose changes are none.
+    /// Returns the error for a malformed object.
     fn damaged(&self) -> Error {
         failed(self.name, Damage::Changed)
     }
@@ -181,13 +181,13 @@ pub(super) fn split_document(mut value: &[u8]) -> Option<(u32, &[u8])> {
     Some((u32::try_from(varint::split(&mut value)?).ok()?, value))
 }
 
-/// A key, and what there is under it.
+/// A key and its state.
 pub(super) type Row = (Vec<u8>, State<Vec<u8>>);
 
-/// A run among others.
+/// One input of a merge.
 struct Layer<'a> {
     reader: RunReader<'a>,
-    /// Of a run of [history](super::history), the last transaction that counts, and the last key that was returned.
+    /// For a history run: the target transaction, and the last key returned.
     until: Option<(u64, Vec<u8>)>,
     /// Whether its documents have revision numbers. Those of history and of earlier formats are given 0.
     has_revisions: bool,
@@ -221,7 +221,7 @@ impl<'a> Layer<'a> {
             let Some((transaction, before)) = value.as_deref().and_then(history::split) else {
                 return Err(self.reader.damaged());
             };
-            // Of several transactions that came later, the first one has found what counts.
+            // The first transaction after the target has the right before-image.
             if transaction > *until && *last != key {
                 last.clone_from(&key);
                 self.next = Some((key, before.map(<[u8]>::to_vec)));
@@ -237,14 +237,14 @@ impl<'a> Layer<'a> {
     }
 }
 
-/// What remains of several runs, in the order of the keys.
+/// A merge of runs, in key order.
 pub(super) struct Merged<'a> {
-    /// Where several have a key, the last one counts.
+    /// Later layers override earlier ones.
     layers: Vec<Layer<'a>>,
 }
 
 impl<'a> Merged<'a> {
-    /// Reads what a database has in a backup; with `until`, what it had after that transaction.
+    /// Reads a database of a backup, or with `until` its state after that transaction.
     pub fn new(
         archive: Archive<'a>,
         database: &StoredDatabase,

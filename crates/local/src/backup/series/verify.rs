@@ -1,4 +1,4 @@
-//! Reading the backups of a series, to tell which ones cannot be restored.
+//! Verification of incremental backups: reads every run, and reports the backups that cannot be restored.
 
 use std::collections::HashMap;
 use std::fmt::{self, Display};
@@ -8,16 +8,16 @@ use super::manifest::Manifest;
 use super::run::{Run, RunReader};
 use crate::Error;
 
-/// A backup that cannot be read, or not as a whole.
+/// A backup that is partly or wholly unreadable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub struct UnreadableBackup {
     /// The number of the backup.
     pub number: u32,
-    /// Whether what is stored is damaged or missing, and stays so. If not, the place has failed, or the key of the backup is not there: it may
-    /// be read the next time.
+    /// Whether objects are permanently damaged or missing. Otherwise the location has failed or the key is missing, and
+    /// a retry may succeed.
     pub is_damaged: bool,
-    /// What is wrong, in words: the first thing that was found.
+    /// The first error, as text.
     pub detail: String,
 }
 
@@ -37,7 +37,7 @@ impl Display for UnreadableBackup {
     }
 }
 
-/// What is wrong with runs, by their lists. Backups have most in common.
+/// The result for each run, by its list object. Backups share most runs.
 type Known = HashMap<Name, Result<(), UnreadableBackup>>;
 
 /// Reads all backups.
