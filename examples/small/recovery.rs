@@ -68,7 +68,7 @@ fn damage_and_recover(folder: &Path) -> Result<(), Box<dyn Error>> {
     storage.close()?;
 
     println!("What can be read is saved:");
-    let recovered = Storage::recover_database(configuration(folder)?, "kitchen")?;
+    let recovered = bonsaidb::maintenance::recover_database(configuration(folder)?, "kitchen")?;
     println!("{recovered}");
 
     let storage = Storage::open(configuration(folder)?)?;

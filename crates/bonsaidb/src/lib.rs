@@ -43,7 +43,7 @@
 //! | `embedded` (default) | the module `local`: the database in your process, with the blocking API |
 //! | `local` | all that BonsaiDb 0.5 has with this feature: `embedded`, `backup` and `compat` |
 //! | `compat` | what `core` has in 0.5 besides: the async traits, the derives `Actionable` and `Dispatcher`, `EnumKey` and the deprecated key encodings |
-//! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `async`, `backup-series`, `recovery`, `shards` and both kinds of login |
+//! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `async`, `maintenance`, `shards` and both kinds of login |
 //! | `client` | the module `client`: the same traits over a network |
 //! | `cluster` | `server::cluster`: replication, failover and placement. Turns on `server` |
 //! | `files` | the module `files`: large files in a database |
@@ -51,8 +51,7 @@
 //! | `keystorage-s3` | `keystorage::s3`: vault keys and backups on S3 |
 //! | `async` | the async traits, and async handles of `local` and `files`, on Tokio |
 //! | `backup` | `Storage::backup` and `restore`: full backups |
-//! | `backup-series` | `BackupSeries`: incremental backups and point-in-time restore. Turns on `backup` |
-//! | `recovery` | `Storage::recover_database`: salvaging a damaged database |
+//! | `maintenance` | the module `maintenance`: incremental backups, point-in-time restore, recovery of damaged databases, inspection. Turns on `backup` |
 //! | `shards` | sharded databases |
 //! | `compression` | LZ4 for stored values |
 //! | `encryption` | encryption at rest |
@@ -109,6 +108,8 @@ pub use bonsaidb_files as files;
 pub use bonsaidb_http as http;
 #[cfg(feature = "embedded")]
 pub use bonsaidb_local as local;
+#[cfg(feature = "maintenance")]
+pub use bonsaidb_maintenance as maintenance;
 #[cfg(feature = "server")]
 pub use bonsaidb_server as server;
 

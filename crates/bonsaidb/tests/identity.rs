@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use bonsaidb::core::connection::{ChangesError, Connection, StorageConnection};
 use bonsaidb::core::schema::{Collection, SerializedCollection};
 use bonsaidb::local::config::{Builder, StorageConfiguration};
-use bonsaidb::local::{BackupSeries, Database, Storage};
+use bonsaidb::local::{Database, Storage};
+use bonsaidb::maintenance::BackupSeries;
 use serde::{Deserialize, Serialize};
 use tempfile::{TempDir, tempdir};
 

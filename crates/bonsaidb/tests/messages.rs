@@ -456,7 +456,7 @@ fn files(page: &mut Page, folder: &Path) {
     fs::write(garden.join("data.redb"), bytes).unwrap();
     page.told(
         "It was to be recovered, and nothing was left of it.",
-        Storage::recover_database(StorageConfiguration::new(&storage), "garden"),
+        bonsaidb::maintenance::recover_database(StorageConfiguration::new(&storage), "garden"),
     );
     fs::rename(storage.join("_admin"), &away).unwrap();
     page.told("The list of databases was removed.", open(&storage));

@@ -5,7 +5,8 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-use bonsaidb_local::{BackupPlace, BackupSeries, Error, RestoreOptions, Storage};
+use bonsaidb_local::{BackupPlace, Error, RestoreOptions, Storage};
+use bonsaidb_maintenance::BackupSeries;
 use clap::Subcommand;
 
 /// Commands for a [series of backups](BackupSeries) in a folder.

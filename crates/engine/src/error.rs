@@ -193,7 +193,7 @@ pub enum Error {
     },
     /// The recovery of a database was interrupted.
     #[error(
-        "the recovery of database `{database}` was interrupted: recover it again (`Storage::recover_database`, with the feature `recovery`)"
+        "the recovery of database `{database}` was interrupted: recover it again (`recover_database`, with the feature `maintenance`)"
     )]
     UnfinishedRecovery {
         /// The database.

@@ -1,6 +1,6 @@
 //! The conversion of Pot values and keys to JSON, without their types.
 //!
-//! The module `inspect` of `bonsaidb-local` documents the mapping.
+//! The module `inspect` of `bonsaidb-maintenance` documents the mapping.
 
 use std::collections::HashSet;
 use std::fmt::Display;
@@ -92,6 +92,13 @@ pub fn quote_large_integers(id: &mut Value) {
 pub fn from_key(layout: Option<&core::key::KeyLayout>, key: &[u8]) -> Value {
     let value = layout.and_then(|layout| layout.decode(key).ok());
     value.map_or_else(|| bytes(key), from_value)
+}
+
+/// Converts an encoded id like a key, but with integers beyond 2^53 as strings.
+pub fn from_id(layout: Option<&core::key::KeyLayout>, id: &[u8]) -> Value {
+    let mut id = from_key(layout, id);
+    quote_large_integers(&mut id);
+    id
 }
 
 fn long_number(number: impl Display) -> Value {

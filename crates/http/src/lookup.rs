@@ -10,7 +10,7 @@ use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, ViewName, versions};
 use bonsaidb_core::{Error, serialization};
 use bonsaidb_local::AsyncDatabase;
-use bonsaidb_local::inspect::{Contents, id_json};
+use bonsaidb_maintenance::inspect::{Contents, id_json};
 use serde_json::Value;
 
 use crate::block_in_place::run_cpu_bound;

@@ -13,7 +13,8 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::{
     AsyncLowLevelConnection, AsyncStorageConnection, Connection, HasSchema, Range,
 };
-use bonsaidb_local::{self as local, AsyncStorage, BackupSeries, Watch};
+use bonsaidb_local::{self as local, AsyncStorage, Watch};
+use bonsaidb_maintenance::BackupSeries;
 use bonsaidb_server::internal::lock;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -7,7 +7,7 @@ use crate::sync::lock;
 
 /// The locations in use. No mutex is held during a backup, because locations are user code.
 #[derive(Debug, Default)]
-pub(crate) struct Turns {
+pub struct Turns {
     taken: Mutex<HashSet<String>>,
     ended: Condvar,
     /// Held while the backup lineage is changed.
@@ -15,7 +15,7 @@ pub(crate) struct Turns {
 }
 
 /// Unlocks a location when dropped.
-pub(crate) struct Turn<'a> {
+pub struct Turn<'a> {
     turns: &'a Turns,
     place: String,
 }

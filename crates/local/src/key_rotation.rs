@@ -12,7 +12,7 @@ impl Storage {
     /// Makes another vault key, puts it into its [storage](vault::VaultKeyStorage), and has it open the vault in the place of
     /// the former one. Takes no longer than writing a small file twice.
     ///
-    /// The former key stays in the key storage under another id, since earlier backups of a [series](crate::BackupSeries) and earlier copies of
+    /// The former key stays in the key storage under another id, since earlier incremental backups and earlier copies of
     /// the folder need it. If it got into wrong hands, change the master key as well;
     /// in a cluster, remove the node and join with a new folder.
     ///

@@ -9,11 +9,7 @@
 
 // A feature gates its entry points. The compiler generates no code for what only they reach.
 #![cfg_attr(
-    not(all(
-        feature = "backup-series",
-        feature = "recovery",
-        feature = "replication"
-    )),
+    not(all(feature = "maintenance", feature = "replication")),
     allow(dead_code, unused_imports)
 )]
 
@@ -31,7 +27,9 @@ mod database;
 #[cfg(feature = "async")]
 mod offload;
 
-pub mod inspect;
+#[cfg(feature = "maintenance")]
+#[doc(hidden)]
+pub mod internal;
 
 mod auth;
 #[cfg(feature = "backup")]
@@ -46,8 +44,6 @@ mod key_rotation;
 #[cfg(feature = "password-hashing")]
 mod passwords;
 mod protection;
-#[cfg(feature = "recovery")]
-mod recovery;
 mod registry;
 #[doc(hidden)]
 pub mod replication;
@@ -57,6 +53,7 @@ mod span;
 pub mod statistics;
 mod storage;
 mod storage_id;
+mod unreadable;
 
 #[cfg(feature = "encryption")]
 pub mod vault;
@@ -74,8 +71,6 @@ pub use backup::BackupPlace;
 pub use backup::FileName;
 #[cfg(feature = "backup")]
 pub use backup::{BackupLocation, RestoreOptions};
-#[cfg(feature = "backup-series")]
-pub use backup::{BackupSeries, SeriesBackup, UnreadableBackup};
 pub use bonsaidb_core as core;
 /// Reports the progress of one backup, restore, verification or compaction, and can cancel it.
 ///
@@ -111,14 +106,12 @@ pub use offload::{CpuMeter, run_blocking, with_cpu_meter};
 pub use auth::references::delete_with_references_async;
 #[doc(hidden)]
 pub use auth::{Proof, references::delete_with_references};
-#[cfg(feature = "recovery")]
-pub use recovery::{RecoveredCollection, RecoveredDatabase};
 pub use storage::{Storage, StorageNonBlocking};
 pub use storage_id::StorageId;
+pub use unreadable::UnreadableDocument;
 pub use verify::Problem;
 
 use bonsaidb_engine::{
-    changeset, compression, description, documents, jobs, keyvalue, sort, sync, transactions,
-    user_code, views,
+    changeset, description, documents, jobs, keyvalue, sort, sync, transactions, user_code, views,
 };
 use bonsaidb_store::varint;

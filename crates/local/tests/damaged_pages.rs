@@ -10,7 +10,8 @@ use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::vault::LocalVaultKeyStorage;
-use bonsaidb_local::{BackupSeries, Database, Error, RestoreOptions, Storage};
+use bonsaidb_local::{Database, Error, RestoreOptions, Storage};
+use bonsaidb_maintenance::BackupSeries;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 

@@ -306,39 +306,3 @@ fn turning_it_on_encrypts_databases_that_are_never_used() {
         .unwrap();
     assert_eq!(readable(folder.path()), [""; 0]);
 }
-
-#[cfg(feature = "backup-series")]
-#[test]
-fn a_restored_database_is_encrypted_whatever_the_configuration_says() {
-    use bonsaidb_local::BackupSeries;
-
-    let folder = tempfile::tempdir().unwrap();
-    let with_keys = |name| {
-        configuration(&folder.path().join(name))
-            .vault_key_storage(LocalVaultKeyStorage::new(folder.path().join("keys")).unwrap())
-    };
-    let storage =
-        Storage::open(with_keys("original").default_encryption_key(KeyId::Master)).unwrap();
-    write(
-        &storage.create_database::<Letter>("letters", false).unwrap(),
-        0,
-    );
-    BackupSeries::new(&storage, folder.path().join("backups"))
-        .add()
-        .unwrap();
-    for (name, exists) in [("new", false), ("existing", true)] {
-        let restored = Storage::open(with_keys(name)).unwrap();
-        if exists {
-            restored
-                .create_database::<Letter>("letters", false)
-                .unwrap();
-        }
-        let only = bonsaidb_local::RestoreOptions::default().only("letters");
-        BackupSeries::new(&restored, folder.path().join("backups"))
-            .restore_backup(1, &only)
-            .unwrap();
-        check(&restored.database::<Letter>("letters").unwrap(), 1);
-        restored.close().unwrap();
-        assert_eq!(readable(&folder.path().join(name)), [""; 0], "{name}");
-    }
-}

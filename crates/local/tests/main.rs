@@ -3,8 +3,6 @@
 // These run in a build without features as well.
 mod limited_sessions;
 mod model;
-#[cfg(feature = "recovery")]
-mod recovery;
 #[cfg(not(feature = "shards"))]
 mod without_shards;
 
@@ -28,10 +26,6 @@ mod damage;
 mod damaged_documents;
 #[cfg(feature = "full")]
 mod damaged_pages;
-#[cfg(feature = "full")]
-mod damaged_series;
-#[cfg(feature = "full")]
-mod describing;
 #[cfg(feature = "full")]
 mod duplicates;
 #[cfg(feature = "full")]
@@ -82,8 +76,6 @@ mod reduce;
 mod reduce_law;
 #[cfg(feature = "full")]
 mod repeated_writes;
-#[cfg(feature = "full")]
-mod series;
 #[cfg(feature = "full")]
 mod shards;
 #[cfg(feature = "full")]

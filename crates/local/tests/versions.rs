@@ -150,7 +150,7 @@ fn readers_without_the_program_see_contents_and_version() {
     second::Note { title }.push_into(&db).unwrap();
     drop(db);
     let storage = Storage::open(StorageConfiguration::new(folder.path()).read_only()).unwrap();
-    let database = storage.inspect("default").unwrap();
+    let database = bonsaidb_maintenance::inspect::Inspection::new(&storage, "default").unwrap();
     let collection = &database.collections().unwrap()[0];
     assert_eq!(collection.version, 2);
     assert_eq!(collection.format.as_deref(), Some("pot"));

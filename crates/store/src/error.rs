@@ -77,7 +77,7 @@ pub enum Error {
     /// The structure of the file of a database is damaged.
     #[error(
         "{} is damaged: {detail}. Put it back from a backup, or have what can be read of it saved \
-         (`recover_database`, with the feature `recovery`)",
+         (`recover_database`, with the feature `maintenance`)",
         path.display()
     )]
     Corrupted {
@@ -121,7 +121,7 @@ pub enum Error {
     /// A page is damaged, and none of its values can be read. Other pages are unaffected.
     #[error(
         "a page of database `{database}` is damaged, with its values{keys} in table {table}. Put the file back from a backup, or have the others \
-         saved (`recover_database`, with the feature `recovery`)"
+         saved (`recover_database`, with the feature `maintenance`)"
     )]
     DamagedPage {
         /// The database.

@@ -9,7 +9,7 @@ use crate::Finding;
 use crate::workspace::Package;
 
 /// (package, rank, packages of a lower rank that it knows nothing of)
-const RANKS: [(&str, u8, &[&str]); 25] = [
+const RANKS: [(&str, u8, &[&str]); 26] = [
     ("bonsaidb-macros", 0, &[]),
     ("bonsaidb-pot", 0, &[]),
     ("bonsaidb-store", 0, &[]),
@@ -27,6 +27,7 @@ const RANKS: [(&str, u8, &[&str]); 25] = [
     ("bonsaidb-cluster", 5, &["bonsaidb-wire"]),
     ("bonsaidb-server", 6, &["bonsaidb-store"]),
     ("bonsaidb-http", 7, &["bonsaidb-store"]),
+    ("bonsaidb-maintenance", 5, &["bonsaidb-wire"]),
     ("bonsaidb-keystorage-s3", 5, &["bonsaidb-store"]),
     ("bonsaidb-cli", 8, &["bonsaidb-store"]),
     ("bonsaidb", 9, &["bonsaidb-store"]),

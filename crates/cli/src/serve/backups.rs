@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use bonsaidb_http::HttpExt;
 use bonsaidb_local::cli::parse_time;
-use bonsaidb_local::{self as local, BackupSeries, Storage};
+use bonsaidb_local::{self as local, Storage};
+use bonsaidb_maintenance::BackupSeries;
 use bonsaidb_server::{Error, Server};
 use clap::Args;
 use tokio::sync::oneshot;

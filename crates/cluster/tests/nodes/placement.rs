@@ -326,7 +326,8 @@ fn a_leaving_node_with_the_only_replica_stays_while_it_is_missing() {
 
 #[test]
 fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
-    use bonsaidb_local::{BackupSeries, RestoreOptions};
+    use bonsaidb_local::RestoreOptions;
+    use bonsaidb_maintenance::BackupSeries;
 
     #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
     #[collection(name = "readings")]
@@ -373,7 +374,8 @@ fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
 /// Without the backup of its node, a database was left out and restoring succeeded.
 #[test]
 fn a_combined_restore_reports_a_database_that_no_backup_has() {
-    use bonsaidb_local::{BackupSeries, Error, RestoreOptions};
+    use bonsaidb_local::{Error, RestoreOptions};
+    use bonsaidb_maintenance::BackupSeries;
 
     #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
     #[collection(name = "readings")]
@@ -412,7 +414,8 @@ fn a_combined_restore_reports_a_database_that_no_backup_has() {
 /// The older backup of another node brought back deleted databases, also in the place of new ones of their names.
 #[test]
 fn what_was_deleted_before_the_newest_backup_is_not_restored() {
-    use bonsaidb_local::{BackupSeries, Error, RestoreOptions};
+    use bonsaidb_local::{Error, RestoreOptions};
+    use bonsaidb_maintenance::BackupSeries;
 
     let ([a, b], restored) = (&cluster(Mode::Leader), Machine::new());
     let folder = tempfile::tempdir().unwrap();

@@ -51,7 +51,7 @@ pub fn damaged(collection: &CollectionName, id: &DocumentId) -> String {
 }
 
 /// What to do where a damaged page cannot be written to.
-const REMEDY: &str = "put the folder back from a backup, or have the others saved (`recover_database`, with the feature `recovery`)";
+const REMEDY: &str = "put the folder back from a backup, or have the others saved (`recover_database`, with the feature `maintenance`)";
 
 /// That a document is damaged, and cannot be overwritten.
 pub fn damaged_for_good(collection: &CollectionName, id: &DocumentId) -> String {

@@ -1,5 +1,5 @@
 //! The refusal of a database whose recovery was interrupted: its indexes do not match its documents. Every build checks this, also
-//! one without the feature `recovery`.
+//! one without the feature `maintenance`.
 
 use bonsaidb_store::{Read, Scope, Snapshot};
 

@@ -69,7 +69,7 @@ struct FileStatistics {
 
 impl FileStatistics {
     fn read(storage: &Storage, database: &str, views: Vec<ViewName>) -> Result<Self, local::Error> {
-        let inspection = storage.inspect(database)?;
+        let inspection = bonsaidb_maintenance::inspect::Inspection::new(storage, database)?;
         // A damaged index has no size, and the rest is still described.
         let index_bytes = views
             .iter()

@@ -15,8 +15,8 @@ use bonsaidb_core::permissions::bonsai::{
 };
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
 use bonsaidb_core::transaction::Executed;
-use bonsaidb_local::inspect::Contents;
 use bonsaidb_local::{AsyncDatabase, DatabaseNonBlocking, Subscriber};
+use bonsaidb_maintenance::inspect::Contents;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

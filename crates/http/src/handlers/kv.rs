@@ -9,7 +9,7 @@ use bonsaidb_core::keyvalue::{
     SetCommand, Timestamp, Value,
 };
 use bonsaidb_local::Database;
-use bonsaidb_local::inspect::Contents;
+use bonsaidb_maintenance::inspect::Contents;
 use serde_json::json;
 
 use super::{Problem, Query, RequestContext, Response};

@@ -5,8 +5,8 @@ use std::time::SystemTime;
 use bonsaidb_core::Error;
 use bonsaidb_core::key::KeyEncoding;
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
-use bonsaidb_local::inspect::key_json;
 use bonsaidb_local::statistics::{DatabaseStatistics, Writing};
+use bonsaidb_maintenance::inspect::key_json;
 use serde_json::{Value, json};
 
 use super::{Problem, Query, RequestContext, Response};

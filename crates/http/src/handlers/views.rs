@@ -8,7 +8,7 @@ use bonsaidb_core::connection::{
 };
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::map::Serialized;
-use bonsaidb_local::inspect::{Contents, key_json};
+use bonsaidb_maintenance::inspect::{Contents, key_json};
 use serde_json::{Value, json};
 
 use super::lists::{Item, Items, Pages, Pagination, take_order, take_range};

@@ -17,9 +17,9 @@ use tokio::runtime::Handle;
 #[cfg(feature = "backup")]
 use crate::backup::{AnyBackupLocation, RestoreOptions};
 use crate::config::StorageConfiguration;
-use crate::inspect::UnreadableDocument;
 use crate::offload::offload;
 use crate::statistics::{Health, Statistics};
+use crate::unreadable::UnreadableDocument;
 use crate::{Database, DatabaseNonBlocking, Problem, Storage, StorageNonBlocking};
 
 /// A [`Storage`] for async programs.

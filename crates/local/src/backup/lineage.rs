@@ -21,7 +21,7 @@ const PLAIN_MAX: usize = 1024;
 /// The contents of the file, as JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Lineage {
+pub struct Lineage {
     /// By incremental backup repository id: the numbers and manifest ids of the last backups that this storage descends
     /// from.
     pub series: BTreeMap<String, BTreeMap<u32, String>>,
@@ -35,26 +35,28 @@ pub(super) struct Lineage {
 
 impl Lineage {
     /// Fails unless the storage made this full backup, or was restored from it.
-    pub fn expect_descendant(storage: &Storage, backup: &Contents) -> Result<(), Error> {
+    pub(super) fn expect_descendant(storage: &Storage, backup: &Contents) -> Result<(), Error> {
         let lineage = Self::read(storage)?;
         let descends = match (backup.id, backup.epoch) {
             (Some(id), _) => lineage.plain.contains(&id),
-            (None, Some(epoch)) => epoch == storage.epoch() || lineage.ancestors.contains(&epoch),
+            (None, Some(epoch)) => {
+                epoch == self::epoch(storage) || lineage.ancestors.contains(&epoch)
+            }
             (None, None) => !backup.is_published || lineage.has_published,
         };
         descends.then_some(()).ok_or_else(foreign_backup)
     }
 
     /// Records the id of the next full backup. Returns `None` if the folder cannot be written.
-    pub fn new_id(storage: &Storage) -> Option<u64> {
-        let id = RandomState::new().hash_one(storage.epoch());
+    pub(super) fn new_id(storage: &Storage) -> Option<u64> {
+        let id = RandomState::new().hash_one(self::epoch(storage));
         Self::update(storage, |lineage| lineage.push(id))
             .ok()
             .map(|()| id)
     }
 
     /// Records that a full backup was restored.
-    pub fn add_restored(&mut self, backup: &Contents) {
+    pub(super) fn add_restored(&mut self, backup: &Contents) {
         self.ancestors.extend(backup.epoch);
         self.has_published |= backup.is_published;
         if let Some(id) = backup.id {
@@ -98,15 +100,13 @@ impl Lineage {
     }
 }
 
-impl Storage {
-    /// Returns the epoch of the admin database, which distinguishes this storage from a new one in the same folder.
-    pub(super) fn epoch(&self) -> u64 {
-        self.registry().admin().transaction_log.epoch
-    }
+/// Returns the epoch of the admin database, which distinguishes this storage from a new one in the same folder.
+pub fn epoch(storage: &Storage) -> u64 {
+    storage.registry().admin().transaction_log.epoch
 }
 
 /// The error of a storage that does not descend from the last backup in a location.
-pub(super) fn foreign_backup() -> Error {
+pub fn foreign_backup() -> Error {
     let text = "the last backup in this place is of another storage, or of a later state of this one, and is left as it is: check that the \
         right folder is open, restore that backup first, or choose another place";
     core::Error::invalid_request(text).into()

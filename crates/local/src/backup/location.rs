@@ -216,6 +216,7 @@ impl<L: BackupLocation + ?Sized> AnyBackupLocation for L {
 }
 
 /// A type-erased location, whose errors name the failed operation.
+#[doc(hidden)]
 pub trait Objects: Send + Sync {
     fn store(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error>;
     fn store_durably(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error>;
@@ -229,6 +230,7 @@ pub trait Objects: Send + Sync {
 
 /// A container of a database.
 #[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
 pub struct Container<'a> {
     pub schema: &'a SchemaName,
     pub database: &'a str,

@@ -6,7 +6,7 @@ use crate::Error;
 
 /// The number of skipped documents, entries and databases, and the reason for the first.
 #[derive(Debug, Default)]
-pub(super) struct Missing(Option<(u64, String)>);
+pub struct Missing(Option<(u64, String)>);
 
 impl Missing {
     pub fn add(&mut self, error: &dyn Display) {

@@ -5,19 +5,20 @@
 
 mod file_name;
 mod folder;
-mod lineage;
+#[doc(hidden)]
+pub mod lineage;
 mod list;
 mod loading;
-mod location;
-mod missing;
+pub mod location;
+#[doc(hidden)]
+pub mod missing;
 mod place;
 mod published;
-mod restore;
+pub mod restore;
 mod restore_plain;
 mod selection;
-#[cfg(feature = "backup-series")]
-mod series;
-mod source;
+#[doc(hidden)]
+pub mod source;
 mod state;
 mod write;
 
@@ -28,17 +29,15 @@ pub(crate) use folder::resolved;
 pub use location::{AnyBackupLocation, BackupLocation};
 pub use place::BackupPlace;
 pub use restore::RestoreOptions;
-#[cfg(feature = "backup-series")]
-pub use series::{BackupSeries, SeriesBackup, UnreadableBackup};
 
 use crate::backup_locks::Turn;
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::{Error, Storage};
 
 impl Storage {
-    /// Waits until no other backup is being made to a place.
+    /// Blocks until no other backup uses the location.
     pub(crate) fn backup_turn(&self, place: String) -> Result<Turn<'_>, Error> {
-        // Its databases would stand beside those of the storage.
+        // The backup would mix with the databases.
         if std::path::Path::new(&place) == resolved(&self.registry().path) {
             let text = format!("{place} is the folder of this storage: name another one");
             return Err(bonsaidb_core::Error::invalid_request(text).into());
@@ -46,7 +45,7 @@ impl Storage {
         Ok(self.state.backup_turns.take(place))
     }
 
-    /// Tells programs how far a backup is.
+    /// Returns a reporter for the progress listener.
     pub(crate) fn backup_reporter(&self) -> ProgressReporter<BackupProgress> {
         self.state.configuration.backups.reporter()
     }

@@ -7,11 +7,9 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::hex;
 use bonsaidb_core::key::{KeyKind, KeyLayout};
 use bonsaidb_core::keyvalue::{Timestamp, Value};
-use bonsaidb_core::serialization;
-use bonsaidb_core::shown;
+use bonsaidb_core::{hex, serialization, shown};
 use bonsaidb_engine::tables::split_row_key;
 use serde::{Deserialize, Serialize};
 

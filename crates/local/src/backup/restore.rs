@@ -4,7 +4,6 @@
 //! 2. An existing database is restored in one transaction. A sharded one takes many, so a failure can leave part of the
 //!    data.
 
-use bonsaidb_core::request::Scope;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::sync::Arc;
@@ -12,18 +11,17 @@ use std::sync::Arc;
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand, Timestamp};
+use bonsaidb_core::request::Scope;
 use bonsaidb_core::schema::{Collection, CollectionName, SchemaName, Schematic};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_engine::tables::split_row_key;
-use bonsaidb_engine::write::Write;
-use bonsaidb_engine::write::{IdCounters, Restored};
+use bonsaidb_engine::write::{IdCounters, Restored, Write};
 
 use super::selection::{Selected, select};
 use crate::catalog::StagedDatabase;
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::database_name::check_database_name;
 use crate::keyvalue::Entry;
-
 use crate::shards::{self, Part};
 use crate::{Database, Error, Storage};
 
@@ -73,6 +71,11 @@ pub struct RestoreOptions {
 }
 
 impl RestoreOptions {
+    /// Returns whether [`only`](Self::only) was never called.
+    pub fn selects_all(&self) -> bool {
+        self.only.is_empty()
+    }
+
     /// Restricts the restore to this database. Call it again to add others. A shard name, such as `notes_2of4`, selects
     /// only that shard.
     pub fn only(mut self, database: impl Into<String>) -> Self {
@@ -88,7 +91,8 @@ impl RestoreOptions {
 }
 
 /// A database of a backup.
-pub(super) struct Stored<T> {
+#[doc(hidden)]
+pub struct Stored<T> {
     pub schema: SchemaName,
     pub name: String,
     /// Whether it was encrypted. If so, the restored one is too, whatever the configuration says.
@@ -98,7 +102,8 @@ pub(super) struct Stored<T> {
 }
 
 /// Restores the selected databases. `fill` supplies the data of each.
-pub(super) fn restore_all<T>(
+#[doc(hidden)]
+pub fn restore_all<T>(
     storage: &Storage,
     databases: Vec<Stored<T>>,
     options: &RestoreOptions,
@@ -169,7 +174,8 @@ pub(super) fn restore_all<T>(
 }
 
 /// The batching writer of a database that is being restored.
-pub(super) struct Filling<'a> {
+#[doc(hidden)]
+pub struct Filling<'a> {
     database: &'a Database,
     reporter: &'a mut ProgressReporter<BackupProgress>,
     /// Whether the database is new, and therefore invisible until it is complete.
@@ -182,6 +188,7 @@ pub(super) struct Filling<'a> {
     copied: u64,
 }
 
+#[doc(hidden)]
 impl Filling<'_> {
     pub fn schematic(&self) -> Arc<Schematic> {
         Arc::clone(&self.database.data.schematic)

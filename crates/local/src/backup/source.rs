@@ -23,7 +23,7 @@ use bonsaidb_store::{self as store, Read, Snapshot};
 use super::location::Container;
 use crate::documents::{Documents, List};
 use crate::keyvalue::{Entry, Moment};
-use crate::registry::OpenDatabase;
+use bonsaidb_engine::Engine;
 
 use crate::shards::{self, Part};
 use crate::{Database, Error, Storage};
@@ -32,10 +32,10 @@ use crate::{Database, Error, Storage};
 const AT_ONCE: usize = 64;
 
 /// The approximate size of one read.
-pub(super) const PAGE_BYTES: usize = 1 << 20;
+pub const PAGE_BYTES: usize = 1 << 20;
 
 /// A database and its snapshot.
-pub(super) struct Source {
+pub struct Source {
     /// Dropped before the handle: the last one closes the storage.
     moment: Moment<Entry>,
     taken_at: Timestamp,
@@ -150,7 +150,7 @@ impl Source {
         &self.database.data.schematic.name
     }
 
-    pub fn data(&self) -> &Arc<OpenDatabase> {
+    pub fn data(&self) -> &Arc<Engine> {
         &self.database.data
     }
 

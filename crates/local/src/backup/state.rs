@@ -3,9 +3,10 @@
 //! Length of the JSON, varint ‖ the [counters](IdCounters) as JSON ‖ a [changeset](crate::changeset) from collection and object name to
 //! the revision number, varint, for each document whose number is not 0.
 
-use bonsaidb_engine::write::IdCounters;
 use std::collections::HashMap;
 use std::io;
+
+use bonsaidb_engine::write::IdCounters;
 
 use crate::changeset::{self, Changeset};
 use crate::{Error, varint};

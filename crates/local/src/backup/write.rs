@@ -9,14 +9,13 @@ use super::location::Objects;
 use super::missing::Missing;
 use super::published::{self, KEYS};
 use super::source::{PAGE_BYTES, Source};
-use crate::backup::lineage::Lineage;
+use crate::backup::lineage::{Lineage, epoch};
 use crate::backup::list::{Contents, container_name};
 use crate::backup::location::Container;
 use crate::backup::state;
 use crate::changeset::{Changeset, key_of};
 use crate::config::{BackupProgress, ProgressReporter};
-use crate::shards;
-use crate::{Error, Storage};
+use crate::{Error, Storage, shards};
 
 struct Writer<'a> {
     objects: &'a dyn Objects,
@@ -71,7 +70,7 @@ fn write_all(
     List::of(objects).finish(&Contents {
         is_published: false,
         databases: copied,
-        epoch: Some(storage.epoch()),
+        epoch: Some(epoch(storage)),
         id: Lineage::new_id(storage),
         is_staged,
     })?;

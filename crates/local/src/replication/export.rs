@@ -6,13 +6,13 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::keyvalue::{Numeric, Value as KeyValue};
 use bonsaidb_core::schema::{CollectionName, versions};
 use bonsaidb_core::transaction::{ChangedKey, Changes};
+use bonsaidb_engine::json;
 use bonsaidb_engine::tables::table_name;
 use bonsaidb_store::{Read, Scope, Snapshot};
 use serde_json::{Value, json};
 
 use crate::description::Description;
 use crate::documents::{Packing, packed};
-use crate::inspect::{Contents, id_json};
 use crate::keyvalue::{Entry, KEYS_TABLE, row_key_of};
 use crate::transactions::{self, TRANSACTIONS_TABLE};
 use crate::{Error, Storage};
@@ -81,6 +81,10 @@ impl Storage {
     }
 }
 
+fn contents(bytes: &[u8]) -> Value {
+    json::from_pot(bytes).unwrap_or_else(|| json::bytes(bytes))
+}
+
 fn row(snapshot: &Snapshot, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
     let Some(table) = snapshot.find_table(table, Scope::Replicated) else {
         return Ok(None);
@@ -97,11 +101,11 @@ fn document(
 ) -> Result<Value, Error> {
     let layout = Description::of_stored(snapshot, collection)?.map(|described| described.key);
     let mut line =
-        json!({ "collection": collection.to_string(), "id": id_json(layout.as_ref(), id) });
+        json!({ "collection": collection.to_string(), "id": json::from_id(layout.as_ref(), id) });
     if let Some(stored) = row(snapshot, &table_name(collection), id)? {
         let packing = Packing::to_read(snapshot, collection);
         let document = packed::into_document(snapshot, &packing, stored, id.clone())?;
-        line["contents"] = Contents::read(versions::split(&document.contents).1).json();
+        line["contents"] = contents(versions::split(&document.contents).1);
     } else {
         line["deleted"] = true.into();
     }
@@ -113,7 +117,7 @@ fn key(snapshot: &Snapshot, changed: &ChangedKey) -> Result<Value, Error> {
     let mut line = json!({ "namespace": changed.namespace, "key": changed.key });
     if let Some(stored) = row(snapshot, KEYS_TABLE, &key)? {
         line["value"] = match Entry::decode(&key, &stored)?.value {
-            KeyValue::Bytes(bytes) => Contents::read(&bytes).json(),
+            KeyValue::Bytes(bytes) => contents(&bytes),
             KeyValue::Numeric(Numeric::Integer(number)) => number.into(),
             KeyValue::Numeric(Numeric::UnsignedInteger(number)) => number.into(),
             KeyValue::Numeric(Numeric::Float(number)) => number.into(),

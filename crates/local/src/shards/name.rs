@@ -63,12 +63,12 @@ pub(crate) fn shard(name: &str) -> Option<Part> {
 }
 
 /// The name that users and permissions know.
-pub(crate) fn plain(name: &str) -> &str {
+pub fn plain(name: &str) -> &str {
     split(name).map_or(name, |(database, _)| database)
 }
 
 /// The name on the list of what has this name in backups.
-pub(crate) fn on_list(name: &str) -> &str {
+pub fn on_list(name: &str) -> &str {
     if shard(name).is_some() {
         name
     } else {

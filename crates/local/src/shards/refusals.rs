@@ -54,7 +54,8 @@ pub(crate) fn other_count(database: &str, stored: u16, wanted: u16) -> Error {
     ))
 }
 
-pub(crate) fn no_history(database: &str) -> Error {
+#[doc(hidden)]
+pub fn no_history(database: &str) -> Error {
     refusal(format!(
         "database `{database}` has no state after one transaction, because each shard numbers its own: restore a whole backup"
     ))

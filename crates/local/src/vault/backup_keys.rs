@@ -13,6 +13,7 @@ const PURPOSE: &[u8] = b"BonsaiDb backup keys";
 
 type Plaintext = Zeroizing<Vec<u8>>;
 
+#[doc(hidden)]
 impl Vault {
     pub fn id(&self) -> StorageId {
         self.id

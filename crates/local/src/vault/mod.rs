@@ -63,7 +63,8 @@ fn missing_master_keys(files: &dyn Folder, encrypted: &Path) -> Error {
 
 /// The keys of an open storage.
 #[derive(Debug)]
-pub(crate) struct Vault {
+#[doc(hidden)]
+pub struct Vault {
     /// The folder with the file `master-keys`.
     files: Arc<dyn Folder>,
     id: StorageId,
@@ -75,6 +76,7 @@ pub(crate) struct Vault {
     keys: MasterKeys,
 }
 
+#[doc(hidden)]
 impl Vault {
     /// Opens or creates the vault. Returns `None` for an in-memory storage, or a read-only one without a vault.
     pub fn open(

@@ -133,7 +133,8 @@ impl Check<'_> {
 }
 
 /// Returns the id counter of a collection and a stored id that exceeds it, if there is one.
-pub(crate) fn greater_id(
+#[doc(hidden)]
+pub fn greater_id(
     snapshot: &Snapshot,
     name: &CollectionName,
     documents: TableId,

@@ -18,7 +18,7 @@ use bonsaidb_engine::stored_indexes;
 use bonsaidb_engine::tables::collection_of;
 use bonsaidb_store::{self as store, Snapshot};
 
-pub(crate) use self::documents::greater_id;
+pub use self::documents::greater_id;
 use crate::config::{ProgressListener, ProgressReporter, VerificationProgress};
 use crate::description::show_ids;
 use crate::documents::lost;

@@ -115,8 +115,7 @@ fn a_new_index_is_built_without_a_query_and_is_small() {
     let views = [TicketByProject.view_name(), TicketByReference.view_name()];
     for view in &views {
         wait_until(|| {
-            db.storage()
-                .inspect("default")
+            bonsaidb_maintenance::inspect::Inspection::new(&db.storage(), "default")
                 .unwrap()
                 .documents_behind(view)
                 .unwrap()
@@ -125,10 +124,11 @@ fn a_new_index_is_built_without_a_query_and_is_small() {
     }
     check(&db, &mut Random::new(0));
     db.storage().close().unwrap();
-    let inspection = open::<Ticket>(folder.path())
-        .storage()
-        .inspect("default")
-        .unwrap();
+    let inspection = bonsaidb_maintenance::inspect::Inspection::new(
+        &open::<Ticket>(folder.path()).storage(),
+        "default",
+    )
+    .unwrap();
     for view in &views {
         let bytes = inspection.index_bytes(view).unwrap() / 5_000;
         assert!(

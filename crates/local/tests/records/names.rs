@@ -5,7 +5,6 @@ use std::{fs, thread};
 
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_local::Storage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 
 use super::{Status, Ticket, data_file, open, push, ticket, tickets};
@@ -112,7 +111,8 @@ fn recovery_without_a_root_takes_the_latest_dictionary() {
         page.fill(0);
     }
     fs::write(data_file(folder.path()), file).unwrap();
-    let recovered = Storage::recover_database(StorageConfiguration::new(folder.path()), "default");
+    let recovered =
+        bonsaidb_maintenance::recover_database(StorageConfiguration::new(folder.path()), "default");
     assert!(recovered.unwrap().is_uncertain);
     assert_eq!(tickets(&open::<Ticket>(folder.path())), expected);
 }

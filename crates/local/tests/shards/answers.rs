@@ -83,7 +83,8 @@ fn answers(db: &Database, random: &mut Random) -> Vec<(&'static str, Vec<u8>)> {
             .unwrap()
     );
 
-    let inspection = db.storage().inspect(db.name()).unwrap();
+    let inspection =
+        bonsaidb_maintenance::inspect::Inspection::new(&db.storage(), db.name()).unwrap();
     for document in inspection
         .documents(items, Bound::Excluded(&some[0]), 3)
         .unwrap()

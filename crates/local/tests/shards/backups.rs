@@ -4,7 +4,8 @@ use std::fs;
 
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::keyvalue::KeyValue;
-use bonsaidb_local::{BackupSeries, RestoreOptions};
+use bonsaidb_local::RestoreOptions;
+use bonsaidb_maintenance::BackupSeries;
 
 use super::items::{Item, expect_filled, filled, in_memory, refused};
 

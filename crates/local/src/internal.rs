@@ -1,0 +1,73 @@
+//! The interface for `bonsaidb-maintenance`. It is not covered by semantic versioning, and its callers check permissions.
+
+use std::sync::Arc;
+
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_engine::progress::{BackupProgress, ProgressReporter};
+use bonsaidb_store::{Database, Folder, Options};
+
+pub use crate::backup::lineage::{Lineage, epoch, foreign_backup};
+pub use crate::backup::location::{AnyBackupLocation, Container, Objects};
+pub use crate::backup::missing::Missing;
+pub use crate::backup::restore::{Filling, Stored, restore_all};
+pub use crate::backup::source::{PAGE_BYTES, Source};
+use crate::backup_locks::Turn;
+use crate::config::StorageConfiguration;
+use crate::folder::Opening;
+pub use crate::shards::name as shard_name;
+pub use crate::shards::refusals::no_history;
+use crate::shards::{Part, refusals};
+pub use crate::unreadable::unreadable_documents;
+#[cfg(feature = "encryption")]
+pub use crate::vault::Vault;
+pub use crate::verify::greater_id;
+use crate::{Error, Storage};
+
+/// Blocks until no other backup of the storage uses the location with this identity.
+pub fn backup_turn(storage: &Storage, identity: String) -> Result<Turn<'_>, Error> {
+    storage.backup_turn(identity)
+}
+
+pub fn backup_reporter(storage: &Storage) -> ProgressReporter<BackupProgress> {
+    storage.backup_reporter()
+}
+
+#[cfg(feature = "encryption")]
+pub fn backup_vault(storage: &Storage) -> Option<&Vault> {
+    storage.state.vault.as_ref()
+}
+
+/// Whether a database is encrypted, or will be when it is opened.
+#[cfg_attr(not(feature = "encryption"), allow(unused_variables))]
+pub fn encrypts_backups(storage: &Storage) -> Result<bool, Error> {
+    #[cfg(feature = "encryption")]
+    if let Some(vault) = storage.state.vault.as_ref() {
+        return Ok(vault.is_used()? || storage.catalog().requires_encryption()?);
+    }
+    Ok(false)
+}
+
+pub fn has_database(storage: &Storage, name: &str) -> Result<bool, Error> {
+    let databases = storage.unrestricted().list_databases()?;
+    Ok(databases.iter().any(|database| database.name == name))
+}
+
+/// Opens the files of a database and of its shards, without the schema.
+pub fn stored_parts(storage: &Storage, name: &str) -> Result<(Database, Vec<Database>), Error> {
+    refusals::check_not_shard(name)?;
+    let (database, mut shards) = (storage.catalog().stored(name)?, Vec::new());
+    if name != ADMIN_DATABASE_NAME {
+        for shard in Part::all(storage.catalog().shard_count(name)?).skip(1) {
+            shards.push(storage.catalog().stored(&shard.name(name))?);
+        }
+    }
+    Ok((database, shards))
+}
+
+/// Locks the folder of a closed storage. The options hold the lock and the encryption keys.
+pub fn lock_folder(
+    mut configuration: StorageConfiguration,
+) -> Result<(Arc<dyn Folder>, Options), Error> {
+    Opening::new(&mut configuration).map(|opening| (opening.folder, opening.options))
+}

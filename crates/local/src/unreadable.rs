@@ -1,0 +1,97 @@
+//! The list of unreadable documents that views leave out.
+
+use std::fmt::{self, Display};
+
+use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::document::Header;
+use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction};
+use bonsaidb_core::request::{Needs, Resource};
+use bonsaidb_core::schema::ViewName;
+use bonsaidb_engine::{json, sort};
+use bonsaidb_store::Snapshot;
+use serde_json::Value;
+
+use crate::description::Description;
+use crate::views::stored_views;
+use crate::{Database, DatabaseNonBlocking, Error, Storage};
+
+/// A document that a view leaves out, because it is damaged, or cannot be read as the type of its collection.
+#[derive(Clone, Debug, PartialEq)]
+pub struct UnreadableDocument {
+    /// The view.
+    pub view: ViewName,
+    /// The encoded id and the revision, which is zero if it is damaged.
+    pub header: Header,
+    /// The id.
+    pub id: Value,
+    /// The error that the indexer got.
+    pub reason: String,
+}
+
+impl Display for UnreadableDocument {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "document {} of collection `{}` is left out by view `{}`: {}",
+            self.id, self.view.collection, self.view, self.reason
+        )
+    }
+}
+
+/// Lists the unreadable documents in the snapshots of a database's parts, by view and id.
+#[doc(hidden)]
+pub fn unreadable_documents(
+    storage: &Storage,
+    database: &str,
+    snapshots: &[Snapshot],
+) -> Result<Vec<UnreadableDocument>, Error> {
+    let mut documents = Vec::new();
+    for snapshot in snapshots {
+        for view in stored_views(snapshot)? {
+            let left_out = view.left_out(snapshot)?;
+            if left_out.is_empty() {
+                continue;
+            }
+            let collection = &view.name.collection;
+            let list = DatabaseAction::Document(DocumentAction::List);
+            Needs::action(list, Resource::Collection(collection))
+                .check(storage.session(), database)?;
+            let key = Description::of_stored(snapshot, collection)?.map(|stored| stored.key);
+            let left_out = left_out.into_iter();
+            documents.extend(left_out.map(|(header, reason)| UnreadableDocument {
+                view: view.name.clone(),
+                id: json::from_id(key.as_ref(), &header.id),
+                header,
+                reason,
+            }));
+        }
+    }
+    sort::sort_by(&mut documents, |a, b| {
+        (&a.view, &a.header.id).cmp(&(&b.view, &b.header.id))
+    });
+    Ok(documents)
+}
+
+impl Database {
+    /// Returns the documents that views skip because they cannot be read, for example after a type has changed. They
+    /// are sorted by view, and listed once per view.
+    ///
+    /// A lazy view finds them when it is updated. A document is skipped until it changes, or until a program that can
+    /// read it updates the view. The cost is linear in the result.
+    ///
+    /// # Errors
+    ///
+    /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list the documents of the
+    /// collections that have any; [`Error::Store`] if the database is closed or deleted.
+    pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>, Error> {
+        let snapshot = |part: &Self| {
+            self.storage.catalog().check_local(&part.data.name)?;
+            Ok::<_, Error>(part.here()?.data.store.snapshot()?)
+        };
+        let mut snapshots = vec![snapshot(self)?];
+        for shard in self.each_shard() {
+            snapshots.push(snapshot(&shard?)?);
+        }
+        unreadable_documents(&self.storage, self.name(), &snapshots)
+    }
+}

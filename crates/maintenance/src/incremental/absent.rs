@@ -1,0 +1,49 @@
+//! The no-op keyring of builds without the feature `encryption`.
+
+use bonsaidb_local::internal::{self, Objects};
+use bonsaidb_local::{Error, Storage};
+
+use super::archive::{Damage, Name};
+
+#[derive(Default)]
+pub(super) struct Keys;
+
+#[allow(clippy::unused_self, clippy::unnecessary_wraps)] // mirrors the real keyring
+impl Keys {
+    pub fn open(_: &dyn Objects, _: &Storage) -> Result<Self, Error> {
+        Ok(Self)
+    }
+
+    /// Refuses to write plaintext if only `bonsaidb-local` has the feature.
+    pub fn prepare(
+        &mut self,
+        _: &dyn Objects,
+        storage: &Storage,
+        is_plain: bool,
+        _: u32,
+    ) -> Result<(), Error> {
+        if !is_plain && internal::encrypts_backups(storage)? {
+            let text = "backups of an encrypted storage need the feature `encryption` of `bonsaidb-maintenance`";
+            return Err(bonsaidb_core::Error::unsupported(text).into());
+        }
+        Ok(())
+    }
+
+    pub fn are_used(&self) -> bool {
+        false
+    }
+
+    pub fn number(&self) -> Option<u32> {
+        None
+    }
+
+    pub fn name(&self, content: &[u8]) -> Name {
+        Name::of(content)
+    }
+
+    pub fn encrypt(&self, _: &[u8], _: &mut Vec<u8>, _: usize) {}
+
+    pub fn decrypt(&self, _: &[u8], _: &[u8]) -> Result<Vec<u8>, Damage> {
+        Err(Damage::NoKey)
+    }
+}

@@ -1,0 +1,269 @@
+//! The writer of one incremental backup.
+//!
+//! Each database gets a sorted run of its changes since an earlier run. Runs of similar size are replaced by one, as in
+//! size-tiered compaction. If the changes are unknown, or no run remains, the whole database is copied.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bonsaidb_core::schema::Qualified;
+use bonsaidb_engine::changeset::State;
+use bonsaidb_engine::progress::ProgressReporter;
+use bonsaidb_engine::transactions::retention;
+use bonsaidb_local::config::BackupProgress;
+use bonsaidb_local::internal::{self, Missing, Source};
+use bonsaidb_local::{Error, Storage};
+
+use super::additions::Additions;
+use super::archive::{Archive, Damage};
+use super::changed::Changed;
+use super::claim::Claim;
+use super::copying::Copying;
+use super::earlier::Earlier;
+use super::manifest::{Manifest, StoredDatabase};
+use super::run::{Merged, Run, RunReader, RunWriter};
+use super::{changed, history, marks};
+
+/// The number of similar-sized runs that one run replaces. It bounds both the run count and the write amplification.
+const ALIKE: usize = 8;
+/// The limit on runs per database. A restore reads all of them at once.
+const RUNS_MAX: usize = 64;
+
+/// Adds a backup of all databases.
+pub(super) fn add(
+    storage: &Storage,
+    archive: Archive<'_>,
+    claim: Claim<'_>,
+) -> Result<Manifest, Error> {
+    // Read the catalog before the data, so that a deleted database never gets the id of its successor.
+    let listed = storage.listed().ok();
+    let (databases, elsewhere) = Source::list(storage)?;
+    let listed = listed.filter(|_| storage.is_node() || !elsewhere.is_empty());
+    let ids = listed.map(|listed| listed.into_iter().map(|(id, one)| (one.name, id)).collect());
+    let backups = archive.backups()?;
+    // Unreadable backups cannot serve as a base.
+    let mut readable = backups.iter().rev();
+    let last = readable.find_map(|number| Manifest::load(archive, *number).ok());
+
+    let key = archive.keys.number();
+    let mut adding = Adding {
+        archive,
+        additions: Additions::new(archive)?,
+        series: match &last {
+            Some(last) if !last.series.is_empty() => last.series.clone(),
+            _ => marks::random()?,
+        },
+        has_same_key: last.as_ref().is_some_and(|last| last.key == key),
+        missing: Missing::default(),
+    };
+    let last = last.map_or(Vec::new(), |last| last.databases);
+    let mut copied = Vec::new();
+    let mut histories = Vec::new();
+    Source::visit_all(storage, &databases, |database, source| {
+        let last = last.iter().find(|last| last.name == database.name);
+        let stored = source.and_then(|source| {
+            let stored = adding.copy(&source, last, internal::backup_reporter(storage))?;
+            histories.push((Arc::clone(source.data()), stored.transaction));
+            Ok(stored)
+        });
+        match stored {
+            Err(error) if error.is_damage() => {
+                adding.missing.add(&error);
+                copied.extend(
+                    last.map(|last| adding.take_over(last))
+                        .transpose()?
+                        .flatten(),
+                );
+            }
+            stored => copied.push(stored?),
+        }
+        Ok(())
+    })?;
+    let mut manifest = Manifest {
+        number: claim.number,
+        series: adding.series,
+        storage: storage.unique_id().to_string(),
+        epoch: Some(internal::epoch(storage)),
+        is_recorded: false,
+        made_at_ms: retention::now_ms(),
+        key,
+        databases: copied,
+        elsewhere,
+        ids,
+    };
+    claim.commit(archive, &mut manifest, &mut adding.additions)?;
+    for (data, last) in histories {
+        if let Err(error) = data.housekeeper.trimmer.trim_history(last) {
+            tracing::warn!(db.namespace = %data.name, %error, "the next backup has what is in this one, too");
+        }
+    }
+    adding.missing.check().map(|()| manifest)
+}
+
+/// The state of a backup in progress.
+struct Adding<'a> {
+    archive: Archive<'a>,
+    additions: Additions<'a>,
+    /// The id of the repository.
+    series: String,
+    /// Whether the last backup has the same encryption key. Otherwise none of its objects are reused.
+    has_same_key: bool,
+    missing: Missing,
+}
+
+impl Adding<'_> {
+    /// Copies a database. `last` is the database of the same name in the last backup.
+    fn copy(
+        &mut self,
+        source: &Source,
+        last: Option<&StoredDatabase>,
+        reporter: ProgressReporter<BackupProgress>,
+    ) -> Result<StoredDatabase, Error> {
+        let snapshot = source.snapshot();
+        let transaction = snapshot.sequence().as_u64();
+        let collections = source.collections().into_iter();
+        let collections = collections
+            .map(|collection| {
+                Ok((
+                    collection.encoded(),
+                    source.key_layout(&collection)?.clone(),
+                ))
+            })
+            .collect::<Result<BTreeMap<_, _>, Error>>()?;
+        // Visit all runs, even after an incomplete one, so that their objects are deduplicated.
+        let runs = last.iter().flat_map(|last| &last.runs);
+        let are_whole = runs.filter(|run| !self.additions.recognize(run)).count() == 0;
+        // Another database may have had the name.
+        let former = match last {
+            Some(last) if marks::is_successor(snapshot, &self.series, last)? => Some(last),
+            _ => None,
+        };
+        let continued = former.filter(|former| {
+            self.has_same_key
+                && former.has_revisions
+                && are_whole
+                && former.schema == *source.schema()
+                && former.collections == collections
+        });
+        let (kept, changed) = match continued {
+            Some(former) => self.changed(source, former)?,
+            None => (0, None),
+        };
+        let copied = Copying::new(
+            source,
+            &collections,
+            RunWriter::new(&mut self.additions),
+            Earlier::new(self.archive, former, kept),
+            &mut self.missing,
+            reporter,
+        )
+        .copy(changed)?;
+        let runs = former.iter().flat_map(|former| &former.runs[..kept]);
+        let runs = runs.cloned().chain(copied.run).collect();
+        let mut damaged = RunWriter::new(&mut self.additions);
+        for key in copied.damaged.iter().flat_map(|damaged| &damaged.keys) {
+            damaged.push(key, None)?;
+        }
+        let damaged = damaged.finish(transaction)?;
+        let history = history::copy(source, &mut self.additions, &mut self.missing)?;
+        // Without a mark, the next backup reads everything again. A read-only storage cannot write one.
+        let make_mark = |_| marks::make(source.data(), snapshot, &self.series, former).ok();
+        Ok(StoredDatabase {
+            name: source.name().to_owned(),
+            schema: source.schema().clone(),
+            collections,
+            runs,
+            has_revisions: true,
+            is_encrypted: Some(source.data().store.is_encrypted()),
+            counters: source.counters(),
+            transaction,
+            history,
+            mark: copied.damaged.and_then(make_mark),
+            damaged,
+        })
+    }
+
+    /// Returns the number of runs to reuse, and the keys that changed after them. `None` calls for a full copy.
+    fn changed(
+        &mut self,
+        source: &Source,
+        last: &StoredDatabase,
+    ) -> Result<(usize, Option<Changed>), Error> {
+        let mut damage = None;
+        for kept in [few(&last.runs), last.runs.len()] {
+            let runs = &last.runs[..kept];
+            let Some(run) = runs.last().filter(|_| kept < RUNS_MAX) else {
+                break;
+            };
+            // The transaction log may be trimmed or damaged before the last run.
+            match changed::after(source, run.transaction) {
+                Err(error) if error.is_damaged_value() => damage = Some(error),
+                changed => {
+                    if let Some(mut changed) = changed?
+                        && self.add_damaged(last, &mut changed).unwrap_or(false)
+                    {
+                        return Ok((kept, Some(changed)));
+                    }
+                }
+            }
+        }
+        if let Some(damage) = damage {
+            self.missing
+                .add(&format_args!("{damage}, so everything was copied"));
+        }
+        Ok((0, None))
+    }
+
+    /// Adds the keys that were damaged during the last backup. Returns whether they fit in memory.
+    fn add_damaged(&self, last: &StoredDatabase, changed: &mut Changed) -> Result<bool, Error> {
+        let Some(run) = &last.damaged else {
+            return Ok(true);
+        };
+        let mut keys = RunReader::new(self.archive, run)?;
+        while let Some((key, _)) = keys.next()? {
+            if !changed.add(key) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns the last backup's copy of an unreadable database, unless that copy is damaged too.
+    fn take_over(&mut self, last: &StoredDatabase) -> Result<Option<StoredDatabase>, Error> {
+        if self.has_same_key {
+            return Ok(Some(last.clone()));
+        }
+        match self.copy_again(last) {
+            Err(error) if Damage::has_caused(&error) => Ok(None),
+            copied => copied.map(Some),
+        }
+    }
+
+    /// Rewrites a database of the last backup with the current key.
+    fn copy_again(&mut self, last: &StoredDatabase) -> Result<StoredDatabase, Error> {
+        let mut merged = Merged::of(self.archive, &last.runs, last.has_revisions)?;
+        let mut run = RunWriter::new(&mut self.additions);
+        while let Some((key, state)) = merged.next()? {
+            if let State::Value(value) = state {
+                run.push(&key, Some(&value))?;
+            }
+        }
+        Ok(StoredDatabase {
+            runs: run.finish(last.transaction)?.into_iter().collect(),
+            has_revisions: true,
+            history: None,
+            mark: None,
+            damaged: None,
+            ..last.clone()
+        })
+    }
+}
+
+/// Returns the number of runs that remain when trailing runs of similar size are replaced.
+fn few(runs: &[Run]) -> usize {
+    let mut few = runs.len();
+    while few >= ALIKE && runs[few - ALIKE].bytes / ALIKE as u64 <= runs[few - 1].bytes {
+        few -= ALIKE;
+    }
+    few
+}

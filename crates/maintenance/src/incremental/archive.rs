@@ -1,0 +1,333 @@
+//! The content-addressed object store of a backup repository, with compression and encryption.
+//!
+//! 1. An object's id is the hash of its content, which gives integrity checks and deduplication.
+//! 2. A backup is committed by the reference to its manifest, which is stored last.
+
+use std::collections::HashSet;
+use std::fmt::{self, Debug, Display};
+use std::str::FromStr;
+use std::sync::LazyLock;
+
+use bonsaidb_core::document::Revision;
+use bonsaidb_core::schema::{Qualified, SchemaName};
+use bonsaidb_core::{AnyError, hex};
+use bonsaidb_engine::compression;
+use bonsaidb_local::Error;
+use bonsaidb_local::config::Compression;
+use bonsaidb_local::internal::{Container, Objects};
+use serde::{Deserialize, Serialize};
+
+use super::keys::Keys;
+
+/// The pseudo-schema and database under which a location holds the repository.
+static SCHEMA: LazyLock<SchemaName> = LazyLock::new(|| SchemaName::new("bonsaidb", "backups"));
+const DATABASE: &str = "series";
+
+/// The container of all content-addressed objects.
+const OBJECTS: &str = "objects";
+/// The container of references, each under the number of its backup.
+const BACKUPS: &str = "backups";
+
+/// The prefix of an object. A flag byte follows; compression is applied before encryption.
+const MAGIC: &[u8; 8] = b"BonsaiBk";
+const COMPRESSED: u8 = 1;
+const ENCRYPTED: u8 = 2;
+const HEADER_BYTES: usize = MAGIC.len() + 1;
+
+/// The content address of an object.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub(super) struct Name(pub [u8; 32]);
+
+impl Name {
+    /// Returns the SHA-256 of the content, which is the id of an unencrypted object.
+    pub fn of(content: &[u8]) -> Self {
+        Self(Revision::new(content).sha256)
+    }
+}
+
+impl Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&hex::encode(&self.0))
+    }
+}
+
+impl Debug for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Display::fmt(self, f)
+    }
+}
+
+impl FromStr for Name {
+    type Err = Damage;
+
+    fn from_str(text: &str) -> Result<Self, Damage> {
+        let bytes = hex::decode(text).and_then(|bytes| bytes.try_into().ok());
+        // An upper-case name belongs to a foreign object.
+        let name = bytes.map(Self).filter(|name| name.to_string() == text);
+        name.ok_or(Damage::Changed)
+    }
+}
+
+impl From<Name> for String {
+    fn from(name: Name) -> Self {
+        name.to_string()
+    }
+}
+
+impl TryFrom<String> for Name {
+    type Error = Damage;
+
+    fn try_from(text: String) -> Result<Self, Damage> {
+        text.parse()
+    }
+}
+
+/// The reason that an object is unreadable.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Damage {
+    #[error("it is damaged")]
+    Changed,
+    #[error("it is missing")]
+    Missing,
+    #[error("a later version has written it")]
+    Later,
+    #[error(
+        "it is encrypted, and its vault key was not found: use a new folder, with the `vault_key_storage` of the storage that was backed up"
+    )]
+    NoKey,
+    #[cfg(feature = "encryption")]
+    #[error("it is encrypted with key `{0}` in `keys`, which cannot be read: {1}")]
+    UnreadableKey(String, String),
+}
+
+impl Damage {
+    /// Whether the error is permanent: an object is damaged or missing. A failed location or a missing key may recover.
+    pub fn has_caused(error: &Error) -> bool {
+        matches!(Self::of(error), Some(Self::Changed | Self::Missing))
+    }
+
+    /// Whether the error is a missing vault key.
+    pub fn is_missing_key(error: &Error) -> bool {
+        Self::of(error) == Some(&Self::NoKey)
+    }
+
+    fn of(error: &Error) -> Option<&Self> {
+        let Error::Backup(error) = error else {
+            return None;
+        };
+        error.source()?.downcast_ref()
+    }
+}
+
+/// The objects of one repository.
+#[derive(Clone, Copy)]
+pub(super) struct Archive<'a> {
+    pub objects: &'a dyn Objects,
+    pub keys: &'a Keys,
+}
+
+impl Archive<'_> {
+    /// Stores `content`, whose id must be `name`.
+    pub fn store(&self, name: Name, content: &[u8]) -> Result<(), Error> {
+        let object = wrap(self.keys, name, content);
+        self.objects.store(at(OBJECTS), &name.to_string(), &object)
+    }
+
+    /// Returns the content of an object.
+    pub fn load(&self, name: Name) -> Result<Vec<u8>, Error> {
+        match self.objects.load(at(OBJECTS), &name.to_string()) {
+            Ok(object) => unwrap(self.keys, name, &object),
+            // Locations have no common "not found" error.
+            Err(_) if !self.names()?.contains(&name) => Err(failed(name, Damage::Missing)),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Lists all objects, including partial ones.
+    pub fn names(&self) -> Result<HashSet<Name>, Error> {
+        let names = self.objects.stored(at(OBJECTS))?;
+        Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
+    }
+
+    /// Returns the numbers of the backups, in order.
+    pub fn backups(&self) -> Result<Vec<u32>, Error> {
+        numbers(self.objects, BACKUPS)
+    }
+
+    /// Returns the id of a backup's manifest.
+    pub fn manifest(&self, number: u32) -> Result<Name, Error> {
+        let file = name_of(number);
+        let name = String::from_utf8(self.objects.load(at(BACKUPS), &file)?);
+        let name = name
+            .map_err(|_| Damage::Changed)
+            .and_then(|name| name.parse());
+        name.map_err(|damage| at(BACKUPS).error(&file, damage))
+    }
+
+    /// Commits a backup whose objects are all stored.
+    pub fn add(&self, number: u32, manifest: Name) -> Result<(), Error> {
+        let name = manifest.to_string();
+        self.objects
+            .store_durably(at(BACKUPS), &name_of(number), name.as_bytes())
+    }
+
+    /// Removes backups, if the location supports removal.
+    pub fn retain_backups(&self, is_kept: &dyn Fn(u32) -> bool) -> Result<(), Error> {
+        let is_kept = |name: &str| number_of(name).is_none_or(is_kept);
+        self.objects.retain(at(BACKUPS), &is_kept)
+    }
+
+    /// Removes objects, if the location supports removal.
+    pub fn retain_objects(&self, is_kept: &dyn Fn(Name) -> bool) -> Result<(), Error> {
+        let is_kept = |name: &str| name.parse().map_or(true, is_kept);
+        self.objects.retain(at(OBJECTS), &is_kept)
+    }
+}
+
+/// Returns the error for an unreadable object.
+pub(super) fn failed(name: Name, why: impl AnyError) -> Error {
+    at(OBJECTS).error(&name.to_string(), why)
+}
+
+pub(super) fn at(container: &str) -> Container<'_> {
+    Container {
+        schema: &SCHEMA,
+        database: DATABASE,
+        name: container,
+    }
+}
+
+/// Lists the numbered objects of a container, in order.
+pub(super) fn numbers(objects: &dyn Objects, container: &str) -> Result<Vec<u32>, Error> {
+    let names = objects.stored(at(container))?;
+    let mut numbers = names
+        .iter()
+        .filter_map(|name| number_of(name))
+        .collect::<Vec<_>>();
+    numbers.sort_unstable();
+    Ok(numbers)
+}
+
+/// Formats a number as a sortable name.
+pub(super) fn name_of(number: u32) -> String {
+    format!("{number:06}")
+}
+
+/// Parses a name as a number that has a successor.
+fn number_of(name: &str) -> Option<u32> {
+    let number = name.parse().ok().filter(|number| *number < u32::MAX);
+    number.filter(|number| name_of(*number) == name)
+}
+
+/// Compresses and encrypts content into an object.
+fn wrap(keys: &Keys, name: Name, content: &[u8]) -> Vec<u8> {
+    let mut object = MAGIC.to_vec();
+    object.push(0);
+    if let Some(block) = Compression::Lz4.compress(content) {
+        object[MAGIC.len()] |= COMPRESSED;
+        object.extend_from_slice(&(content.len() as u64).to_le_bytes());
+        object.extend_from_slice(&block);
+    } else {
+        object.extend_from_slice(content);
+    }
+    if keys.are_used() {
+        object[MAGIC.len()] |= ENCRYPTED;
+        keys.encrypt(
+            &associated(name, object[MAGIC.len()]),
+            &mut object,
+            HEADER_BYTES,
+        );
+    }
+    object
+}
+
+/// Decodes and verifies an object.
+fn unwrap(keys: &Keys, name: Name, object: &[u8]) -> Result<Vec<u8>, Error> {
+    let failed = |damage: Damage| failed(name, damage);
+    let Some((&form, rest)) = object.strip_prefix(MAGIC).and_then(<[u8]>::split_first) else {
+        return Err(failed(Damage::Changed));
+    };
+    if form & !(COMPRESSED | ENCRYPTED) != 0 {
+        return Err(failed(Damage::Later));
+    }
+    let is_encrypted = form & ENCRYPTED != 0;
+    let mut content = if is_encrypted {
+        keys.decrypt(&associated(name, form), rest)
+            .map_err(failed)?
+    } else {
+        rest.to_vec()
+    };
+    if form & COMPRESSED != 0 {
+        content = decompress(name, &content)?;
+    }
+    // An encrypted object has a keyed id, which the AEAD has authenticated.
+    if is_encrypted || Name::of(&content) == name {
+        Ok(content)
+    } else {
+        Err(failed(Damage::Changed))
+    }
+}
+
+fn decompress(name: Name, bytes: &[u8]) -> Result<Vec<u8>, Error> {
+    let damaged = || failed(name, Damage::Changed);
+    let (length, block) = bytes.split_first_chunk().ok_or_else(damaged)?;
+    let length = usize::try_from(u64::from_le_bytes(*length)).map_err(|_| damaged())?;
+    let mut content = Vec::new();
+    let decompressed = compression::decompress(block, length, &mut content, || {
+        format!("object `{name}` of the backup")
+    });
+    match decompressed {
+        Err(error) if error.is_damaged_value() => Err(damaged()),
+        decompressed => decompressed.map(|()| content),
+    }
+}
+
+/// Returns the associated data of an encrypted object.
+fn associated(name: Name, form: u8) -> [u8; 33] {
+    let mut bytes = [form; 33];
+    bytes[..32].copy_from_slice(&name.0);
+    bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_changed_byte_or_another_name_is_noticed() {
+        #[allow(clippy::default_constructed_unit_structs)] // without encryption
+        let keys = Keys::default();
+        for content in [b"content".to_vec(), b"content".repeat(100)] {
+            let name = keys.name(&content);
+            let object = wrap(&keys, name, &content);
+            assert_eq!(unwrap(&keys, name, &object).unwrap(), content);
+            unwrap(&keys, keys.name(b"other"), &object).unwrap_err();
+            for place in 0..object.len() {
+                let mut changed = object.clone();
+                changed[place] ^= 1;
+                // Different compressed blocks can have equal contents.
+                if let Ok(read) = unwrap(&keys, name, &changed) {
+                    assert_eq!(read, content);
+                }
+                unwrap(&keys, name, &object[..place]).unwrap_err();
+            }
+        }
+    }
+
+    #[test]
+    fn names_are_read_as_they_are_written_alone() {
+        let name = Name::of(b"content");
+        assert_eq!(name.to_string().parse(), Ok(name));
+        let capital = name.to_string().to_uppercase();
+        for foreign in ["", "00", "$$new", &capital] {
+            assert_eq!(foreign.parse::<Name>(), Err(Damage::Changed), "{foreign}");
+        }
+        for number in [1, 999_999, 1_000_000, u32::MAX - 1] {
+            assert_eq!(number_of(&name_of(number)), Some(number));
+        }
+        for foreign in ["1", "+00001", "0000001", "$$new", "4294967295"] {
+            assert_eq!(number_of(foreign), None, "{foreign}");
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! The keys that changed since an earlier backup, read from the transaction log.
+
+use std::collections::BTreeSet;
+
+use bonsaidb_core::schema::Qualified;
+use bonsaidb_core::transaction::Changes;
+use bonsaidb_engine::changeset::{KEYS, key_of};
+use bonsaidb_engine::keyvalue::row_key_of;
+use bonsaidb_engine::transactions;
+use bonsaidb_local::Error;
+use bonsaidb_local::internal::Source;
+use bonsaidb_store::{Reservation, Usage};
+
+/// The keys may use 1/N of the memory budget. Beyond that, a full copy is hardly slower.
+const SHARE: usize = 4;
+/// The memory overhead of a key.
+const KEY_BYTES: usize = 40;
+
+/// A memory-bounded set of changeset keys.
+pub(super) struct Changed {
+    pub keys: BTreeSet<Vec<u8>>,
+    bytes: usize,
+    reservation: Reservation,
+}
+
+impl Changed {
+    pub fn new(source: &Source) -> Self {
+        Self {
+            keys: BTreeSet::new(),
+            bytes: 0,
+            reservation: source.data().store.memory().reserve(Usage::Imports),
+        }
+    }
+
+    /// Adds a key. Returns whether the set is within its budget.
+    pub fn add(&mut self, key: Vec<u8>) -> bool {
+        let bytes = KEY_BYTES + key.len();
+        if self.keys.insert(key) {
+            self.bytes += bytes;
+        }
+        self.reservation.resize(self.bytes);
+        self.bytes <= self.reservation.budget().bytes() / SHARE
+    }
+
+    /// Adds the keys of one transaction.
+    fn add_changes(&mut self, changes: &Changes) -> Result<bool, Error> {
+        match changes {
+            Changes::Documents(documents) => {
+                for (collection, document) in documents {
+                    if !self.add(key_of(&collection.encoded(), &document.id)) {
+                        return Ok(false);
+                    }
+                }
+            }
+            Changes::Keys(keys) => {
+                for key in keys {
+                    let row = row_key_of(key.namespace.as_deref(), &key.key)?;
+                    if !self.add(key_of(KEYS, &row)) {
+                        return Ok(false);
+                    }
+                }
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// Returns the keys that changed after transaction `id`, or `None` if the log was trimmed or they exceed the budget.
+pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<Changed>, Error> {
+    let snapshot = source.snapshot();
+    let mut changed = Changed::new(source);
+    while id < snapshot.sequence().as_u64() {
+        let page = source.data().transaction_log.after(snapshot, id, None)?;
+        if page.last_id <= id {
+            return Ok(None);
+        }
+        id = page.last_id;
+        for executed in &page.executed {
+            if !changed.add_changes(&executed.changes)? {
+                return Ok(None);
+            }
+        }
+    }
+    // Buffered key-value changes are not in the log yet.
+    let has_room = source
+        .unwritten_keys()
+        .all(|row| changed.add(key_of(KEYS, row)));
+    Ok(has_room.then_some(changed))
+}
+
+/// Returns the keys that one transaction changed, unless its record is damaged or trimmed.
+pub(super) fn by(source: &Source, id: u64) -> Result<Option<Changed>, Error> {
+    let table = source.data().transaction_log.table;
+    let executed = match transactions::list(source.snapshot(), table, Some(id), Some(1)) {
+        Err(error) if error.is_damaged_value() => return Ok(None),
+        executed => executed?,
+    };
+    let mut changed = Changed::new(source);
+    let Some(executed) = executed.first().filter(|executed| executed.id == id) else {
+        return Ok(None);
+    };
+    let has_room = changed.add_changes(&executed.changes)?;
+    Ok(has_room.then_some(changed))
+}

@@ -1,0 +1,198 @@
+//! Writer fencing for a backup repository: only a descendant of the last backup may add the next, and only one at a
+//! time.
+//!
+//! Locations have no atomic creation, so concurrent storages are fenced by what they list after writing:
+//!
+//! 1. Before anything else, a storage stores a *claim* on a number that is greater than all backups and all claims of others.
+//! 2. It goes on, and later commits, only while no other storage has a claim on that number or a greater one, and no backup was added.
+//!
+//! So of two storages at least one sees the other. A claim that a crash leaves only makes another storage skip a number.
+
+use bonsaidb_core as core;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_local::internal::{Lineage, foreign_backup};
+use bonsaidb_local::{Error, Storage};
+
+use super::additions::Additions;
+use super::archive::{Archive, Damage, Name, at, name_of};
+use super::manifest::Manifest;
+use super::marks;
+
+/// The container of the claims: empty objects named `NUMBER-STORAGE`.
+const CLAIMS: &str = "claims";
+
+/// A claim on the number of the next backup.
+pub(super) struct Claim<'a> {
+    storage: &'a Storage,
+    pub number: u32,
+    /// The last backup when the claim was made.
+    last: Option<u32>,
+}
+
+impl<'a> Claim<'a> {
+    /// Claims the next number, if the storage descends from the last backup.
+    pub fn take(storage: &'a Storage, archive: Archive<'_>) -> Result<Self, Error> {
+        let backups = archive.backups()?;
+        expect_descendant(storage, archive, &backups)?;
+        let (id, last) = (storage.unique_id().to_string(), backups.last().copied());
+        let mut number = last.unwrap_or(0).max(greatest_rival(archive, &id)?.0);
+        loop {
+            number = number.checked_add(1).ok_or_else(concurrent_backup)?;
+            archive
+                .objects
+                .store(at(CLAIMS), &format!("{}-{id}", name_of(number)), &[])?;
+            // In a tie, the greater id claims again, so that one of the two succeeds.
+            if !matches!(greatest_rival(archive, &id)?, (other, rival) if other == number && rival < id)
+            {
+                break;
+            }
+        }
+        let claim = Self {
+            storage,
+            number,
+            last,
+        };
+        claim.check(archive).map(|()| claim)
+    }
+
+    /// Fails if another storage has claimed or added a backup meanwhile.
+    fn check(&self, archive: Archive<'_>) -> Result<(), Error> {
+        // Claims first: a storage removes its own only after it has added the backup.
+        let (rival, _) = greatest_rival(archive, &self.storage.unique_id().to_string())?;
+        if rival >= self.number || archive.backups()?.last().copied() > self.last {
+            return Err(concurrent_backup());
+        }
+        Ok(())
+    }
+
+    /// Commits the backup, whose objects are all stored.
+    pub fn commit(
+        self,
+        archive: Archive<'_>,
+        manifest: &mut Manifest,
+        additions: &mut Additions<'_>,
+    ) -> Result<(), Error> {
+        manifest.is_recorded = true;
+        let mut name = manifest.store(additions)?;
+        self.check(archive)?;
+        // Record it before the commit, so that no crash leaves a backup that its storage does not know.
+        if record(self.storage, &manifest.series, self.number, name).is_err() {
+            manifest.is_recorded = false;
+            name = manifest.store(additions)?;
+        }
+        archive.add(self.number, name)?;
+        // Copies of one folder have the same id, and do not see each other's claims.
+        if archive.manifest(self.number)? != name {
+            return Err(concurrent_backup());
+        }
+        let is_later = |claim: &str| parse(claim).is_none_or(|(number, _)| number > self.number);
+        if let Err(error) = archive.objects.retain(at(CLAIMS), &is_later) {
+            tracing::warn!(%error, "the claims of earlier backups stay");
+        }
+        Ok(())
+    }
+}
+
+/// Records that the storage descends from a backup. The previous one is retained, in case this one is never committed.
+fn record(storage: &Storage, series: &str, number: u32, name: Name) -> Result<(), Error> {
+    Lineage::update(storage, |lineage| {
+        let known = lineage.series.entry(series.to_owned()).or_default();
+        known.retain(|other, _| *other < number);
+        while known.len() > 1 {
+            known.pop_first();
+        }
+        known.insert(number, name.to_string());
+    })
+}
+
+/// Lets a restored storage continue the repository, even if it was restored from an older backup.
+pub(super) fn record_restore(
+    storage: &Storage,
+    archive: Archive<'_>,
+    series: &str,
+) -> Result<(), Error> {
+    let mut backups = archive.backups()?.into_iter().rev();
+    match backups.find_map(|number| Some((number, archive.manifest(number).ok()?))) {
+        Some((number, name)) => record(storage, series, number, name),
+        None => Ok(()),
+    }
+}
+
+/// Fails unless the storage made the last of `backups`, or was restored while that was the last.
+pub(super) fn expect_descendant(
+    storage: &Storage,
+    archive: Archive<'_>,
+    backups: &[u32],
+) -> Result<(), Error> {
+    let lineage = Lineage::read(storage)?;
+    for &number in backups.iter().rev() {
+        let is_recorded = |name: Name| {
+            lineage
+                .series
+                .values()
+                .any(|known| known.get(&number) == Some(&name.to_string()))
+        };
+        if archive.manifest(number).is_ok_and(is_recorded) {
+            return Ok(());
+        }
+        let manifest = match Manifest::load(archive, number) {
+            // The previous backup identifies the owner.
+            Err(error) if Damage::has_caused(&error) => continue,
+            Err(error) if Damage::is_missing_key(&error) => return Err(foreign_backup()),
+            manifest => manifest?,
+        };
+        // The folder is a stale copy if it knows only earlier backups, or a different one with this number.
+        let is_behind = manifest.is_recorded
+            && match lineage.series.get(&manifest.series) {
+                Some(known) => known.keys().all(|known| *known <= number),
+                // It also is if it predates the repository, unless only the lineage file was lost.
+                None => !has_mark(storage, &manifest)?,
+            };
+        return if manifest.is_of(storage) && !is_behind {
+            Ok(())
+        } else {
+            Err(foreign_backup())
+        };
+    }
+    Ok(())
+}
+
+/// Whether the administration database has the mark of a backup.
+fn has_mark(storage: &Storage, manifest: &Manifest) -> Result<bool, Error> {
+    let Some(admin) = manifest
+        .databases
+        .iter()
+        .find(|database| database.name == ADMIN_DATABASE_NAME)
+    else {
+        return Ok(false);
+    };
+    marks::is_successor(
+        &storage.store().database(ADMIN_DATABASE_NAME)?.snapshot()?,
+        &manifest.series,
+        admin,
+    )
+}
+
+/// Returns the greatest claim of any storage but `id`, or the number 0.
+fn greatest_rival(archive: Archive<'_>, id: &str) -> Result<(u32, String), Error> {
+    let claims = archive.objects.stored(at(CLAIMS))?;
+    let rivals = claims
+        .iter()
+        .filter_map(|claim| parse(claim))
+        .filter(|(_, other)| *other != id);
+    Ok(rivals
+        .max()
+        .map(|(number, rival)| (number, rival.to_owned()))
+        .unwrap_or_default())
+}
+
+fn parse(claim: &str) -> Option<(u32, &str)> {
+    let (number, id) = claim.split_once('-')?;
+    Some((number.parse().ok()?, id))
+}
+
+fn concurrent_backup() -> Error {
+    let text =
+        "another storage adds backups to this place, too: choose a place of its own for each";
+    core::Error::invalid_request(text).into()
+}

@@ -1,0 +1,191 @@
+//! The copier of one database's documents and key-value entries into a sorted run.
+//!
+//! A damaged value is replaced by its copy in the last backup, if there is one.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+use bonsaidb_core::key::KeyLayout;
+use bonsaidb_core::schema::{CollectionName, Qualified};
+use bonsaidb_engine::changeset::{KEYS, State, key_of, split_key};
+use bonsaidb_engine::limits::Room;
+use bonsaidb_engine::progress::ProgressReporter;
+use bonsaidb_local::Error;
+use bonsaidb_local::config::BackupProgress;
+use bonsaidb_local::internal::{Missing, PAGE_BYTES, Source};
+use bonsaidb_store as store;
+
+use super::changed::Changed;
+use super::earlier::Earlier;
+use super::run::{Run, RunWriter, document_value};
+
+/// The number of changes between progress reports.
+const TOLD_EVERY: u64 = 10_000;
+
+/// A database that is being copied.
+pub(super) struct Copying<'a, 'b> {
+    source: &'a Source,
+    /// The primary key layouts, by encoded collection name.
+    collections: &'a BTreeMap<String, KeyLayout>,
+    run: RunWriter<'a, 'b>,
+    earlier: Earlier<'b>,
+    missing: &'a mut Missing,
+    reporter: ProgressReporter<BackupProgress>,
+    copied: u64,
+    /// The keys of damaged values, and whether all of them fit in memory.
+    damaged: Changed,
+    has_room: bool,
+}
+
+/// The result of copying a database.
+pub(super) struct Copied {
+    pub run: Option<Run>,
+    /// The keys of damaged values, unless they are too many.
+    pub damaged: Option<Changed>,
+}
+
+impl<'a, 'b> Copying<'a, 'b> {
+    pub fn new(
+        source: &'a Source,
+        collections: &'a BTreeMap<String, KeyLayout>,
+        run: RunWriter<'a, 'b>,
+        earlier: Earlier<'b>,
+        missing: &'a mut Missing,
+        reporter: ProgressReporter<BackupProgress>,
+    ) -> Self {
+        Self {
+            source,
+            collections,
+            run,
+            earlier,
+            missing,
+            reporter,
+            copied: 0,
+            damaged: Changed::new(source),
+            has_room: true,
+        }
+    }
+
+    /// Copies the current values of the changed keys, or everything.
+    pub fn copy(mut self, changed: Option<Changed>) -> Result<Copied, Error> {
+        match changed {
+            Some(changed) => self.copy_changed(changed)?,
+            None => self.copy_all()?,
+        }
+        self.tell(true);
+        let transaction = self.source.snapshot().sequence().as_u64();
+        Ok(Copied {
+            run: self.run.finish(transaction)?,
+            damaged: self.has_room.then_some(self.damaged),
+        })
+    }
+
+    fn copy_all(&mut self) -> Result<(), Error> {
+        let collections = self.source.collections().into_iter();
+        // Keys begin with the encoded names, which sort differently.
+        let collections = collections.map(|collection| (collection.encoded(), collection));
+        for (container, collection) in collections.collect::<BTreeMap<_, _>>() {
+            self.copy_documents(&container, &collection)?;
+        }
+        let source = self.source;
+        source.visit_keys(|row, entry| {
+            let value = entry.map(|entry| Some(entry.encode(None)));
+            self.push_found(&key_of(KEYS, row), value)
+        })
+    }
+
+    fn copy_documents(
+        &mut self,
+        container: &str,
+        collection: &CollectionName,
+    ) -> Result<(), Error> {
+        // The ids on a damaged page are unknown, so its documents cannot fall back one by one.
+        let mut pages = if self.earlier.has_any() {
+            self.source.known_documents(collection)?
+        } else {
+            self.source.documents(collection)?
+        };
+        while let Some(page) = pages.next(self.source.data(), Room::of(PAGE_BYTES))? {
+            let mut damaged = page.damaged.into_iter().peekable();
+            for (place, document) in page.documents.iter().enumerate() {
+                while let Some(damaged) = damaged.next_if(|damaged| damaged.after <= place) {
+                    self.take_over(&key_of(container, &damaged.id), &damaged.error)?;
+                }
+                let key = key_of(container, &document.header.id);
+                self.push(&key, Some(&document_value(document)))?;
+            }
+            for damaged in damaged {
+                self.take_over(&key_of(container, &damaged.id), &damaged.error)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn copy_changed(&mut self, changed: Changed) -> Result<(), Error> {
+        for key in changed.keys {
+            let Some((container, id)) = split_key(&key) else {
+                continue;
+            };
+            let value = match container {
+                KEYS => {
+                    let entry = self.source.entry(id);
+                    entry.map(|entry| entry.map(|entry| entry.encode(None)))
+                }
+                _ => self
+                    .source
+                    .document(container, id)
+                    .map(|found| found.as_ref().map(document_value)),
+            };
+            self.push_found(&key, value)?;
+        }
+        Ok(())
+    }
+
+    fn push_found(
+        &mut self,
+        key: &[u8],
+        value: Result<Option<Vec<u8>>, Error>,
+    ) -> Result<(), Error> {
+        match value {
+            Err(error @ Error::Store(store::Error::DamagedPage { .. }))
+                if self.earlier.has_any() =>
+            {
+                Err(error)
+            }
+            Err(error) if error.is_damaged_value() || error.is_damaged_page() => {
+                self.take_over(key, &error)
+            }
+            value => self.push(key, value?.as_deref()),
+        }
+    }
+
+    /// Copies the last backup's version of a damaged value.
+    fn take_over(&mut self, key: &[u8], why: &dyn Display) -> Result<(), Error> {
+        self.missing.add(why);
+        self.has_room &= self.damaged.add(key.to_vec());
+        match self.earlier.find(key, self.collections)? {
+            Some(State::Value(value)) => self.push(key, Some(&value)),
+            Some(State::Nothing) => self.push(key, None),
+            // A reused run may have it.
+            Some(State::Damaged) | None => Ok(()),
+        }
+    }
+
+    fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), Error> {
+        self.run.push(key, value)?;
+        self.copied += 1;
+        if self.copied.is_multiple_of(TOLD_EVERY) {
+            self.tell(false);
+            self.reporter.check()?;
+        }
+        Ok(())
+    }
+
+    fn tell(&mut self, is_complete: bool) {
+        self.reporter.tell(BackupProgress::new(
+            self.source.name().to_owned(),
+            self.copied,
+            is_complete,
+        ));
+    }
+}

@@ -1,0 +1,81 @@
+//! The fallback for damaged values: a lookup in those runs of the last backup that the new one replaces.
+
+use std::collections::BTreeMap;
+
+use bonsaidb_core::key::KeyLayout;
+use bonsaidb_engine::changeset::{State, split_key};
+use bonsaidb_local::Error;
+
+use super::archive::{Archive, Damage};
+use super::manifest::StoredDatabase;
+use super::run::{Merged, Row, Run};
+
+/// A forward-only cursor over the replaced runs.
+pub(super) struct Earlier<'a> {
+    archive: Archive<'a>,
+    runs: Vec<Run>,
+    has_revisions: bool,
+    /// Their primary key layouts, by encoded collection name.
+    collections: BTreeMap<String, KeyLayout>,
+    /// Opened by the first lookup.
+    merged: Option<Merged<'a>>,
+    next: Option<Row>,
+}
+
+impl<'a> Earlier<'a> {
+    /// `last` must be an ancestor of the database. Its first `kept` runs are reused.
+    pub fn new(archive: Archive<'a>, last: Option<&StoredDatabase>, kept: usize) -> Self {
+        Self {
+            archive,
+            runs: last.map_or(Vec::new(), |last| last.runs[kept..].to_vec()),
+            collections: last.map_or(BTreeMap::new(), |last| last.collections.clone()),
+            has_revisions: last.is_some_and(|last| last.has_revisions),
+            merged: None,
+            next: None,
+        }
+    }
+
+    /// Whether a lookup can succeed.
+    pub fn has_any(&self) -> bool {
+        !self.runs.is_empty()
+    }
+
+    /// Returns the state of a key, if it is known. Keys must ascend from call to call.
+    pub fn find(
+        &mut self,
+        key: &[u8],
+        collections: &BTreeMap<String, KeyLayout>,
+    ) -> Result<Option<State<Vec<u8>>>, Error> {
+        let has_same_ids = split_key(key).is_some_and(|(container, _)| {
+            self.collections.get(container) == collections.get(container)
+        });
+        if !has_same_ids || self.runs.is_empty() {
+            return Ok(None);
+        }
+        let found = self.advance(key);
+        if found.as_ref().is_err_and(Damage::has_caused) {
+            self.runs.clear();
+            return Ok(None);
+        }
+        found?;
+        Ok(self.next.take_if(|next| next.0 == key).map(|next| next.1))
+    }
+
+    /// Seeks to the first key that is not less than `key`.
+    fn advance(&mut self, key: &[u8]) -> Result<(), Error> {
+        let merged = match &mut self.merged {
+            Some(merged) => merged,
+            None => self
+                .merged
+                .insert(Merged::of(self.archive, &self.runs, self.has_revisions)?),
+        };
+        while self.next.as_ref().is_none_or(|next| *next.0 < *key) {
+            self.next = merged.next()?;
+            if self.next.is_none() {
+                self.runs.clear();
+                break;
+            }
+        }
+        Ok(())
+    }
+}

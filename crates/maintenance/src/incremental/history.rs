@@ -1,0 +1,139 @@
+//! The undo history in an incremental backup, for point-in-time restore.
+//!
+//! The database's before-images are sorted by key in memory-sized batches, and each batch becomes a run. A value is the
+//! transaction id (8 bytes, little-endian) and a tag: 0 for absent, 1 followed by the before-image, or 2 for damaged.
+
+use bonsaidb_engine::changeset::{KEYS, State, key_of};
+use bonsaidb_engine::transactions::history;
+use bonsaidb_local::Error;
+use bonsaidb_local::internal::{Missing, Source};
+use serde::{Deserialize, Serialize};
+
+use super::additions::Additions;
+use super::changed;
+use super::run::{Run, RunWriter};
+
+/// The size of a sort batch.
+const PART_BYTES: usize = 64 << 20;
+/// The memory overhead of a change.
+const CHANGE_BYTES: usize = 64;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct History {
+    /// The earliest restorable transaction: the one before the first in the history.
+    pub since: u64,
+    /// Oldest first.
+    pub runs: Vec<Run>,
+}
+
+/// Copies the history of a database, if it keeps one.
+pub(super) fn copy(
+    source: &Source,
+    additions: &mut Additions<'_>,
+    missing: &mut Missing,
+) -> Result<Option<History>, Error> {
+    let Some(table) = source.data().transaction_log.history else {
+        return Ok(None);
+    };
+    let snapshot = source.snapshot();
+    let last = snapshot.sequence().as_u64();
+    let mut part = Part::default();
+    let mut copied = History {
+        since: last,
+        runs: Vec::new(),
+    };
+    history::visit(snapshot, table, |transaction, changes| {
+        copied.since = copied.since.min(transaction.saturating_sub(1));
+        match changes.and_then(|changes| part.push_all(transaction, &changes)) {
+            Err(error) if error.is_damaged_value() => {
+                missing.add(&error);
+                // The transaction log names the affected keys. Without it, no earlier state is restorable.
+                if let Some(changed) = changed::by(source, transaction)? {
+                    for key in changed.keys {
+                        part.push(key, transaction, State::Damaged);
+                    }
+                } else {
+                    part = Part::default();
+                    copied.since = transaction;
+                    copied.runs.clear();
+                }
+            }
+            pushed => pushed?,
+        }
+        if part.bytes >= PART_BYTES {
+            copied.runs.extend(part.store(transaction, additions)?);
+        }
+        Ok(())
+    })?;
+    // The backup includes buffered key-value changes, which belong to the next transaction.
+    for row in source.unwritten_keys() {
+        let key = key_of(KEYS, row);
+        match source.stored_entry(row) {
+            Err(error) if error.is_damaged_value() => part.push(key, last + 1, State::Damaged),
+            entry => {
+                let entry = entry?.map(|entry| entry.encode(None));
+                part.push(key, last + 1, entry.as_deref().into());
+            }
+        }
+    }
+    copied.runs.extend(part.store(last, additions)?);
+    Ok(Some(copied))
+}
+
+/// A batch of changes, in transaction order.
+#[derive(Default)]
+struct Part {
+    changes: Vec<(Vec<u8>, Vec<u8>)>,
+    bytes: usize,
+}
+
+impl Part {
+    fn push(&mut self, key: Vec<u8>, transaction: u64, before: State<&[u8]>) {
+        let mut value = transaction.to_le_bytes().to_vec();
+        match before {
+            State::Nothing => value.push(0),
+            State::Value(before) => {
+                value.push(1);
+                value.extend_from_slice(before);
+            }
+            State::Damaged => value.push(2),
+        }
+        self.bytes += CHANGE_BYTES + key.len() + value.len();
+        self.changes.push((key, value));
+    }
+
+    /// Adds the changeset of a transaction.
+    fn push_all(&mut self, transaction: u64, changes: &[u8]) -> Result<(), Error> {
+        for (key, before) in history::read(changes)? {
+            self.push(key, transaction, before);
+        }
+        Ok(())
+    }
+
+    fn store(
+        &mut self,
+        transaction: u64,
+        additions: &mut Additions<'_>,
+    ) -> Result<Option<Run>, Error> {
+        let mut changes = std::mem::take(self).changes;
+        // The sort is stable, so the changes of one key stay in order.
+        changes.sort_by(|(a, _), (b, _)| a.cmp(b));
+        let mut run = RunWriter::new(additions);
+        for (key, value) in changes {
+            run.push(&key, Some(&value))?;
+        }
+        run.finish(transaction)
+    }
+}
+
+/// Decodes a value into its transaction id and before-image.
+pub(super) fn split(value: &[u8]) -> Option<(u64, State<&[u8]>)> {
+    let (transaction, rest) = value.split_first_chunk()?;
+    let before = match rest.split_first()? {
+        (0, []) => State::Nothing,
+        (1, before) => State::Value(before),
+        (2, []) => State::Damaged,
+        _ => return None,
+    };
+    Some((u64::from_le_bytes(*transaction), before))
+}

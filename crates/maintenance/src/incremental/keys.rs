@@ -1,0 +1,153 @@
+//! The encryption keys of a backup repository.
+//!
+//! Each key is a numbered object: a storage id (8 bytes, little-endian), and 32 random bytes wrapped with that
+//! storage's vault key. A new key is created if the last one is not wrapped with the current vault key, which happens
+//! after a rotation or a restore.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use bonsaidb_local::internal::{self, Objects, Vault};
+use bonsaidb_local::{Error, Storage, StorageId};
+use bonsaidb_store::{DecryptError, MasterKeys};
+use zeroize::Zeroizing;
+
+use super::archive::{Damage, Name, at, name_of, numbers};
+
+/// The container of the keys.
+const KEYS: &str = "keys";
+const KEY_BYTES: usize = 32;
+
+/// The domain separator for deriving the id secret from a key.
+const NAMES: &[u8] = b"names of objects";
+
+/// The keys that the vault could unwrap.
+#[derive(Default)]
+pub(super) struct Keys {
+    opened: Option<MasterKeys>,
+    /// The key for new objects.
+    last: Option<Last>,
+    /// The errors of unreadable keys, by key number.
+    unreadable: BTreeMap<u32, String>,
+}
+
+/// A key, and whether the current vault key of this storage opens it.
+type Key = (Zeroizing<[u8; KEY_BYTES]>, bool);
+
+struct Last {
+    number: u32,
+    /// Keys the object ids, so that they reveal nothing about the contents.
+    secret: Zeroizing<[u8; KEY_BYTES]>,
+}
+
+impl Keys {
+    /// Loads the keys that the storage's vault can unwrap.
+    pub fn open(objects: &dyn Objects, storage: &Storage) -> Result<Self, Error> {
+        let mut found = Self::default();
+        let Some(vault) = internal::backup_vault(storage) else {
+            return Ok(found);
+        };
+        found.opened = Some(MasterKeys::new()?);
+        for number in numbers(objects, KEYS)? {
+            found.last = None;
+            match read(objects, vault, number) {
+                Ok(None) => {}
+                Ok(Some((key, is_current))) => {
+                    found.add(number, &key);
+                    found.last.take_if(|_| !is_current);
+                }
+                Err(error) => _ = found.unreadable.insert(number, error.to_string()),
+            }
+        }
+        Ok(found)
+    }
+
+    /// Selects or creates the key for new objects, if the storage is encrypted and `is_plain` is false.
+    pub fn prepare(
+        &mut self,
+        objects: &dyn Objects,
+        storage: &Storage,
+        is_plain: bool,
+        backup: u32,
+    ) -> Result<(), Error> {
+        let vault = match internal::backup_vault(storage) {
+            Some(vault) if !is_plain && internal::encrypts_backups(storage)? => vault,
+            _ => {
+                self.last = None;
+                return Ok(());
+            }
+        };
+        if self.last.is_some() {
+            return Ok(());
+        }
+        let last = numbers(objects, KEYS)?.last().copied();
+        // No other storage has claimed the number of the backup.
+        let number = backup.max(last.unwrap_or(0) + 1);
+        let mut key = Zeroizing::new([0; KEY_BYTES]);
+        getrandom::fill(&mut *key).map_err(|error| Error::Io(io::Error::other(error)))?;
+        let encrypted = vault.encrypt_backup_key(&*key)?;
+        let object = [&vault.id().as_u64().to_le_bytes()[..], &encrypted].concat();
+        objects.store(at(KEYS), &name_of(number), &object)?;
+        self.add(number, &key);
+        Ok(())
+    }
+
+    fn add(&mut self, number: u32, key: &[u8; KEY_BYTES]) {
+        if let Some(keys) = &self.opened {
+            keys.add(number, key);
+        }
+        let secret = Zeroizing::new([NAMES, key].concat());
+        let secret = Zeroizing::new(Name::of(&secret).0);
+        self.last = Some(Last { number, secret });
+    }
+
+    /// Whether new objects are encrypted.
+    pub fn are_used(&self) -> bool {
+        self.last.is_some()
+    }
+
+    /// The number of the key for new objects.
+    pub fn number(&self) -> Option<u32> {
+        self.last.as_ref().map(|last| last.number)
+    }
+
+    /// Returns the id of an object with this content.
+    pub fn name(&self, content: &[u8]) -> Name {
+        let name = Name::of(content);
+        match &self.last {
+            None => name,
+            Some(last) => Name::of(&[*last.secret, name.0].concat()),
+        }
+    }
+
+    /// Encrypts `bytes[start..]` in place.
+    pub fn encrypt(&self, associated: &[u8], bytes: &mut Vec<u8>, start: usize) {
+        if let Some(keys) = &self.opened {
+            keys.encrypt(associated, bytes, start);
+        }
+    }
+
+    pub fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, Damage> {
+        let keys = self.opened.as_ref().ok_or(Damage::NoKey)?;
+        keys.decrypt(associated, encrypted)
+            .map_err(|error| match error {
+                DecryptError::NoKey(number) => match self.unreadable.get(&number) {
+                    Some(why) => Damage::UnreadableKey(name_of(number), why.clone()),
+                    None => Damage::NoKey,
+                },
+                _ => Damage::Changed,
+            })
+    }
+}
+
+/// Loads a key, or returns `None` if the vault cannot unwrap it.
+fn read(objects: &dyn Objects, vault: &Vault, number: u32) -> Result<Option<Key>, Error> {
+    let object = objects.load(at(KEYS), &name_of(number))?;
+    let Some((id, encrypted)) = object.split_first_chunk() else {
+        return Ok(None);
+    };
+    let id = StorageId::from(u64::from_le_bytes(*id));
+    let key = vault.decrypt_backup_key(id, encrypted)?;
+    Ok(key
+        .and_then(|(key, is_current)| Some((Zeroizing::new(key[..].try_into().ok()?), is_current))))
+}

@@ -1,0 +1,133 @@
+//! The JSON manifest of an incremental backup: its databases and their runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use bonsaidb_core::key::KeyLayout;
+use bonsaidb_core::schema::SchemaName;
+use bonsaidb_engine::write::IdCounters;
+use bonsaidb_local::internal::{self, shard_name};
+use bonsaidb_local::{Error, Storage};
+use serde::{Deserialize, Serialize};
+
+use super::additions::Additions;
+use super::archive::{Archive, Damage, Name, failed};
+use super::history::History;
+use super::run::Run;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    pub number: u32,
+    /// The random id of the repository.
+    #[serde(default)]
+    pub series: String,
+    /// The id of the source storage.
+    #[serde(default)]
+    pub storage: String,
+    /// The epoch of that storage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub epoch: Option<u64>,
+    /// Whether the storage recorded the backup in its lineage. It cannot if it is read-only or its disk is full.
+    #[serde(default)]
+    pub is_recorded: bool,
+    /// In milliseconds since 1970.
+    pub made_at_ms: u64,
+    /// The number of the key that it is encrypted with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<u32>,
+    pub databases: Vec<StoredDatabase>,
+    /// The catalog names of the databases and shards that were on other nodes.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub elsewhere: BTreeSet<String>,
+    /// The catalog id of each database of a cluster. A recreated database gets a new one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ids: Option<BTreeMap<String, u64>>,
+}
+
+/// A database in a backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct StoredDatabase {
+    pub name: String,
+    pub schema: SchemaName,
+    /// The primary key layouts, by encoded collection name.
+    pub collections: BTreeMap<String, KeyLayout>,
+    /// The runs, oldest first. Merging them gives the contents of the database.
+    pub runs: Vec<Run>,
+    /// Whether document values begin with their revision number, as a varint.
+    #[serde(default)]
+    pub has_revisions: bool,
+    /// Whether its file was encrypted. Earlier formats do not say.
+    #[serde(default)]
+    pub is_encrypted: Option<bool>,
+    /// The id counters of the collections.
+    #[serde(default)]
+    pub counters: Vec<IdCounters>,
+    /// The last included transaction.
+    pub transaction: u64,
+    /// The undo history, if the storage keeps one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<History>,
+    /// The [mark](super::marks) that successors of this state have.
+    pub mark: Option<String>,
+    /// The keys of unreadable values. The next backup retries them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub damaged: Option<Run>,
+}
+
+impl StoredDatabase {
+    /// Whether the state after a transaction can be restored.
+    pub fn reaches(&self, transaction: u64) -> bool {
+        let since = self.history.as_ref().map(|history| history.since);
+        (since.unwrap_or(self.transaction)..=self.transaction).contains(&transaction)
+    }
+
+    /// Returns the runs of data, history and damaged keys.
+    pub fn all_runs(&self) -> impl Iterator<Item = &Run> {
+        let history = self.history.iter().flat_map(|history| &history.runs);
+        self.runs.iter().chain(history).chain(&self.damaged)
+    }
+}
+
+impl Manifest {
+    pub fn load(archive: Archive<'_>, number: u32) -> Result<Self, Error> {
+        let name = archive.manifest(number)?;
+        let manifest = serde_json::from_slice::<Self>(&archive.load(name)?);
+        // The hash matched, so a parse error means a newer format.
+        let mut manifest = manifest.map_err(|_| failed(name, Damage::Later))?;
+        for database in &mut manifest.databases {
+            database.is_encrypted.get_or_insert(manifest.key.is_some());
+        }
+        if manifest.number != number {
+            return Err(failed(name, Damage::Changed)); // Two references were swapped.
+        }
+        Ok(manifest)
+    }
+
+    /// Stores the manifest, and returns its id.
+    pub fn store(&self, additions: &mut Additions<'_>) -> Result<Name, Error> {
+        additions.store(&serde_json::to_vec(self).map_err(std::io::Error::from)?)
+    }
+
+    /// Whether a database of this backup had been deleted when another node made `newer`.
+    pub fn is_deleted_in(&self, newer: &Self, database: &str) -> bool {
+        let name = shard_name::on_list(database);
+        let both = self.ids.as_ref().zip(newer.ids.as_ref());
+        both.is_some_and(|(own, newer)| own.get(name) != newer.get(name))
+    }
+
+    pub fn runs(&self) -> impl Iterator<Item = &Run> {
+        self.databases.iter().flat_map(StoredDatabase::all_runs)
+    }
+
+    /// Whether this storage made the backup, in any of its states. Earlier formats lack these fields.
+    pub fn is_of(&self, storage: &Storage) -> bool {
+        (self.storage.is_empty() || self.storage == storage.unique_id().to_string())
+            && self
+                .epoch
+                .is_none_or(|epoch| epoch == internal::epoch(storage))
+    }
+
+    pub fn made_at(&self) -> SystemTime {
+        UNIX_EPOCH + Duration::from_millis(self.made_at_ms)
+    }
+}

@@ -1,0 +1,280 @@
+//! Incremental backups and point-in-time restore.
+//!
+//! A *repository* is the set of backups in one location. A backup is a manifest with sorted runs of changes for each
+//! database. Backups share content-addressed objects, so a retry stores only the missing ones, and each backup can be
+//! restored or removed independently.
+
+mod add;
+mod additions;
+mod archive;
+mod changed;
+mod claim;
+mod copying;
+mod earlier;
+mod history;
+mod keep;
+#[cfg(feature = "encryption")]
+mod keys;
+#[cfg(not(feature = "encryption"))]
+#[path = "absent.rs"]
+mod keys;
+mod manifest;
+mod marks;
+mod restore;
+mod run;
+mod verify;
+
+use std::time::SystemTime;
+
+use archive::Archive;
+use bonsaidb_local::internal::{self, AnyBackupLocation};
+use bonsaidb_local::{Error, RestoreOptions, Storage};
+use keys::Keys;
+use manifest::Manifest;
+pub use verify::UnreadableBackup;
+
+use self::claim::Claim;
+
+/// A repository of incremental backups of one storage.
+///
+/// The first backup copies everything. Later ones take time in proportion to the changes, so they can run every few
+/// minutes. Each backup is a snapshot that can be restored by itself.
+///
+/// ```
+/// # fn main() -> Result<(), bonsaidb_local::Error> {
+/// # let folder = tempfile::tempdir()?;
+/// # let path = folder.path().join("notes.bonsaidb");
+/// # let [backups, other] = ["backups", "other"].map(|name| folder.path().join(name));
+/// use bonsaidb_core::connection::StorageConnection;
+/// use bonsaidb_core::schema::{Collection, SerializedCollection};
+/// use bonsaidb_local::config::{Builder, StorageConfiguration};
+/// use bonsaidb_maintenance::BackupSeries;
+/// use bonsaidb_local::{RestoreOptions, Storage};
+/// use serde::{Deserialize, Serialize};
+///
+/// #[derive(Debug, Serialize, Deserialize, Collection)]
+/// #[collection(name = "notes")]
+/// struct Note(String);
+///
+/// let storage = Storage::open(StorageConfiguration::new(path).with_schema::<Note>()?)?;
+/// let db = storage.create_database::<Note>("work", false)?;
+/// Note("Water the tree".to_owned()).push_into(&db)?;
+///
+/// let series = BackupSeries::new(&storage, backups.clone());
+/// let first = series.add()?;
+/// Note("Feed the cat".to_owned()).push_into(&db)?;
+/// series.add()?;
+/// assert!(series.verify()?.is_empty());
+///
+/// // After the disk is gone: the last one, into a new storage.
+/// let restored = Storage::open(StorageConfiguration::new(other).with_schema::<Note>()?)?;
+/// BackupSeries::new(&restored, backups).restore()?;
+/// assert_eq!(Note::all(&restored.database::<Note>("work")?).count()?, 2);
+///
+/// // A database as it was, beside the one as it is.
+/// let options = RestoreOptions::default().only("work").rename("work", "work-before");
+/// series.restore_backup(first.number, &options)?;
+/// assert_eq!(Note::all(&storage.database::<Note>("work-before")?).count()?, 1);
+///
+/// series.keep_last(30)?;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// A repository needs a location of its own. Only the storage that made the last backup, or one that was restored from
+/// the repository since, can [add](Self::add) or [remove](Self::keep_last) backups. All methods block: async programs
+/// call them in `tokio::task::spawn_blocking`, with `AsyncStorage::as_blocking`.
+///
+/// # Encryption
+///
+/// If any database is encrypted, so are the backups, unless they are [plain](Self::plain). The admin database, which
+/// always is, counts only with an external vault key. Reading them requires the storage's vault key, which must be
+/// external: give the restored storage the same `vault_key_storage`. After a rotation of the vault key, the next backup
+/// copies everything, and earlier ones need the former key, which stays in the key storage. The number and times of
+/// backups and the sizes of objects remain visible.
+#[derive(Clone, Debug)]
+pub struct BackupSeries<L> {
+    storage: Storage,
+    location: L,
+    is_plain: bool,
+}
+
+/// The summary of one backup in [`BackupSeries`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SeriesBackup {
+    /// Its number, which is greater than those of earlier backups.
+    pub number: u32,
+    /// Its creation time.
+    pub made_at: SystemTime,
+    /// The names of the databases in it.
+    pub databases: Vec<String>,
+}
+
+impl From<Manifest> for SeriesBackup {
+    fn from(manifest: Manifest) -> Self {
+        Self {
+            number: manifest.number,
+            made_at: manifest.made_at(),
+            databases: manifest
+                .databases
+                .into_iter()
+                .map(|database| database.name)
+                .collect(),
+        }
+    }
+}
+
+impl<L: AnyBackupLocation> BackupSeries<L> {
+    /// Returns the repository in `location`, such as the path of a folder. It may be empty or missing.
+    pub fn new(storage: &Storage, location: L) -> Self {
+        Self {
+            storage: storage.clone(),
+            location,
+            is_plain: false,
+        }
+    }
+
+    /// Disables encryption for new backups, even if the storage is encrypted.
+    #[must_use]
+    pub fn plain(mut self) -> Self {
+        self.is_plain = true;
+        self
+    }
+
+    fn read<T>(&self, read: impl FnOnce(Archive<'_>) -> Result<T, Error>) -> Result<T, Error> {
+        let objects = self.location.erased();
+        let objects = &*objects;
+        let keys = &Keys::open(objects, &self.storage)?;
+        read(Archive { objects, keys })
+    }
+
+    /// Adds a backup of all databases, users, groups and roles included.
+    ///
+    /// Each database is copied from one snapshot, while reads and writes continue. Changes are found in the transaction
+    /// log. If that [was trimmed](bonsaidb_local::config::StorageConfiguration::transactions_kept), or a database was restored
+    /// since, everything is read, and only new objects are stored. A retry after an interruption also skips the stored
+    /// objects.
+    ///
+    /// Progress goes to the [listener](bonsaidb_local::config::Builder::on_backup_progress).
+    ///
+    /// # Errors
+    ///
+    /// - [`core::Error::InvalidRequest`](bonsaidb_core::Error) if another storage made the last backup, or adds one
+    ///   meanwhile.
+    /// - [`Error::Backup`] if the location fails. Earlier backups are unaffected.
+    /// - [`Error::IncompleteBackup`] if the storage is damaged. The backup is made, with the previous backup's version
+    ///   of the damaged data. Every backup reports this until that data is rewritten.
+    /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything.
+    pub fn add(&self) -> Result<SeriesBackup, Error> {
+        let objects = self.location.erased();
+        let _turn = internal::backup_turn(&self.storage, objects.identity())?;
+        let objects = &*objects;
+        let mut keys = Keys::open(objects, &self.storage)?;
+        let claim = Claim::take(
+            &self.storage,
+            Archive {
+                objects,
+                keys: &keys,
+            },
+        )?;
+        keys.prepare(objects, &self.storage, self.is_plain, claim.number)?;
+        let keys = &keys;
+        let backup = SeriesBackup::from(add::add(&self.storage, Archive { objects, keys }, claim)?);
+        self.storage.note_backup(backup.made_at);
+        Ok(backup)
+    }
+
+    /// Checks that this storage may add backups: it made the last one or was restored from it, or there is none.
+    ///
+    /// # Errors
+    ///
+    /// [`core::Error::InvalidRequest`](bonsaidb_core::Error) if another storage made the last backup; [`Error::Backup`]
+    /// if the location fails.
+    pub fn check_lineage(&self) -> Result<(), Error> {
+        self.read(|archive| claim::expect_descendant(&self.storage, archive, &archive.backups()?))
+    }
+
+    /// Lists the backups, oldest first. A backup with an unreadable manifest is an `Err`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Backup`] if the location cannot list them.
+    pub fn list(&self) -> Result<Vec<Result<SeriesBackup, UnreadableBackup>>, Error> {
+        self.read(|archive| {
+            let backups = archive.backups()?.into_iter();
+            let backups = backups.map(|number| {
+                let manifest = Manifest::load(archive, number);
+                let manifest = manifest.map_err(|error| UnreadableBackup::new(number, &error));
+                manifest.map(SeriesBackup::from)
+            });
+            Ok(backups.collect())
+        })
+    }
+
+    /// Restores all databases of the last backup. See [`Storage::restore`].
+    ///
+    /// # Errors
+    ///
+    /// Those of [`restore_backup`](Self::restore_backup).
+    pub fn restore(&self) -> Result<(), Error> {
+        let last = self.read(|archive| Ok(archive.backups()?.last().copied()))?;
+        self.restore_backup(last.ok_or(Error::NoBackup)?, &RestoreOptions::default())
+    }
+
+    /// Restores databases of any backup, given by its number.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Storage::restore_with`], and [`Error::ChangedPrimaryKey`]. [`Error::IncompleteBackup`] names the databases that were on
+    /// other nodes of a cluster, unless the options say what to restore: all others are restored.
+    pub fn restore_backup(&self, number: u32, options: &RestoreOptions) -> Result<(), Error> {
+        self.read(|archive| restore::restore(&self.storage, archive, number, options))
+    }
+
+    /// Point-in-time restore: restores a database as of a transaction, under a new name. `transaction` is an id from
+    /// [`list_executed_transactions`](bonsaidb_core::connection::Connection::list_executed_transactions).
+    ///
+    /// If the storage [keeps history](bonsaidb_local::config::StorageConfiguration::keep_history), each backup covers every
+    /// transaction since the previous one. [Add](Self::add) a backup first to reach newer transactions.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::StateNotInBackups`], [`core::Error::DatabaseNameAlreadyTaken`](bonsaidb_core::Error), and those of [`restore_backup`](Self::restore_backup).
+    /// [`Error::IncompleteBackup`] if documents were damaged when they were replaced: the database is restored without them.
+    pub fn restore_until(&self, database: &str, transaction: u64, name: &str) -> Result<(), Error> {
+        self.read(|archive| {
+            restore::restore_until(&self.storage, archive, database, transaction, name)
+        })
+    }
+
+    /// Reads all backups, and returns those that cannot be fully restored. Shared runs are read once.
+    ///
+    /// To repair a [damaged](UnreadableBackup::is_damaged) backup, remove the named object and [add](Self::add) a
+    /// backup, which stores it again if the storage still has its data. For other failures, remove nothing: verify
+    /// again when the location and the key are available.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Backup`] if the location cannot list the backups.
+    pub fn verify(&self) -> Result<Vec<UnreadableBackup>, Error> {
+        self.read(verify::verify)
+    }
+
+    /// Removes all but the last `count` readable backups, and all unreferenced objects. Does nothing unless the
+    /// location can [remove](bonsaidb_local::BackupLocation::retain) objects.
+    ///
+    /// Returns the unreadable backups among the retained ones. They may reference any object, so no object is removed
+    /// until `count` backups have followed them. To drop one earlier, delete its number from `backups` in the location.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Backup`] if the location cannot list or remove something.
+    pub fn keep_last(&self, count: usize) -> Result<Vec<UnreadableBackup>, Error> {
+        let _turn = internal::backup_turn(&self.storage, self.location.erased().identity())?;
+        self.read(|archive| {
+            claim::expect_descendant(&self.storage, archive, &archive.backups()?)?;
+            keep::keep_last(archive, count)
+        })
+    }
+}

@@ -1,0 +1,260 @@
+//! Restores from incremental backups: of one backup, of several cluster nodes, or to a point in time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::{Qualified, Schematic};
+use bonsaidb_core::shown;
+use bonsaidb_engine::changeset::{KEYS, State, split_key};
+use bonsaidb_engine::keyvalue::Entry;
+use bonsaidb_engine::tables::split_row_key;
+use bonsaidb_local::internal::{
+    self, AnyBackupLocation, Filling, Missing, Stored, restore_all, shard_name,
+};
+use bonsaidb_local::{Error, RestoreOptions, Storage};
+
+use super::BackupSeries;
+use super::archive::Archive;
+use super::claim::record_restore;
+use super::manifest::{Manifest, StoredDatabase};
+use super::run::{Merged, split_document};
+
+/// Restores the databases of a backup.
+pub(super) fn restore(
+    storage: &Storage,
+    archive: Archive<'_>,
+    number: u32,
+    options: &RestoreOptions,
+) -> Result<(), Error> {
+    let backup = Manifest::load(archive, number)?;
+    restore_databases(storage, archive, backup.databases, options, None)?;
+    let mut missing = Missing::default();
+    if options.selects_all() {
+        record_restore(storage, archive, &backup.series)?;
+        add_lacking(&backup.elsewhere, &mut missing);
+    }
+    missing.check()
+}
+
+impl<L: AnyBackupLocation> BackupSeries<L> {
+    /// Restores a cluster from the last backups of this repository and of `others`, which other nodes made. Each
+    /// database and shard comes from the newest backup that has it. Databases that were deleted before the newest
+    /// backup are skipped.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`restore_backup`](Self::restore_backup), and [`Error::NoBackup`] if a repository is empty.
+    /// [`Error::IncompleteBackup`] if no repository has a database that the newest backup lists on another node, unless
+    /// the options select databases. All others are restored then.
+    pub fn restore_together(&self, others: &[Self], options: &RestoreOptions) -> Result<(), Error> {
+        let last = |archive: Archive<'_>| {
+            Manifest::load(archive, archive.backups()?.pop().ok_or(Error::NoBackup)?)
+        };
+        let backups = others
+            .iter()
+            .chain([self])
+            .map(|series| Ok((series, series.read(last)?)));
+        let mut backups = backups.collect::<Result<Vec<_>, Error>>()?;
+        backups.sort_by_key(|(_, backup)| backup.made_at_ms);
+        let mut newest = BTreeMap::new();
+        let mut last_transactions = BTreeMap::<String, u64>::new();
+        let (_, latest) = backups.last().ok_or(Error::NoBackup)?;
+        let mut elsewhere = latest.elsewhere.clone();
+        for (series, backup) in &backups {
+            for database in &backup.databases {
+                if backup.is_deleted_in(latest, &database.name) {
+                    tracing::warn!(db.namespace = %database.name, "the backup of a deleted database is left out");
+                    continue;
+                }
+                let last = last_transactions.entry(database.name.clone()).or_default();
+                *last = database.transaction.max(*last);
+                newest.insert(database.name.clone(), (series, database));
+            }
+        }
+        let mut missing = Missing::default();
+        if options.selects_all() {
+            for name in newest.keys() {
+                elsewhere.remove(shard_name::on_list(name));
+            }
+            add_lacking(&elsewhere, &mut missing);
+        }
+        let databases = newest.into_iter().map(|(name, contents)| Stored {
+            schema: contents.1.schema.clone(),
+            is_encrypted: contents.1.is_encrypted == Some(true),
+            name,
+            contents,
+        });
+        restore_all(
+            &self.storage,
+            databases.collect(),
+            options,
+            |(series, database), filling| {
+                let later = last_transactions[&database.name];
+                if later > database.transaction {
+                    tracing::warn!(
+                        db.namespace = %database.name,
+                        restored = database.transaction,
+                        later,
+                        "an older backup of another series has a later transaction"
+                    );
+                }
+                series.read(|archive| fill(archive, database, None, filling, &mut missing))
+            },
+        )?;
+        for (series, backup) in backups.iter().filter(|_| options.selects_all()) {
+            series.read(|archive| record_restore(&self.storage, archive, &backup.series))?;
+        }
+        missing.check()
+    }
+}
+
+/// Records the databases whose parts no repository has. Each message names all, since only the first is reported.
+fn add_lacking(parts: &BTreeSet<String>, missing: &mut Missing) {
+    let databases = parts.iter().map(|part| shard_name::plain(part));
+    let databases = databases.collect::<BTreeSet<_>>();
+    let names = databases.iter().copied().collect::<Vec<_>>().join("`, `");
+    for _ in databases {
+        missing.add(&format_args!(
+            "no series has `{names}`: restore together with the backups of other nodes"
+        ));
+    }
+}
+
+/// Restores a database as it was after a transaction, under another name.
+pub(super) fn restore_until(
+    storage: &Storage,
+    archive: Archive<'_>,
+    database: &str,
+    transaction: u64,
+    name: &str,
+) -> Result<(), Error> {
+    if internal::has_database(storage, name)? {
+        return Err(core::Error::DatabaseNameAlreadyTaken(name.to_owned()).into());
+    }
+    // Newest first: the database may have been rolled back, and diverged from there.
+    let backups = archive.backups()?.into_iter().rev();
+    // Damaged backups are skipped.
+    let backups = backups.filter_map(|number| Manifest::load(archive, number).ok());
+    let databases = backups.flat_map(|backup| backup.databases);
+    let plain = shard_name::plain(database);
+    let mut databases = databases
+        .filter(|one| shard_name::plain(&one.name) == plain)
+        .peekable();
+    if databases.peek().is_some_and(|last| last.name != plain) {
+        return Err(internal::no_history(plain).into());
+    }
+    let databases = databases.take_while(|one| one.name == database);
+    // An older backup with a later transaction is of another database of this name, or of an abandoned timeline.
+    let mut end = u64::MAX;
+    let mut databases = databases.take_while(|one| {
+        let is_the_same = (transaction..=end).contains(&one.transaction);
+        end = one.transaction;
+        is_the_same
+    });
+    let found = databases.find(|one| one.reaches(transaction));
+    let found = found.ok_or_else(|| Error::StateNotInBackups {
+        database: database.to_owned(),
+        transaction,
+    })?;
+    let options = RestoreOptions::default().rename(database, name);
+    restore_databases(storage, archive, vec![found], &options, Some(transaction))
+}
+
+fn restore_databases(
+    storage: &Storage,
+    archive: Archive<'_>,
+    databases: Vec<StoredDatabase>,
+    options: &RestoreOptions,
+    until: Option<u64>,
+) -> Result<(), Error> {
+    let databases = databases.into_iter().map(|database| Stored {
+        schema: database.schema.clone(),
+        is_encrypted: database.is_encrypted == Some(true),
+        name: database.name.clone(),
+        contents: database,
+    });
+    let mut missing = Missing::default();
+    let mut fill = |database: &StoredDatabase, filling: &mut Filling<'_>| {
+        fill(archive, database, until, filling, &mut missing)
+    };
+    restore_all(storage, databases.collect(), options, &mut fill)?;
+    missing.check()
+}
+
+fn fill(
+    archive: Archive<'_>,
+    database: &StoredDatabase,
+    until: Option<u64>,
+    filling: &mut Filling<'_>,
+    missing: &mut Missing,
+) -> Result<(), Error> {
+    let schematic = filling.schematic();
+    check_keys(database, &schematic)?;
+    filling.add_counters(&database.counters);
+    let collections = schematic.collections();
+    let collections = collections.map(|collection| (collection.encoded(), collection));
+    let collections = collections.collect::<BTreeMap<_, _>>();
+    let mut merged = Merged::new(archive, database, until)?;
+    let mut skipped = BTreeSet::new();
+    while let Some((key, state)) = merged.next()? {
+        let Some((container, id)) = split_key(&key) else {
+            continue;
+        };
+        // The schema may not have the collection any more.
+        let collection = collections.get(container);
+        if collection.is_none() && container != KEYS {
+            if !matches!(state, State::Nothing) && skipped.insert(container.to_owned()) {
+                tracing::warn!(
+                    db.namespace = %database.name,
+                    collection = container,
+                    "a collection that the schema does not have is not restored"
+                );
+            }
+            continue;
+        }
+        match (state, collection) {
+            (State::Nothing, _) => {}
+            (State::Value(value), None) => filling.add_key(id, Entry::decode(id, &value)?)?,
+            (State::Value(value), Some(collection)) => {
+                let (revision, contents) = split_document(&value)
+                    .ok_or_else(|| Error::damaged("a document of the backup"))?;
+                filling.add(
+                    collection,
+                    DocumentId::try_from(id)?,
+                    revision,
+                    contents.to_vec(),
+                )?;
+            }
+            (State::Damaged, None) => {
+                let (_, key) = split_row_key(id).unwrap_or_default();
+                missing.add(&format_args!("key `{key}` was damaged at that time"));
+            }
+            (State::Damaged, Some(collection)) => {
+                let id = DocumentId::try_from(id)?;
+                let document = shown::Document(collection, &id);
+                missing.add(&format_args!("{document} was damaged at that time"));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a collection whose primary key type has changed incompatibly.
+fn check_keys(database: &StoredDatabase, schematic: &Schematic) -> Result<(), Error> {
+    for collection in schematic.collections() {
+        let wanted = schematic.collection_key_layout(collection);
+        let stored = database.collections.get(&collection.encoded());
+        if let (Some(wanted), Some(stored)) = (wanted, stored)
+            && !wanted.reads(stored)
+        {
+            return Err(Error::ChangedPrimaryKey {
+                database: database.name.clone(),
+                collection: collection.clone(),
+                former: Box::new(stored.clone()),
+                wanted: Box::new(wanted.clone()),
+            });
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,294 @@
+//! Sorted runs of changes in an incremental backup: writer, reader and merge.
+//!
+//! Content-defined chunking cuts a run into objects, by the hash of the last key. An unchanged key range therefore
+//! yields the same objects, which are deduplicated.
+
+use std::vec;
+
+use bonsaidb_core::document::OwnedDocument;
+use bonsaidb_engine::changeset::{self, Changeset, KEYS, State, split_key};
+use bonsaidb_local::Error;
+use bonsaidb_store::varint;
+use serde::{Deserialize, Serialize};
+
+use super::additions::Additions;
+use super::archive::{Archive, Damage, Name, failed};
+use super::history;
+use super::manifest::StoredDatabase;
+
+/// The target size of an object. A reader holds one object per run in memory.
+const OBJECT_BYTES: u64 = 1 << 20;
+/// The minimum size of all objects but the last.
+const OBJECT_BYTES_MIN: usize = 64 << 10;
+/// The size at which an object ends at any key.
+const OBJECT_BYTES_MAX: usize = 4 << 20;
+
+/// The descriptor of a stored run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Run {
+    /// The object that lists the data objects, in order.
+    pub list: Name,
+    pub changes: u64,
+    pub bytes: u64,
+    /// The last included transaction.
+    pub transaction: u64,
+}
+
+impl Run {
+    /// Returns the ids of the data objects.
+    pub fn objects(&self, archive: Archive<'_>) -> Result<Vec<Name>, Error> {
+        let list = archive.load(self.list)?;
+        let (names, rest) = list.as_chunks::<32>();
+        if !rest.is_empty() {
+            return Err(failed(self.list, Damage::Changed));
+        }
+        Ok(names.iter().copied().map(Name).collect())
+    }
+}
+
+/// Whether this change is a chunk boundary. The probability is its size divided by the target size.
+fn is_end(length: usize, key: &[u8], value_bytes: usize) -> bool {
+    let bytes = (key.len() + value_bytes) as u64;
+    let is_chosen = u64::from(crc32fast::hash(key)) * OBJECT_BYTES < bytes << 32;
+    length >= OBJECT_BYTES_MAX || length >= OBJECT_BYTES_MIN && is_chosen
+}
+
+/// Writes a run.
+pub(super) struct RunWriter<'a, 'b> {
+    additions: &'a mut Additions<'b>,
+    list: Vec<u8>,
+    changes: u64,
+    bytes: u64,
+    object: Changeset,
+}
+
+impl<'a, 'b> RunWriter<'a, 'b> {
+    pub fn new(additions: &'a mut Additions<'b>) -> Self {
+        Self {
+            additions,
+            list: Vec::new(),
+            changes: 0,
+            bytes: 0,
+            object: Changeset::default(),
+        }
+    }
+
+    /// Adds a change, whose key is not less than the last one.
+    pub fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), Error> {
+        self.object.push(key, value);
+        self.changes += 1;
+        let value_bytes = value.map_or(0, <[u8]>::len);
+        if is_end(self.object.bytes.len(), key, value_bytes) {
+            self.store()?;
+        }
+        Ok(())
+    }
+
+    fn store(&mut self) -> Result<(), Error> {
+        let name = self.additions.store(&self.object.bytes)?;
+        self.list.extend_from_slice(&name.0);
+        self.bytes += self.object.bytes.len() as u64;
+        self.object.clear();
+        Ok(())
+    }
+
+    /// Finishes the run. Returns `None` if it is empty.
+    pub fn finish(mut self, transaction: u64) -> Result<Option<Run>, Error> {
+        if self.changes == 0 {
+            return Ok(None);
+        }
+        if !self.object.bytes.is_empty() {
+            self.store()?;
+        }
+        Ok(Some(Run {
+            list: self.additions.store(&self.list)?,
+            changes: self.changes,
+            bytes: self.bytes,
+            transaction,
+        }))
+    }
+}
+
+/// A key and its value, or `None` for a tombstone.
+pub(super) type Change = (Vec<u8>, Option<Vec<u8>>);
+
+/// Reads the changes of a run, in their order.
+pub(super) struct RunReader<'a> {
+    archive: Archive<'a>,
+    run: Run,
+    objects: vec::IntoIter<Name>,
+    /// The current object, and the offset in it.
+    name: Name,
+    object: Vec<u8>,
+    read: usize,
+    /// The previous key, for prefix decompression.
+    key: Vec<u8>,
+    changes: u64,
+}
+
+impl<'a> RunReader<'a> {
+    pub fn new(archive: Archive<'a>, run: &Run) -> Result<Self, Error> {
+        Ok(Self {
+            archive,
+            run: run.clone(),
+            objects: run.objects(archive)?.into_iter(),
+            name: run.list,
+            object: Vec::new(),
+            read: 0,
+            key: Vec::new(),
+            changes: 0,
+        })
+    }
+
+    pub fn next(&mut self) -> Result<Option<Change>, Error> {
+        while self.read == self.object.len() {
+            let Some(name) = self.objects.next() else {
+                let is_whole = self.changes == self.run.changes;
+                let end = is_whole.then_some(None);
+                return end.ok_or_else(|| failed(self.run.list, Damage::Changed));
+            };
+            (self.name, self.read) = (name, 0);
+            self.object = self.archive.load(name)?;
+            self.key.clear();
+        }
+        let mut rest = &self.object[self.read..];
+        let Some(value) = changeset::take(&mut rest, &mut self.key) else {
+            return Err(self.damaged());
+        };
+        let change = (self.key.clone(), value.map(<[u8]>::to_vec));
+        self.read = self.object.len() - rest.len();
+        self.changes += 1;
+        Ok(Some(change))
+    }
+
+    /// Returns the error for a malformed object.
+    fn damaged(&self) -> Error {
+        failed(self.name, Damage::Changed)
+    }
+}
+
+/// Returns the value of a document in a run: its revision number, varint, and its contents.
+pub(super) fn document_value(document: &OwnedDocument) -> Vec<u8> {
+    let mut value = Vec::with_capacity(5 + document.contents.len());
+    varint::push(document.header.revision.id.into(), &mut value);
+    value.extend_from_slice(&document.contents);
+    value
+}
+
+/// Returns the revision number and the contents in such a value.
+pub(super) fn split_document(mut value: &[u8]) -> Option<(u32, &[u8])> {
+    Some((u32::try_from(varint::split(&mut value)?).ok()?, value))
+}
+
+/// A key and its state.
+pub(super) type Row = (Vec<u8>, State<Vec<u8>>);
+
+/// One input of a merge.
+struct Layer<'a> {
+    reader: RunReader<'a>,
+    /// For a history run: the target transaction, and the last key returned.
+    until: Option<(u64, Vec<u8>)>,
+    /// Whether its documents have revision numbers. Those of history and of earlier formats are given 0.
+    has_revisions: bool,
+    next: Option<Row>,
+}
+
+impl<'a> Layer<'a> {
+    fn new(
+        archive: Archive<'a>,
+        run: &Run,
+        until: Option<u64>,
+        has_revisions: bool,
+    ) -> Result<Self, Error> {
+        let mut layer = Self {
+            has_revisions,
+            reader: RunReader::new(archive, run)?,
+            until: until.map(|transaction| (transaction, Vec::new())),
+            next: None,
+        };
+        layer.advance()?;
+        Ok(layer)
+    }
+
+    fn advance(&mut self) -> Result<(), Error> {
+        self.next = None;
+        while let Some((key, value)) = self.reader.next()? {
+            let Some((until, last)) = &mut self.until else {
+                self.next = Some((key, value.into()));
+                break;
+            };
+            let Some((transaction, before)) = value.as_deref().and_then(history::split) else {
+                return Err(self.reader.damaged());
+            };
+            // The first transaction after the target has the right before-image.
+            if transaction > *until && *last != key {
+                last.clone_from(&key);
+                self.next = Some((key, before.map(<[u8]>::to_vec)));
+                break;
+            }
+        }
+        if let (false, Some((key, State::Value(value)))) = (self.has_revisions, &mut self.next)
+            && split_key(key).is_some_and(|(container, _)| container != KEYS)
+        {
+            value.insert(0, 0);
+        }
+        Ok(())
+    }
+}
+
+/// A merge of runs, in key order.
+pub(super) struct Merged<'a> {
+    /// Later layers override earlier ones.
+    layers: Vec<Layer<'a>>,
+}
+
+impl<'a> Merged<'a> {
+    /// Reads a database of a backup, or with `until` its state after that transaction.
+    pub fn new(
+        archive: Archive<'a>,
+        database: &StoredDatabase,
+        until: Option<u64>,
+    ) -> Result<Self, Error> {
+        let runs = database.runs.iter().map(|run| (run, None));
+        let history = database.history.iter().flat_map(|history| &history.runs);
+        let history = history.rev().map(|run| (run, until));
+        let layers = runs.chain(history.filter(|(_, until)| until.is_some()));
+        Self::of_layers(archive, layers, database.has_revisions)
+    }
+
+    /// Reads some runs of a database.
+    pub fn of(archive: Archive<'a>, runs: &[Run], has_revisions: bool) -> Result<Self, Error> {
+        Self::of_layers(archive, runs.iter().map(|run| (run, None)), has_revisions)
+    }
+
+    fn of_layers<'b>(
+        archive: Archive<'a>,
+        layers: impl Iterator<Item = (&'b Run, Option<u64>)>,
+        has_revisions: bool,
+    ) -> Result<Self, Error> {
+        let layers = layers
+            .map(|(run, until)| Layer::new(archive, run, until, has_revisions && until.is_none()));
+        Ok(Self {
+            layers: layers.collect::<Result<_, _>>()?,
+        })
+    }
+
+    /// Returns the next key, which may have been deleted.
+    pub fn next(&mut self) -> Result<Option<Row>, Error> {
+        let next = self
+            .layers
+            .iter()
+            .filter_map(|layer| Some(&layer.next.as_ref()?.0));
+        let Some(key) = next.min().cloned() else {
+            return Ok(None);
+        };
+        let mut last = State::Nothing;
+        for layer in &mut self.layers {
+            if let Some((_, state)) = layer.next.take_if(|next| next.0 == key) {
+                last = state;
+                layer.advance()?;
+            }
+        }
+        Ok(Some((key, last)))
+    }
+}

@@ -1,0 +1,72 @@
+//! Verification of incremental backups: reads every run, and reports the backups that cannot be restored.
+
+use std::collections::HashMap;
+use std::fmt::{self, Display};
+
+use bonsaidb_local::Error;
+
+use super::archive::{Archive, Damage, Name};
+use super::manifest::Manifest;
+use super::run::{Run, RunReader};
+
+/// A backup that is partly or wholly unreadable.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub struct UnreadableBackup {
+    /// The number of the backup.
+    pub number: u32,
+    /// Whether objects are permanently damaged or missing. Otherwise the location has failed or the key is missing, and
+    /// a retry may succeed.
+    pub is_damaged: bool,
+    /// The first error, as text.
+    pub detail: String,
+}
+
+impl UnreadableBackup {
+    pub(super) fn new(number: u32, error: &Error) -> Self {
+        Self {
+            number,
+            is_damaged: Damage::has_caused(error),
+            detail: error.to_string(),
+        }
+    }
+}
+
+impl Display for UnreadableBackup {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "backup {}: {}", self.number, self.detail)
+    }
+}
+
+/// The result for each run, by its list object. Backups share most runs.
+type Known = HashMap<Name, Result<(), UnreadableBackup>>;
+
+/// Reads all backups.
+pub(super) fn verify(archive: Archive<'_>) -> Result<Vec<UnreadableBackup>, Error> {
+    let mut known = Known::new();
+    let backups = archive.backups()?.into_iter();
+    Ok(backups
+        .filter_map(|number| verify_one(archive, number, &mut known).err())
+        .collect())
+}
+
+fn verify_one(
+    archive: Archive<'_>,
+    number: u32,
+    known: &mut Known,
+) -> Result<(), UnreadableBackup> {
+    let unreadable = |error| UnreadableBackup::new(number, &error);
+    let manifest = Manifest::load(archive, number).map_err(unreadable)?;
+    for run in manifest.runs() {
+        let read = || read(archive, run).map_err(unreadable);
+        let found = known.entry(run.list).or_insert_with(read).clone();
+        found.map_err(|former| UnreadableBackup { number, ..former })?;
+    }
+    Ok(())
+}
+
+fn read(archive: Archive<'_>, run: &Run) -> Result<(), Error> {
+    let mut changes = RunReader::new(archive, run)?;
+    while changes.next()?.is_some() {}
+    Ok(())
+}

@@ -1,0 +1,14 @@
+//! Maintenance tools for a BonsaiDb storage.
+//!
+//! - [`BackupSeries`]: incremental backups, and point-in-time restore.
+//! - [`recover_database`]: salvages the readable data of a damaged database.
+//! - [`inspect`]: reads a database without the application's types.
+//!
+//! All calls block. Full backups and the integrity check are methods of [`bonsaidb_local::Storage`].
+
+mod incremental;
+pub mod inspect;
+mod recovery;
+
+pub use incremental::{BackupSeries, SeriesBackup, UnreadableBackup};
+pub use recovery::{RecoveredCollection, RecoveredDatabase, recover_database};

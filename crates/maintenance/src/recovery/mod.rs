@@ -1,0 +1,165 @@
+//! Offline recovery of a damaged database.
+//!
+//! The store salvages all rows that match their checksums into a new file. [`repair`] then restores the invariants of a
+//! database: it removes incomplete documents, and drops the indexes so that they are rebuilt.
+
+mod repair;
+
+use std::fmt::{self, Display};
+use std::path::PathBuf;
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::shown;
+use bonsaidb_engine::documents::packed;
+use bonsaidb_engine::tables::META_TABLE;
+use bonsaidb_engine::unrepaired::UNFINISHED_RECOVERY_KEY;
+use bonsaidb_local::Error;
+use bonsaidb_local::config::StorageConfiguration;
+use bonsaidb_local::internal::{self};
+use bonsaidb_store::{self as store, Mark, Store};
+
+/// The marker row of a database that is salvaged and not repaired yet.
+const UNFINISHED: Mark<'_> = Mark {
+    table: META_TABLE,
+    key: UNFINISHED_RECOVERY_KEY,
+};
+
+/// The number of lost ids that the report prints.
+const SHOWN_MAX: usize = 10;
+
+/// The report of [`recover_database`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[allow(clippy::struct_excessive_bools)] // they are independent
+pub struct RecoveredDatabase {
+    /// The name of the database.
+    pub database: String,
+    /// The new path of the damaged file, whose contents are unchanged.
+    pub damaged_file: PathBuf,
+    /// The collections, in the order of their names.
+    pub collections: Vec<RecoveredCollection>,
+    /// The number of recovered key-value entries.
+    pub keys: u64,
+    /// The number of entries that were found damaged.
+    pub lost_keys: u64,
+    /// Whether more entries may be missing.
+    pub lacks_keys: bool,
+    /// The number of rows that were dropped because their collection or view is unknown.
+    pub nameless: u64,
+    /// Whether deleted documents or old revisions may have reappeared.
+    pub is_uncertain: bool,
+    /// Whether the last writes before a crash may be missing, because the file's WAL position is lost.
+    pub lacks_log: bool,
+    /// Whether an earlier recovery was interrupted. This report may then omit its losses.
+    pub was_interrupted: bool,
+}
+
+/// The recovery report of one collection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RecoveredCollection {
+    /// The name.
+    pub name: CollectionName,
+    /// The number of recovered documents.
+    pub documents: u64,
+    /// The number of documents known to be lost: their rows are damaged, or a view references them.
+    pub lost_count: u64,
+    /// The ids of these, up to 10,000.
+    pub lost: Vec<DocumentId>,
+    /// The id ranges in which more may be missing: after the first id, up to the second.
+    pub gaps: Vec<(Option<DocumentId>, Option<DocumentId>)>,
+}
+
+/// Rebuilds a database from the readable parts of its damaged file, even if that file does not open.
+///
+/// The storage must be closed. The damaged file is renamed and left unchanged. Views are rebuilt when the database
+/// is opened. `docs/operations/damage.md` has the steps.
+///
+/// It reads and writes the whole database, and needs space for a second file.
+///
+/// # Errors
+///
+/// [`Error::Store`] if the database does not exist, its table catalog is lost, or the new file cannot be written;
+/// the folder errors of [`Storage::open`](bonsaidb_local::Storage::open). The damaged file then stays in place.
+/// After a later interruption, the database does not open until it is recovered again.
+pub fn recover_database(
+    configuration: StorageConfiguration,
+    database: &str,
+) -> Result<RecoveredDatabase, Error> {
+    if configuration.read_only {
+        return Err(store::Error::ReadOnly.into());
+    }
+    let (folder, options) = internal::lock_folder(configuration)?;
+    let salvaged = store::salvage(&folder, database, &options, &packed::is_newer, UNFINISHED)?;
+    let store = Store::open(folder, options)?;
+    let recovered = repair::repair(&store.database(database)?, salvaged)?;
+    store.close()?;
+    Ok(recovered)
+}
+
+impl Display for RecoveredDatabase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "database `{}`:", self.database)?;
+        for collection in &self.collections {
+            writeln!(f, "  {collection}")?;
+        }
+        write!(f, "  keys: {} saved, {} lost", self.keys, self.lost_keys)?;
+        writeln!(
+            f,
+            "{}",
+            if self.lacks_keys {
+                "; others may be missing"
+            } else {
+                ""
+            }
+        )?;
+        if self.nameless > 0 {
+            let count = self.nameless;
+            writeln!(
+                f,
+                "  {count} rows of lost collections or views were left out"
+            )?;
+        }
+        if self.is_uncertain {
+            writeln!(
+                f,
+                "  documents that were deleted or changed may be there as they were"
+            )?;
+        }
+        if self.lacks_log {
+            writeln!(f, "  what was written last before the crash may be missing")?;
+        }
+        if self.was_interrupted {
+            writeln!(
+                f,
+                "  an earlier recovery was interrupted: what it found to be lost may not be told here"
+            )?;
+        }
+        write!(f, "  the damaged file is {}", self.damaged_file.display())
+    }
+}
+
+impl Display for RecoveredCollection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (name, saved, lost) = (&self.name, self.documents, self.lost_count);
+        write!(f, "`{name}`: {saved} documents saved, {lost} lost")?;
+        for (number, id) in self.lost.iter().take(SHOWN_MAX).enumerate() {
+            let before = if number == 0 { ":" } else { "," };
+            write!(f, "{before} {}", shown::Id(id))?;
+        }
+        if self.lost.len() > SHOWN_MAX {
+            write!(f, ", ...")?;
+        }
+        for (start, end) in &self.gaps {
+            write!(f, "; others may be missing")?;
+            if let Some(start) = start {
+                write!(f, " behind {}", shown::Id(start))?;
+            }
+            if let Some(end) = end {
+                write!(f, " up to {}", shown::Id(end))?;
+            }
+        }
+        Ok(())
+    }
+}

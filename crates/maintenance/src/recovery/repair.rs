@@ -1,0 +1,350 @@
+//! The repair of salvaged rows, which restores these invariants:
+//!
+//! 1. Every document is complete. Fragments of others are removed.
+//! 2. The id counters are at least the greatest stored ids.
+//! 3. There are no indexes or change records. They are rebuilt when the database is opened.
+//! 4. The database does not open until the repair is finished.
+//! 5. The transaction log is complete, or starts afresh.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Bound, ControlFlow};
+
+use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_engine::documents::{Packing, contents, packed};
+use bonsaidb_engine::keyvalue::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
+use bonsaidb_engine::tables::{
+    META_TABLE, changes_name, collection_of, contents_name, greatest_id_key, table_name,
+};
+use bonsaidb_engine::transactions::history::HISTORY_TABLE;
+use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE};
+use bonsaidb_engine::views::stored_views;
+use bonsaidb_engine::write::once::OUTCOMES_TABLE;
+use bonsaidb_local::Error;
+use bonsaidb_local::internal::greater_id;
+use bonsaidb_store::{Database, Direction, Read, Salvaged, Scope, Snapshot, TableId, TableKey};
+
+use super::{RecoveredCollection, RecoveredDatabase, UNFINISHED};
+
+/// The number of row changes per transaction.
+const CHANGES_AT_ONCE: usize = 10_000;
+/// The limit on reported ids of lost documents.
+const IDS_MAX: usize = 10_000;
+
+const ALL: (Bound<&[u8]>, Bound<&[u8]>) = (Bound::Unbounded, Bound::Unbounded);
+
+/// Repairs a salvaged database, and reports the recovered and the lost data.
+pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<RecoveredDatabase, Error> {
+    let snapshot = database.snapshot()?;
+    let repair = Repair {
+        database,
+        snapshot: &snapshot,
+        salvaged: &salvaged,
+    };
+    let found = snapshot.tables();
+    let found = found.filter_map(|(table, documents)| Some((collection_of(table)?, documents)));
+    let found = found.collect::<BTreeMap<_, _>>();
+    let collections = found
+        .iter()
+        .map(|(name, documents)| repair.collection(name, *documents));
+    let collections = collections.collect::<Result<Vec<_>, _>>()?;
+    let (keys, lost_keys) = repair.keys()?;
+    let is_whole = salvaged.is_whole() && collections.iter().all(|found| found.lost_count == 0);
+    if !is_whole {
+        repair.drop_records()?;
+    }
+    repair.drop_indexes(&found.keys().collect::<Vec<_>>())?;
+    repair.finish()?;
+    Ok(RecoveredDatabase {
+        database: database.name().to_owned(),
+        damaged_file: salvaged.damaged_file,
+        collections,
+        keys,
+        lost_keys,
+        lacks_keys: salvaged.gaps.iter().any(|gap| gap.table == KEYS_TABLE),
+        nameless: salvaged.nameless,
+        is_uncertain: salvaged.is_uncertain,
+        lacks_log: salvaged.lacks_log,
+        was_interrupted: salvaged.was_marked,
+    })
+}
+
+/// The documents that are lost.
+#[derive(Default)]
+struct Lost {
+    ids: BTreeSet<DocumentId>,
+    /// The number of lost documents beyond `ids`.
+    others: u64,
+}
+
+impl Lost {
+    fn add(&mut self, id: &[u8]) {
+        if let Ok(id) = DocumentId::try_from(id)
+            && !self.ids.contains(&id)
+        {
+            if self.ids.len() < IDS_MAX {
+                self.ids.insert(id);
+            } else {
+                self.others += 1;
+            }
+        }
+    }
+}
+
+/// A change of a row in a table.
+enum Change {
+    /// Inserts a row with an empty value.
+    Add(TableId, Vec<u8>),
+    Remove(TableId, Vec<u8>),
+}
+
+struct Repair<'a> {
+    database: &'a Database,
+    /// The salvaged rows, before any repair.
+    snapshot: &'a Snapshot,
+    salvaged: &'a Salvaged,
+}
+
+impl Repair<'_> {
+    fn find(&self, name: &str) -> Option<TableId> {
+        self.snapshot.find_table(name, Scope::Replicated)
+    }
+
+    /// Calls `visit` with each row of a table, and applies the changes that it collects in batches.
+    fn change(
+        &self,
+        table: TableId,
+        mut look: impl FnMut(&[u8], &[u8], &mut Vec<Change>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let mut rows = self.snapshot.range(table, ALL, Direction::Ascending)?;
+        loop {
+            let mut changes = Vec::new();
+            rows.visit(|key, value| {
+                look(key, value, &mut changes)?;
+                Ok::<_, Error>(if changes.len() < CHANGES_AT_ONCE {
+                    ControlFlow::Continue(())
+                } else {
+                    ControlFlow::Break(())
+                })
+            })?;
+            if changes.is_empty() {
+                return Ok(());
+            }
+            self.database.transact(|plan| {
+                for change in &changes {
+                    match change {
+                        Change::Add(table, key) => plan.put(*table, key.clone(), Vec::new()),
+                        Change::Remove(table, key) => plan.delete(*table, key.clone()),
+                    }
+                }
+                Ok::<_, Error>(())
+            })?;
+        }
+    }
+
+    /// Removes the unwanted rows of a table. Returns the number of remaining rows.
+    fn keep(
+        &self,
+        table: TableId,
+        mut is_wanted: impl FnMut(&[u8], &[u8]) -> Result<bool, Error>,
+    ) -> Result<u64, Error> {
+        let mut kept = 0;
+        self.change(table, |key, value, changes| {
+            if is_wanted(key, value)? {
+                kept += 1;
+            } else {
+                changes.push(Change::Remove(table, key.to_vec()));
+            }
+            Ok(())
+        })?;
+        Ok(kept)
+    }
+
+    fn collection(
+        &self,
+        name: &CollectionName,
+        documents: TableId,
+    ) -> Result<RecoveredCollection, Error> {
+        let mut lost = Lost::default();
+        let (documents_name, contents_name) = (table_name(name), contents_name(name));
+        for TableKey { table, key } in &self.salvaged.damaged {
+            let id = match key.split_last_chunk::<4>() {
+                Some((id, _)) if *table == contents_name => id,
+                _ if *table == documents_name => key,
+                _ => continue,
+            };
+            self.note_missing(documents, id, &mut lost)?;
+        }
+        self.note_indexed(name, documents, &mut lost)?;
+        let packing = Packing::to_read(self.snapshot, name);
+        let count = self.keep(documents, |id, value| {
+            let is_whole = self.is_whole(&packing, id, value)?;
+            if !is_whole {
+                lost.add(id);
+            }
+            Ok(is_whole)
+        })?;
+        if let Some(apart) = self.find(&contents_name) {
+            let repaired = self.database.snapshot()?;
+            self.keep(apart, |key, _| {
+                let Some((id, number)) = key.split_last_chunk::<4>() else {
+                    return Ok(false);
+                };
+                let document = repaired.get(documents, id)?;
+                let length = document.map(|document| packed::length_apart(&document, id));
+                let count = contents::piece_count(length.transpose()?.unwrap_or(0));
+                Ok((u32::from_be_bytes(*number) as usize) < count)
+            })?;
+        }
+        self.raise_greatest_id(name, documents)?;
+        let id = |key: &Option<Vec<u8>>| DocumentId::try_from(key.as_deref()?).ok();
+        let gaps = self.salvaged.gaps.iter();
+        let gaps = gaps.filter(|gap| gap.table == documents_name);
+        let gaps = gaps.map(|gap| (id(&gap.start), id(&gap.end)));
+        Ok(RecoveredCollection {
+            name: name.clone(),
+            documents: count,
+            lost_count: lost.ids.len() as u64 + lost.others,
+            lost: lost.ids.into_iter().collect(),
+            gaps: gaps.collect(),
+        })
+    }
+
+    /// Records a document as lost if it is missing.
+    fn note_missing(&self, documents: TableId, id: &[u8], lost: &mut Lost) -> Result<(), Error> {
+        if !self.snapshot.visit_value(documents, id, &mut |_| ())? {
+            lost.add(id);
+        }
+        Ok(())
+    }
+
+    /// Records the missing documents that readable indexes reference.
+    fn note_indexed(
+        &self,
+        name: &CollectionName,
+        documents: TableId,
+        lost: &mut Lost,
+    ) -> Result<(), Error> {
+        if self.salvaged.is_uncertain {
+            return Ok(()); // They may reference deleted documents.
+        }
+        let views = stored_views(self.snapshot).unwrap_or_default();
+        for view in views.iter().filter(|view| view.name.collection == *name) {
+            let noted = view.each_document(self.snapshot, &mut |id| {
+                self.note_missing(documents, id, lost)
+            });
+            match noted {
+                Err(error) if error.is_damaged_value() => {}
+                noted => noted?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a document matches its revision hash. Chunks may be missing, or belong to another revision.
+    fn is_whole(&self, packing: &Packing, id: &[u8], value: &[u8]) -> Result<bool, Error> {
+        let document = packed::document(self.snapshot, packing, value, DocumentId::try_from(id)?);
+        match document {
+            Ok(document) => {
+                let revision = document.header.revision;
+                Ok(Revision::with_id(revision.id, &document.contents) == revision)
+            }
+            Err(error) if error.is_damaged_value() => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Advances the id counter past all stored documents.
+    fn raise_greatest_id(&self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
+        let Some((_, greatest)) = greater_id(self.snapshot, name, documents)? else {
+            return Ok(());
+        };
+        self.database.transact(|plan| {
+            let meta = plan.table(META_TABLE, Scope::Replicated)?;
+            plan.merge_max(meta, greatest_id_key(name), greatest.clone());
+            Ok::<_, Error>(())
+        })?;
+        Ok(())
+    }
+
+    /// Removes unreadable entries, and rebuilds missing expiration rows. Returns the numbers of kept and lost entries.
+    fn keys(&self) -> Result<(u64, u64), Error> {
+        let (Some(keys), Some(expirations)) = (self.find(KEYS_TABLE), self.find(EXPIRATIONS_TABLE))
+        else {
+            return Ok((0, 0));
+        };
+        let (mut kept, mut lost) = (0, 0);
+        for TableKey { table, key } in &self.salvaged.damaged {
+            if table == KEYS_TABLE && !self.snapshot.visit_value(keys, key, &mut |_| ())? {
+                lost += 1;
+            }
+        }
+        self.change(keys, |row, value, changes| {
+            let expiration = match keyvalue::expiration(row, value) {
+                Err(error) if error.is_damaged_value() => {
+                    lost += 1;
+                    changes.push(Change::Remove(keys, row.to_vec()));
+                    return Ok(());
+                }
+                expiration => expiration?,
+            };
+            kept += 1;
+            if let Some(expiration) = expiration
+                && !self
+                    .snapshot
+                    .visit_value(expirations, &expiration, &mut |_| ())?
+            {
+                changes.push(Change::Add(expirations, expiration));
+            }
+            Ok(())
+        })?;
+        Ok((kept, lost))
+    }
+
+    /// Drops the transaction log and the history, which makes change-feed readers resynchronize. Drops the idempotency
+    /// records too, since no client is retrying now.
+    fn drop_records(&self) -> Result<(), Error> {
+        if let Some(transactions) = self.find(TRANSACTIONS_TABLE) {
+            // Consume one id, so that readers that are up to date see a gap too.
+            self.database.transact(|plan| {
+                KeyRecord::default().append_to(plan, transactions);
+                Ok::<_, Error>(())
+            })?;
+        }
+        self.database.transact(|plan| {
+            for table in [TRANSACTIONS_TABLE, OUTCOMES_TABLE, HISTORY_TABLE] {
+                if let Some(table) = plan.find_table(table, Scope::Replicated) {
+                    plan.drop_table(table)?;
+                }
+            }
+            Ok::<_, Error>(())
+        })?;
+        Ok(())
+    }
+
+    /// Removes the marker of an unfinished recovery.
+    fn finish(&self) -> Result<(), Error> {
+        let Some(meta) = self.find(UNFINISHED.table) else {
+            return Ok(());
+        };
+        self.database.transact(|plan| {
+            plan.delete(meta, UNFINISHED.key.to_vec());
+            Ok::<_, Error>(())
+        })?;
+        Ok(())
+    }
+
+    fn drop_indexes(&self, collections: &[&CollectionName]) -> Result<(), Error> {
+        self.database
+            .transact(|plan| bonsaidb_engine::drop_indexes(plan, Scope::Replicated))?;
+        self.database.derive(|plan| {
+            bonsaidb_engine::drop_indexes(plan, Scope::Node)?;
+            for name in collections {
+                if let Some(changes) = plan.find_table(&changes_name(name), Scope::Node) {
+                    plan.drop_table(changes)?;
+                }
+            }
+            Ok::<_, Error>(())
+        })
+    }
+}

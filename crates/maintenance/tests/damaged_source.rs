@@ -1,0 +1,299 @@
+//! Series of backups of a storage in which something is damaged: what is lost is that alone, and it is told.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use bonsaidb_core::connection::{Connection, StorageConnection};
+use bonsaidb_core::keyvalue::KeyValue;
+use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::{Database, Error, RestoreOptions, Storage};
+use bonsaidb_maintenance::BackupSeries;
+use serde::{Deserialize, Serialize};
+use tempfile::TempDir;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "notes", primary_key = String)]
+struct Note(String);
+
+/// A storage with one database, and a place for its backups.
+struct Fixture {
+    folder: TempDir,
+    keeps_history: bool,
+}
+
+impl Fixture {
+    fn new(keeps_history: bool) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let fixture = Self {
+            folder,
+            keeps_history,
+        };
+        let storage = fixture.open();
+        storage.create_database::<Note>("work", false).unwrap();
+        fixture
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    fn open(&self) -> Storage {
+        let configuration = StorageConfiguration::new(self.path("one")).with_schema::<Note>();
+        Storage::open(configuration.unwrap().keep_history(self.keeps_history)).unwrap()
+    }
+
+    /// Closes the storage, damages all that has a text in it, and opens it again.
+    fn damage(&self, storage: Storage, text: &str) -> Storage {
+        storage.close().unwrap();
+        damage(&self.path("one").join("work/data.redb"), text);
+        self.open()
+    }
+
+    fn series(&self, storage: &Storage) -> BackupSeries<PathBuf> {
+        BackupSeries::new(storage, self.path("backups"))
+    }
+}
+
+/// Changes a text wherever it is in a file.
+fn damage(file: &Path, text: &str) {
+    let mut bytes = fs::read(file).unwrap();
+    let places = bytes.windows(text.len()).enumerate();
+    let places = places.filter(|(_, found)| *found == text.as_bytes());
+    let places = places.map(|(place, _)| place).collect::<Vec<_>>();
+    assert!(!places.is_empty(), "{text} is not in {}", file.display());
+    for place in places {
+        bytes[place + text.len() - 1] ^= 1;
+    }
+    fs::write(file, bytes).unwrap();
+}
+
+fn work(storage: &Storage) -> Database {
+    storage.database::<Note>("work").unwrap()
+}
+
+/// Writes a note, and returns the id of the transaction.
+fn write(storage: &Storage, id: &str, text: &str) -> u64 {
+    let db = work(storage);
+    Note(text.to_owned()).overwrite_into(id, &db).unwrap();
+    db.last_transaction_id().unwrap().unwrap()
+}
+
+fn delete(storage: &Storage, id: &str) -> u64 {
+    let db = work(storage);
+    let note = Note::get(id, &db).unwrap().unwrap();
+    note.delete(&db).unwrap();
+    db.last_transaction_id().unwrap().unwrap()
+}
+
+/// The notes of a database, which is deleted then.
+fn take(storage: &Storage, name: &str) -> Vec<(String, String)> {
+    let db = storage.database::<Note>(name).unwrap();
+    let notes = Note::all(&db).query().unwrap().into_iter();
+    let notes = notes.map(|note| (note.header.id, note.contents.0));
+    let notes = notes.collect();
+    drop(db);
+    storage.delete_database(name).unwrap();
+    notes
+}
+
+fn texts(notes: &[(&str, &str)]) -> Vec<(String, String)> {
+    let notes = notes.iter();
+    notes
+        .map(|(id, text)| ((*id).to_owned(), (*text).to_owned()))
+        .collect()
+}
+
+/// Returns what is told of the first thing that is damaged.
+fn first(incomplete: Result<impl std::fmt::Debug, Error>) -> String {
+    match incomplete.unwrap_err() {
+        Error::IncompleteBackup { first, .. } => first,
+        error => panic!("{error}"),
+    }
+}
+
+/// No backup was made any more until the record was trimmed.
+#[test]
+fn a_damaged_record_of_a_transaction_has_everything_copied_once() {
+    let fixture = Fixture::new(false);
+    let storage = fixture.open();
+    write(&storage, "a", "first");
+    fixture.series(&storage).add().unwrap();
+    write(&storage, "deleted-and-damaged", "");
+    delete(&storage, "deleted-and-damaged");
+    write(&storage, "b", "second");
+    let storage = fixture.damage(storage, "deleted-and-damaged");
+    let series = fixture.series(&storage);
+    let first = first(series.add());
+    assert!(first.contains("transactions"), "{first}");
+    assert!(first.contains("everything was copied"), "{first}");
+    write(&storage, "c", "third");
+    let last = series.add().unwrap();
+    assert_eq!(series.verify().unwrap(), []);
+    storage.delete_database("work").unwrap();
+    let options = RestoreOptions::default().only("work");
+    series.restore_backup(last.number, &options).unwrap();
+    let expected = texts(&[("a", "first"), ("b", "second"), ("c", "third")]);
+    assert_eq!(take(&storage, "work"), expected);
+}
+
+/// The whole history since the last backup was lost.
+#[test]
+fn a_damaged_row_of_the_history_hides_the_documents_in_it_alone() {
+    let fixture = Fixture::new(true);
+    let storage = fixture.open();
+    write(&storage, "a", "what a was before");
+    write(&storage, "b", "what b was before");
+    fixture.series(&storage).add().unwrap();
+    let before = write(&storage, "c", "third");
+    let after = write(&storage, "a", "later");
+    delete(&storage, "b");
+    let storage = fixture.damage(storage, "what a was before");
+    let series = fixture.series(&storage);
+    let damage = first(series.add());
+    assert!(damage.contains("history"), "{damage}");
+
+    let damage = first(series.restore_until("work", before, "before"));
+    assert!(
+        damage.starts_with("document `a` of `private.notes`"),
+        "{damage}"
+    );
+    let expected = texts(&[("b", "what b was before"), ("c", "third")]);
+    assert_eq!(take(&storage, "before"), expected);
+    series.restore_until("work", after, "after").unwrap();
+    let expected = texts(&[("a", "later"), ("b", "what b was before"), ("c", "third")]);
+    assert_eq!(take(&storage, "after"), expected);
+    series.add().unwrap(); // The damaged row is gone.
+}
+
+#[test]
+fn history_goes_on_behind_a_transaction_of_which_nothing_is_known() {
+    let fixture = Fixture::new(true);
+    let storage = fixture.open();
+    write(&storage, "a", "first");
+    fixture.series(&storage).add().unwrap();
+    let before = write(&storage, "b", "second");
+    // In the record and in the history.
+    let after = write(&storage, "deleted-and-damaged", "");
+    delete(&storage, "a");
+    let storage = fixture.damage(storage, "deleted-and-damaged");
+    let series = fixture.series(&storage);
+    first(series.add());
+    let error = series.restore_until("work", before, "before").unwrap_err();
+    assert!(matches!(error, Error::StateNotInBackups { .. }), "{error}");
+    // The document itself is damaged as well.
+    series.restore_until("work", after, "after").unwrap();
+    let expected = texts(&[("a", "first"), ("b", "second")]);
+    assert_eq!(take(&storage, "after"), expected);
+}
+
+/// The state before showed what it was overwritten by.
+#[test]
+fn a_document_that_was_damaged_when_it_was_overwritten_is_told_to_be_missing() {
+    let fixture = Fixture::new(true);
+    let storage = fixture.open();
+    write(&storage, "a", "to be damaged");
+    write(&storage, "b", "second");
+    let storage = fixture.damage(storage, "to be damaged");
+    let before = write(&storage, "c", "third");
+    write(&storage, "a", "whole again");
+    let series = fixture.series(&storage);
+    series.add().unwrap();
+    let damage = first(series.restore_until("work", before, "before"));
+    assert!(
+        damage.starts_with("document `a` of `private.notes`"),
+        "{damage}"
+    );
+    let expected = texts(&[("b", "second"), ("c", "third")]);
+    assert_eq!(take(&storage, "before"), expected);
+}
+
+/// The first deletion could not be taken back.
+#[test]
+fn the_state_before_the_first_transaction_with_history_can_be_restored() {
+    let mut fixture = Fixture::new(false);
+    let storage = fixture.open();
+    write(&storage, "a", "first");
+    storage.close().unwrap();
+    fixture.keeps_history = true;
+    let storage = fixture.open();
+    let deletion = delete(&storage, "a");
+    let series = fixture.series(&storage);
+    series.add().unwrap();
+    series
+        .restore_until("work", deletion - 1, "before")
+        .unwrap();
+    assert_eq!(take(&storage, "before"), texts(&[("a", "first")]));
+}
+
+/// When everything was copied, documents that are damaged now were left out, and went with the backups before.
+#[test]
+fn the_last_copy_of_a_damaged_document_stays_in_the_backups() {
+    let fixture = Fixture::new(false);
+    let storage = fixture.open();
+    write(&storage, "a", "what is there of a");
+    write(&storage, "b", "second");
+    work(&storage)
+        .set_key("key", &"what is there of the key")
+        .execute()
+        .unwrap();
+    fixture.series(&storage).add().unwrap();
+    write(&storage, "deleted-and-damaged", "");
+    delete(&storage, "deleted-and-damaged");
+    let storage = fixture.damage(storage, "what is there of a");
+    let storage = fixture.damage(storage, "what is there of the key");
+    // Everything is copied.
+    let storage = fixture.damage(storage, "deleted-and-damaged");
+    let series = fixture.series(&storage);
+    first(series.add());
+    let restored = || {
+        assert_eq!(series.keep_last(1).unwrap(), []);
+        assert_eq!(series.verify().unwrap(), []);
+        let options = RestoreOptions::default()
+            .only("work")
+            .rename("work", "last");
+        let last = series.list().unwrap().pop().unwrap().unwrap();
+        series.restore_backup(last.number, &options).unwrap();
+        let key = storage
+            .database::<Note>("last")
+            .unwrap()
+            .get_key("key")
+            .into()
+            .unwrap();
+        assert_eq!(key, Some("what is there of the key".to_owned()));
+        take(&storage, "last")
+    };
+    assert_eq!(
+        restored(),
+        texts(&[("a", "what is there of a"), ("b", "second")])
+    );
+
+    // Each is told of until it is written anew.
+    write(&storage, "c", "third");
+    let is_incomplete = |expected| {
+        let added = series.add();
+        matches!(added, Err(Error::IncompleteBackup { count, .. }) if count == expected)
+    };
+    assert!(is_incomplete(2));
+    write(&storage, "a", "whole again");
+    assert!(is_incomplete(1));
+    let expected = texts(&[("a", "whole again"), ("b", "second"), ("c", "third")]);
+    assert_eq!(restored(), expected);
+}
+
+#[test]
+fn a_database_whose_file_is_lost_stays_in_the_backups() {
+    let fixture = Fixture::new(false);
+    let storage = fixture.open();
+    write(&storage, "a", "first");
+    fixture.series(&storage).add().unwrap();
+    storage.close().unwrap();
+    fs::remove_file(fixture.path("one/work/data.redb")).unwrap();
+    let storage = fixture.open();
+    let series = fixture.series(&storage);
+    first(series.add());
+    assert_eq!(series.keep_last(1).unwrap(), []);
+    storage.delete_database("work").unwrap();
+    series.restore().unwrap();
+    assert_eq!(take(&storage, "work"), texts(&[("a", "first")]));
+}

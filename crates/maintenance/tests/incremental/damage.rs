@@ -1,0 +1,130 @@
+//! Damaged backups are found and named, and the series goes on.
+
+use std::collections::BTreeSet;
+use std::{fs, io, slice};
+
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::schema::{SchemaName, SerializedCollection};
+use bonsaidb_maintenance::BackupSeries;
+
+use super::office::{Office, note, open};
+use super::places::path_of;
+use crate::backups::Memory;
+
+#[test]
+fn damage_is_found_without_restoring_and_mended_by_the_next_backup() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("one"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    note("first").push_into(&db).unwrap();
+    let backups = Memory::default();
+    let series = BackupSeries::new(&storage, backups.clone());
+    series.add().unwrap();
+    note("second").push_into(&db).unwrap();
+    series.add().unwrap();
+    let whole = backups.objects.lock().unwrap().clone();
+    let mut damaged = BTreeSet::new();
+    for (path, object) in whole.iter().filter(|(path, _)| path.1[1] != "claims") {
+        let mut changed = object.clone();
+        changed[object.len() / 2] ^= 1;
+        backups
+            .objects
+            .lock()
+            .unwrap()
+            .insert(path.clone(), changed);
+        let found = series.verify().unwrap();
+        assert!(!found.is_empty(), "{path:?}");
+        assert!(
+            found[0].to_string().contains(&path.1[2]) || path.1[1] == "backups",
+            "{}",
+            found[0]
+        );
+        damaged.extend(found.iter().map(|backup| backup.number));
+
+        backups.objects.lock().unwrap().remove(path);
+        if path.1[1] == "objects" {
+            assert!(!series.verify().unwrap().is_empty(), "{path:?}");
+            let last = series.add().unwrap().number;
+            let found = series.verify().unwrap();
+            assert!(
+                found.iter().all(|backup| backup.number < last),
+                "{path:?}: {found:?}"
+            );
+        }
+        *backups.objects.lock().unwrap() = whole.clone();
+    }
+    assert_eq!(damaged, BTreeSet::from([1, 2]));
+    assert_eq!(series.verify().unwrap(), []);
+}
+
+/// One damaged manifest hid all backups, and nothing was removed any more.
+#[test]
+fn a_backup_that_is_damaged_is_named_and_the_others_go_on() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("one"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    let backups = folder.path().join("backups");
+    let series = BackupSeries::new(&storage, backups.clone());
+    let add = |count| {
+        for _ in 0..count {
+            note("text").push_into(&db).unwrap();
+            series.add().unwrap();
+        }
+    };
+    let numbers = || {
+        let listed = series.list().unwrap().into_iter();
+        let numbers = listed.map(|backup| backup.map(|backup| backup.number));
+        numbers.collect::<Vec<_>>()
+    };
+    add(4);
+    let name = fs::read_to_string(path_of(&backups, "backups", "000003")).unwrap();
+    let manifest = path_of(&backups, "objects", &name);
+    fs::write(&manifest, "no manifest").unwrap();
+    let listed = numbers();
+    let damaged = listed[2].clone().unwrap_err();
+    assert!(damaged.is_damaged && damaged.number == 3, "{damaged}");
+    assert!(damaged.detail.contains(&name), "{damaged}");
+    assert_eq!(listed, [Ok(1), Ok(2), Err(damaged.clone()), Ok(4)]);
+
+    // What it needs is not known, so that stays with it.
+    let objects = || {
+        fs::read_dir(path_of(&backups, "objects", ""))
+            .unwrap()
+            .count()
+    };
+    let before = objects();
+    assert_eq!(series.keep_last(2).unwrap(), slice::from_ref(&damaged));
+    assert_eq!(numbers(), [Ok(2), Err(damaged.clone()), Ok(4)]);
+    assert_eq!(objects(), before);
+    assert_eq!(series.verify().unwrap(), [damaged]);
+    add(2);
+    assert_eq!(series.keep_last(2).unwrap(), []);
+    assert_eq!(numbers(), [Ok(5), Ok(6)]);
+    assert!(!manifest.exists());
+    assert_eq!(series.verify().unwrap(), []);
+}
+
+/// Their objects were to be removed.
+#[test]
+fn backups_are_not_damaged_because_their_place_fails_for_a_moment() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("one"));
+    storage.create_database::<Office>("work", false).unwrap();
+    let backups = Memory::default();
+    let series = BackupSeries::new(&storage, backups.clone());
+    series.add().unwrap();
+    backups.set_hook(|_| Err(io::ErrorKind::TimedOut.into()));
+    let unreadable = series.verify().unwrap();
+    assert!(!unreadable[0].is_damaged, "{}", unreadable[0]);
+    assert_eq!(series.list().unwrap(), [Err(unreadable[0].clone())]);
+    series.keep_last(1).unwrap_err();
+    backups.forget_hook();
+    assert_eq!(series.verify().unwrap(), []);
+    let is_object = |path: &(SchemaName, [String; 3])| path.1[1] == "objects";
+    backups
+        .objects
+        .lock()
+        .unwrap()
+        .retain(|path, _| !is_object(path));
+    assert!(series.verify().unwrap()[0].is_damaged);
+}

@@ -1,0 +1,205 @@
+//! Point-in-time restore: with history, the state after any transaction can be restored.
+
+use std::collections::BTreeMap;
+
+use bonsaidb_core::connection::{Connection, StorageConnection};
+use bonsaidb_core::keyvalue::KeyValue;
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_local::config::{Builder, KeyValuePersistence};
+use bonsaidb_local::{Database, Error, RestoreOptions, Storage};
+use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::seeds::fault_points;
+
+use super::contents::contents;
+use super::office::{Note, Office, Tag, configuration, note};
+
+/// Changes something in a transaction of its own.
+fn change_once(db: &Database, random: &mut Random) {
+    let before = db.last_transaction_id().unwrap();
+    let notes = Note::all(db).query().unwrap();
+    match random.below(6) {
+        0 | 1 => {
+            let mut transaction = Transaction::new();
+            for _ in 0..=random.below(3) {
+                let text = "long ".repeat(random.below(3) * 10_000);
+                transaction.push(Operation::push_serialized::<Note>(&note(text)).unwrap());
+            }
+            // The same document again: what it was before the first change counts.
+            if let Some(first) = notes.first() {
+                for text in ["once", "twice"] {
+                    let id = first.header.id;
+                    let operation = Operation::overwrite_serialized::<Note, _>(&id, &note(text));
+                    transaction.push(operation.unwrap());
+                }
+            }
+            transaction.apply(db).unwrap();
+        }
+        2 | 3 if !notes.is_empty() => {
+            let mut note = notes[random.below(notes.len())].clone();
+            if random.chance(50) {
+                note.delete(db).unwrap();
+            } else {
+                note.contents.text = random.number().to_string();
+                note.update(db).unwrap();
+            }
+        }
+        4 if db.get_key("key").query().unwrap().is_some() => _ = db.delete_key("key").unwrap(),
+        _ => drop(
+            db.set_numeric_key("key", random.number())
+                .execute()
+                .unwrap(),
+        ),
+    }
+    // Keys are written after the answer.
+    while db.last_transaction_id().unwrap() == before {
+        std::thread::yield_now();
+    }
+}
+
+#[test]
+fn the_state_after_each_transaction_can_be_restored() {
+    for seed in fault_points(0..3, 3) {
+        let random = &mut Random::new(seed);
+        let folder = tempfile::tempdir().unwrap();
+        let [path, backups] = ["one", "backups"].map(|name| folder.path().join(name));
+        let open = || Storage::open(configuration(&path).keep_history(true)).unwrap();
+        let mut storage = open();
+        storage.create_database::<Office>("work", false).unwrap();
+        let mut states = BTreeMap::new();
+        for _ in 0..40 {
+            let db = storage.database::<Office>("work").unwrap();
+            change_once(&db, random);
+            let last = db.last_transaction_id().unwrap().unwrap();
+            states.insert(last, contents(&db));
+            drop(db);
+            if random.chance(20) {
+                BackupSeries::new(&storage, backups.clone()).add().unwrap();
+            }
+            if random.chance(10) {
+                storage.close().unwrap();
+                storage = open();
+            }
+        }
+        let series = BackupSeries::new(&storage, backups.clone());
+        let last = *states.last_key_value().unwrap().0;
+        series.add().unwrap();
+        assert_eq!(series.verify().unwrap(), []);
+        for (transaction, state) in &states {
+            series
+                .restore_until("work", *transaction, "before")
+                .unwrap();
+            let before = storage.database::<Office>("before").unwrap();
+            assert_eq!(contents(&before), *state, "seed {seed}, {transaction}");
+            drop(before);
+            storage.delete_database("before").unwrap();
+        }
+        let error = series.restore_until("work", last, "work").unwrap_err();
+        assert!(error.to_string().contains("already taken"), "{error}");
+        let error = series.restore_until("work", last + 1, "later").unwrap_err();
+        assert!(
+            matches!(error, Error::StateNotInBackups { transaction, .. } if transaction == last + 1),
+            "{error}"
+        );
+    }
+}
+
+/// Each write keeps what it replaces, which is what the one before it has written.
+#[test]
+fn history_is_complete_when_threads_write_the_same_document() {
+    const THREADS: u64 = 4;
+    const WRITES: u64 = 8;
+    let folder = tempfile::tempdir().unwrap();
+    let [path, backups] = ["one", "backups"].map(|name| folder.path().join(name));
+    let storage = Storage::open(configuration(&path).keep_history(true)).unwrap();
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    let before = db.last_transaction_id().unwrap().unwrap_or(0);
+    std::thread::scope(|scope| {
+        for thread in 0..THREADS {
+            let db = &db;
+            scope.spawn(move || {
+                for number in 0..WRITES {
+                    let tag = Tag(thread * WRITES + number);
+                    tag.overwrite_into("contended", db).unwrap();
+                }
+            });
+        }
+    });
+    let series = BackupSeries::new(&storage, backups);
+    series.add().unwrap();
+    let executed = db.list_executed_transactions(Some(before + 1), None);
+    let states = executed.unwrap().into_iter().map(|executed| {
+        series.restore_until("work", executed.id, "then").unwrap();
+        let then = storage.database::<Office>("then").unwrap();
+        let tag = Tag::get("contended", &then).unwrap().unwrap();
+        drop(then);
+        storage.delete_database("then").unwrap();
+        tag.contents.0
+    });
+    let states = states.collect::<Vec<_>>();
+    assert_eq!(states.len() as u64, THREADS * WRITES);
+    for thread in 0..THREADS {
+        let written = thread * WRITES..(thread + 1) * WRITES;
+        let found = states
+            .iter()
+            .copied()
+            .filter(|state| written.contains(state));
+        assert!(found.eq(written.clone()), "{states:?}");
+    }
+    let now = Tag::get("contended", &db).unwrap().unwrap();
+    assert_eq!(states.last(), Some(&now.contents.0));
+}
+
+#[test]
+fn the_state_of_a_deleted_database_is_not_that_of_a_new_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let [path, backups] = ["one", "backups"].map(|name| folder.path().join(name));
+    let storage = Storage::open(configuration(&path).keep_history(true)).unwrap();
+    let series = BackupSeries::new(&storage, backups);
+    let fill = |count| {
+        let db = storage.create_database::<Office>("work", false).unwrap();
+        for number in 0..count {
+            note(format!("note {number}")).push_into(&db).unwrap();
+        }
+        series.add().unwrap();
+        db.last_transaction_id().unwrap().unwrap()
+    };
+    let last = fill(20);
+    storage.delete_database("work").unwrap();
+    fill(5);
+    series.restore_until("work", last, "before").unwrap();
+    let before = storage.database::<Office>("before").unwrap();
+    assert_eq!(Note::all(&before).count().unwrap(), 20);
+}
+
+#[test]
+fn keys_that_were_not_written_yet_do_not_belong_to_a_transaction() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("one");
+    let open = || {
+        let configuration = configuration(&path).keep_history(true);
+        Storage::open(configuration.key_value_persistence(KeyValuePersistence::lazy([]))).unwrap()
+    };
+    let storage = open();
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    db.set_numeric_key("key", 1_u64).execute().unwrap();
+    drop(db);
+    storage.close().unwrap(); // This writes it.
+    let storage = open();
+    let db = storage.database::<Office>("work").unwrap();
+    note("text").push_into(&db).unwrap();
+    let last = db.last_transaction_id().unwrap().unwrap();
+    db.set_numeric_key("key", 2_u64).execute().unwrap();
+
+    let series = BackupSeries::new(&storage, folder.path().join("backups"));
+    let backup = series.add().unwrap();
+    series.restore_until("work", last, "until").unwrap();
+    let options = RestoreOptions::default().only("work").rename("work", "all");
+    series.restore_backup(backup.number, &options).unwrap();
+    for (name, value) in [("until", 1), ("all", 2)] {
+        let db = storage.database::<Office>(name).unwrap();
+        assert_eq!(db.get_key("key").into_u64().unwrap(), Some(value), "{name}");
+        assert_eq!(Note::all(&db).count().unwrap(), 1);
+    }
+}

@@ -1,0 +1,114 @@
+//! A backup stores what has changed since the last one of its series: no more, and no less.
+
+use std::path::Path;
+
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::keyvalue::KeyValue;
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::disk::copy_folder;
+
+use super::contents::everything;
+use super::office::{Note, Office, note, open, push_long};
+use crate::backups::Memory;
+
+/// Returns how many bytes are stored while `act` does something.
+fn stored_by<T>(backups: &Memory, act: impl FnOnce() -> T) -> (usize, T) {
+    let bytes = || {
+        backups
+            .objects
+            .lock()
+            .unwrap()
+            .values()
+            .map(Vec::len)
+            .sum::<usize>()
+    };
+    let before = bytes();
+    let result = act();
+    (bytes() - before, result)
+}
+
+#[test]
+fn only_what_has_changed_is_stored() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("one"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    push_long(&db, 1, 10);
+    db.set_key("expiring", &1)
+        .expire_in(std::time::Duration::from_secs(3_600))
+        .execute()
+        .unwrap();
+    let backups = Memory::default();
+    let series = BackupSeries::new(&storage, backups.clone());
+    let (first, _) = stored_by(&backups, || series.add().unwrap());
+    assert!(first > 5_000_000, "{first}");
+    note("short").push_into(&db).unwrap();
+    let (second, _) = stored_by(&backups, || series.add().unwrap());
+    assert!(second < 5_000, "{second}");
+
+    // Another storage knows nothing of former transactions, but has the same to store.
+    let other = open(&folder.path().join("other"));
+    let series = BackupSeries::new(&other, backups.clone());
+    series.restore().unwrap();
+    let (third, _) = stored_by(&backups, || series.add().unwrap());
+    assert!(third < 2_000_000, "{third}");
+    assert_eq!(series.verify().unwrap(), []);
+}
+
+/// The folder is replaced by a copy, and other transactions get the ids that the last backup knows of.
+#[test]
+fn an_older_copy_does_not_continue_the_series() {
+    let folder = tempfile::tempdir().unwrap();
+    let [path, copy, backups] = ["one", "copy", "backups"].map(|name| folder.path().join(name));
+    let storage = open(&path);
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    note("first").push_into(&db).unwrap();
+    BackupSeries::new(&storage, backups.clone()).add().unwrap();
+    drop(db);
+    storage.close().unwrap();
+    copy_folder(&path, &copy).unwrap();
+
+    let write = |path: &Path, texts: [&str; 2]| {
+        let storage = open(path);
+        let db = storage.database::<Office>("work").unwrap();
+        for text in texts {
+            note(text).push_into(&db).unwrap();
+        }
+        BackupSeries::new(&storage, backups.clone())
+            .add()
+            .map(|_| everything(&storage))
+    };
+    let expected = write(&path, ["second", "third"]).unwrap();
+    let error = write(&copy, ["other", "and another"]).unwrap_err();
+    assert!(
+        error.to_string().contains("a later state of this one"),
+        "{error}"
+    );
+    let restored = open(&folder.path().join("restored"));
+    BackupSeries::new(&restored, backups).restore().unwrap();
+    assert_eq!(everything(&restored), expected);
+}
+
+/// Other series pushed out what this one knows its last backup by, and it copied everything.
+#[test]
+fn other_series_do_not_make_one_begin_anew() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("one"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    let random = &mut Random::new(1);
+    let notes = (0..2_000).map(|_| note(format!("{:x}", random.number())));
+    Note::push_all(notes, &db).unwrap();
+    let [daily, hourly] = [Memory::default(), Memory::default()];
+    let add = |backups: &Memory| {
+        note("text").push_into(&db).unwrap();
+        let add = || BackupSeries::new(&storage, backups.clone()).add().unwrap();
+        stored_by(backups, add).0
+    };
+    assert!(add(&daily) > 10_000);
+    for _ in 0..20 {
+        add(&hourly);
+    }
+    let bytes = add(&daily);
+    assert!(bytes < 5_000, "{bytes}");
+}

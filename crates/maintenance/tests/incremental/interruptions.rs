@@ -1,0 +1,246 @@
+//! A backup that fails or crashes halfway harms no other, and the next one is whole.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::keyvalue::KeyValue;
+use bonsaidb_core::schema::{SchemaName, SerializedCollection};
+use bonsaidb_local::config::{Builder, KeyValuePersistence};
+use bonsaidb_local::{BackupLocation, Error, RestoreOptions, Storage};
+use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_testkit::disk::copy_folder;
+use bonsaidb_testkit::seeds::effort;
+
+use super::contents::everything;
+use super::office::{Office, configuration, note, open, push_long};
+use crate::backups::Memory;
+
+#[test]
+fn an_interrupted_backup_goes_on_and_halves_are_not_trusted() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("one"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    push_long(&db, 1, 20);
+    let backups = Memory::default();
+    let series = BackupSeries::new(&storage, backups.clone());
+    let stored = Arc::new(AtomicUsize::new(0));
+    let count = Arc::clone(&stored);
+    backups.set_hook(move |_| match count.fetch_add(1, Ordering::Relaxed) {
+        0..8 => Ok(()),
+        _ => Err(io::Error::other("the cable was pulled")),
+    });
+    let error = series.add().unwrap_err();
+    assert!(matches!(error, Error::Backup(_)), "{error}");
+    assert!(
+        error.to_string().contains("the cable was pulled"),
+        "{error}"
+    );
+    assert_eq!(series.list().unwrap(), []);
+    // The last one was half written, and one was overwritten by zeros.
+    let before = {
+        let mut objects = backups.objects.lock().unwrap();
+        let mut long = objects.values_mut().filter(|object| object.len() > 100_000);
+        let half = long.next().unwrap();
+        half.truncate(half.len() / 2);
+        long.next().unwrap().fill(0);
+        let whole = long.count();
+        assert!(whole >= 3, "{whole}");
+        objects.clone()
+    };
+
+    let loaded = Arc::new(Mutex::new(BTreeSet::new()));
+    let names = Arc::clone(&loaded);
+    backups.set_hook(move |name| {
+        names.lock().unwrap().insert(name.to_owned());
+        Ok(())
+    });
+    series.add().unwrap();
+    backups.forget_hook();
+    let after = backups.objects.lock().unwrap().clone();
+    let changed = before
+        .iter()
+        .filter(|(path, object)| after[path] != **object);
+    assert_eq!(changed.count(), 2);
+    assert_eq!(series.verify().unwrap(), []);
+    let restored = open(&folder.path().join("restored"));
+    BackupSeries::new(&restored, backups).restore().unwrap();
+    assert_eq!(everything(&restored), everything(&storage));
+}
+
+#[test]
+fn keys_that_were_not_written_before_a_crash_are_as_they_are_in_the_next_backup() {
+    let folder = tempfile::tempdir().unwrap();
+    let [path, crashed, restored] =
+        ["one", "crashed", "restored"].map(|name| folder.path().join(name));
+    let lazily = configuration(&path).key_value_persistence(KeyValuePersistence::lazy([]));
+    let storage = Storage::open(lazily).unwrap();
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    note("text").push_into(&db).unwrap();
+    db.set_key("key", &1).execute().unwrap();
+    // The program is killed when everything is stored but the last object.
+    let place = Memory::default();
+    let copied = crashed.clone();
+    place.set_hook(move |name| {
+        if name == "000001" {
+            copy_folder(&path, &copied)?;
+        }
+        Ok(())
+    });
+    BackupSeries::new(&storage, place.clone()).add().unwrap();
+    place.forget_hook();
+
+    let storage = open(&crashed);
+    BackupSeries::new(&storage, place.clone()).add().unwrap();
+    let restored = open(&restored);
+    BackupSeries::new(&restored, place).restore().unwrap();
+    assert_eq!(everything(&restored), everything(&storage));
+}
+
+/// A folder that fails at one call, having done nothing, half or all of it.
+#[derive(Clone)]
+struct Failing {
+    folder: PathBuf,
+    calls_left: Arc<AtomicUsize>,
+    done: Done,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Done {
+    Nothing,
+    Half,
+    All,
+}
+
+impl Failing {
+    fn fails(&self) -> bool {
+        self.calls_left.fetch_sub(1, Ordering::Relaxed) == 0
+    }
+
+    fn call<T>(&self, act: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        if self.fails() {
+            if self.done == Done::All {
+                act()?;
+            }
+            return Err(io::Error::other("the cable was pulled"));
+        }
+        act()
+    }
+}
+
+impl BackupLocation for Failing {
+    type Error = io::Error;
+
+    fn store(
+        &self,
+        schema: &SchemaName,
+        database: &str,
+        container: &str,
+        name: &str,
+        object: &[u8],
+    ) -> io::Result<()> {
+        let store = |object| self.folder.store(schema, database, container, name, object);
+        if self.done == Done::Half && self.calls_left.load(Ordering::Relaxed) == 0 {
+            store(&object[..object.len() / 2])?;
+        }
+        self.call(|| store(object))
+    }
+
+    fn store_durably(
+        &self,
+        schema: &SchemaName,
+        database: &str,
+        container: &str,
+        name: &str,
+        object: &[u8],
+    ) -> io::Result<()> {
+        self.call(|| {
+            self.folder
+                .store_durably(schema, database, container, name, object)
+        })
+    }
+
+    fn retain(
+        &self,
+        schema: &SchemaName,
+        database: &str,
+        container: &str,
+        is_kept: &dyn Fn(&str) -> bool,
+    ) -> io::Result<()> {
+        self.call(|| self.folder.retain(schema, database, container, is_kept))
+    }
+
+    fn list_schemas(&self) -> io::Result<Vec<SchemaName>> {
+        self.call(|| self.folder.list_schemas())
+    }
+
+    fn list_databases(&self, schema: &SchemaName) -> io::Result<Vec<String>> {
+        self.call(|| self.folder.list_databases(schema))
+    }
+
+    fn list_stored(
+        &self,
+        schema: &SchemaName,
+        database: &str,
+        container: &str,
+    ) -> io::Result<Vec<String>> {
+        self.call(|| self.folder.list_stored(schema, database, container))
+    }
+
+    fn load(
+        &self,
+        schema: &SchemaName,
+        database: &str,
+        container: &str,
+        name: &str,
+    ) -> io::Result<Vec<u8>> {
+        self.call(|| self.folder.load(schema, database, container, name))
+    }
+}
+
+#[test]
+fn whatever_call_fails_all_backups_that_are_listed_are_whole() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = Storage::open(configuration(&folder.path().join("one")).keep_history(true));
+    let storage = storage.unwrap();
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    for done in [Done::Nothing, Done::Half, Done::All] {
+        let backups = folder.path().join(format!("{done:?}"));
+        let whole = BackupSeries::new(&storage, backups.clone());
+        let mut failures = 0;
+        loop {
+            note("before").push_into(&db).unwrap();
+            let number = whole.add().unwrap().number;
+            note("after").push_into(&db).unwrap();
+            let calls_left = Arc::new(AtomicUsize::new(failures));
+            let failing = BackupSeries::new(
+                &storage,
+                Failing {
+                    folder: backups.clone(),
+                    calls_left: Arc::clone(&calls_left),
+                    done,
+                },
+            );
+            // Some failures do no harm, such as of a former backup that cannot be read.
+            let _ = failing.add().and_then(|_| failing.keep_last(2));
+            assert_eq!(whole.verify().unwrap(), [], "{done:?}, {failures}");
+            let backups = whole.list().unwrap();
+            let mut backups = backups.iter().flatten();
+            assert!(backups.any(|backup| backup.number == number));
+            if calls_left.load(Ordering::Relaxed) <= failures {
+                break; // None has failed.
+            }
+            failures += effort(3, 1);
+        }
+        assert!(failures > 10, "{failures}");
+        let number = whole.add().unwrap().number;
+        let restored = open(&folder.path().join(format!("restored-{done:?}")));
+        let series = BackupSeries::new(&restored, backups);
+        let options = RestoreOptions::default();
+        series.restore_backup(number, &options).unwrap();
+        assert_eq!(everything(&restored), everything(&storage));
+    }
+}

@@ -1,0 +1,50 @@
+//! The places that backups are stored in: one does not wait for another, and a folder is private.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use bonsaidb_maintenance::BackupSeries;
+
+use super::office::open;
+use crate::backups::Memory;
+
+/// The path of an object of a series in a folder.
+pub fn path_of(backups: &Path, container: &str, name: &str) -> PathBuf {
+    let series = backups.join("bonsaidb.backups/series");
+    series.join(container).join(name)
+}
+
+/// A slow place, such as one far away, had the others wait.
+#[test]
+fn a_backup_to_another_place_does_not_wait() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("one"));
+    let slow = Memory::default();
+    let other = BackupSeries::new(&storage, folder.path().join("backups"));
+    let meanwhile = other.clone();
+    slow.set_hook(move |_| meanwhile.add().map(drop).map_err(io::Error::other));
+    BackupSeries::new(&storage, slow.clone()).add().unwrap();
+    assert!(!other.list().unwrap().is_empty());
+}
+
+/// Backups have tokens and private keys, and every user of the machine could read them.
+#[test]
+#[cfg(unix)]
+fn backups_are_for_their_owner_alone() {
+    use std::fs;
+    use std::os::unix::fs::PermissionsExt;
+
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("storage"));
+    let backups = folder.path().join("backups");
+    BackupSeries::new(&storage, backups.clone()).add().unwrap();
+    let mut paths = vec![backups];
+    while let Some(path) = paths.pop() {
+        let mode = fs::metadata(&path).unwrap().permissions().mode();
+        assert_eq!(mode & 0o077, 0, "{}", path.display());
+        if path.is_dir() {
+            let entries = fs::read_dir(&path).unwrap();
+            paths.extend(entries.map(|entry| entry.unwrap().path()));
+        }
+    }
+}
