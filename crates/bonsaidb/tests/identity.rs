@@ -6,7 +6,7 @@ use bonsaidb::core::connection::{ChangesError, Connection, StorageConnection};
 use bonsaidb::core::schema::{Collection, SerializedCollection};
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::local::{Database, Storage};
-use bonsaidb::maintenance::BackupSeries;
+use bonsaidb::maintenance::IncrementalBackups;
 use serde::{Deserialize, Serialize};
 use tempfile::{TempDir, tempdir};
 
@@ -23,8 +23,8 @@ fn notes(storage: &Storage) -> Database {
     storage.create_database::<Note>("notes", true).unwrap()
 }
 
-fn series(storage: &Storage, folder: &TempDir) -> BackupSeries<PathBuf> {
-    BackupSeries::new(storage, folder.path().join("series"))
+fn repository(storage: &Storage, folder: &TempDir) -> IncrementalBackups<PathBuf> {
+    IncrementalBackups::new(storage, folder.path().join("series"))
 }
 
 /// Returns a storage whose last note and last user were deleted, and whose first note was updated.
@@ -51,11 +51,11 @@ fn both_kinds_of_backups_carry_counters_and_revisions_and_begin_another_history(
     stream.next().unwrap().unwrap();
     let token = stream.token();
     original.backup(&plain).unwrap();
-    series(&original, &folder).add().unwrap();
+    repository(&original, &folder).add().unwrap();
 
     let restored = [open(&folder, "of-plain"), open(&folder, "of-series")];
     restored[0].restore(&plain).unwrap();
-    series(&restored[1], &folder).restore().unwrap();
+    repository(&restored[1], &folder).restore().unwrap();
     for storage in restored {
         let db = notes(&storage);
         assert_eq!(Note::get(&1, &db).unwrap().unwrap().header, header);
@@ -92,25 +92,25 @@ fn a_database_that_is_created_again_refuses_positions_of_the_former_one() {
 }
 
 #[test]
-fn only_a_descendant_continues_or_prunes_a_series() {
+fn only_a_descendant_continues_or_prunes_a_repository() {
     let folder = tempdir().unwrap();
     let original = used(&folder);
     for _ in 0..2 {
-        series(&original, &folder).add().unwrap();
+        repository(&original, &folder).add().unwrap();
     }
     // As a server on a volume that was not mounted.
     let empty = open(&folder, "empty");
     notes(&empty);
-    let foreign = series(&empty, &folder);
+    let foreign = repository(&empty, &folder);
     assert!(
         foreign.check_lineage().is_err() && foreign.add().is_err() && foreign.keep_last(1).is_err()
     );
     assert_eq!(foreign.list().unwrap().len(), 2);
 
     let heir = open(&folder, "heir");
-    series(&heir, &folder).restore().unwrap();
-    assert_eq!(series(&heir, &folder).add().unwrap().number, 3);
-    assert!(series(&original, &folder).add().is_err());
+    repository(&heir, &folder).restore().unwrap();
+    assert_eq!(repository(&heir, &folder).add().unwrap().number, 3);
+    assert!(repository(&original, &folder).add().is_err());
 }
 
 #[test]

@@ -5,11 +5,11 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-use bonsaidb_local::{BackupPlace, Error, RestoreOptions, Storage};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_local::{DynLocation, Error, RestoreOptions, Storage};
+use bonsaidb_maintenance::IncrementalBackups;
 use clap::Subcommand;
 
-/// Commands for a [series of backups](BackupSeries) in a folder.
+/// Commands for a [series of backups](IncrementalBackups) in a folder.
 #[derive(Subcommand, Debug)]
 pub enum BackupsCommand {
     /// Add a backup of what has changed since the last one
@@ -63,18 +63,18 @@ impl BackupsCommand {
     ///
     /// # Errors
     ///
-    /// Those of [`BackupSeries`], and [`Error::Backup`] if some of the backups cannot be read.
+    /// Those of [`IncrementalBackups`], and [`Error::Backup`] if some of the backups cannot be read.
     pub fn execute(self, storage: &Storage) -> Result<(), Error> {
         match self {
             Self::Add { folder, keep } => {
                 warn_of_skipped(storage.databases_elsewhere()?);
                 add(
-                    &BackupSeries::new(storage, BackupPlace::open(&folder)?),
+                    &IncrementalBackups::new(storage, DynLocation::open(&folder)?),
                     keep,
                 )
             }
             Self::List { folder } => {
-                let backups = BackupSeries::new(storage, existing(&folder)?).list()?;
+                let backups = IncrementalBackups::new(storage, existing(&folder)?).list()?;
                 if backups.is_empty() {
                     return Err(Error::NoBackup);
                 }
@@ -91,12 +91,12 @@ impl BackupsCommand {
                 Ok(())
             }
             Self::Verify { folder } => {
-                let series = BackupSeries::new(storage, existing(&folder)?);
-                let count = series.list()?.len();
+                let repository = IncrementalBackups::new(storage, existing(&folder)?);
+                let count = repository.list()?.len();
                 if count == 0 {
                     return Err(Error::NoBackup);
                 }
-                let unreadable = series.verify()?;
+                let unreadable = repository.verify()?;
                 for backup in &unreadable {
                     println!("{backup}");
                 }
@@ -116,9 +116,9 @@ impl BackupsCommand {
                 until,
                 name,
             } => {
-                let series = BackupSeries::new(storage, existing(&folder)?);
+                let repository = IncrementalBackups::new(storage, existing(&folder)?);
                 if let (Some(database), Some(until), Some(name)) = (&only, until, &name) {
-                    return series.restore_until(database, until, name);
+                    return repository.restore_until(database, until, name);
                 }
                 let mut options = RestoreOptions::default();
                 if let Some(database) = &only {
@@ -130,21 +130,21 @@ impl BackupsCommand {
                 if !with.is_empty() {
                     let others = with
                         .into_iter()
-                        .map(|folder| Ok(BackupSeries::new(storage, existing(&folder)?)));
-                    return series
+                        .map(|folder| Ok(IncrementalBackups::new(storage, existing(&folder)?)));
+                    return repository
                         .restore_together(&others.collect::<Result<Vec<_>, Error>>()?, &options);
                 }
                 let number = if let Some(number) = backup {
                     number
                 } else {
-                    let last = series.list()?.pop().ok_or(Error::NoBackup)?;
+                    let last = repository.list()?.pop().ok_or(Error::NoBackup)?;
                     // An older one is chosen, and not taken in silence.
                     let last = last.map_err(|unreadable| {
                         failed(format!("{unreadable}. Choose another one by --backup"))
                     });
                     last?.number
                 };
-                let restored = series.restore_backup(number, &options);
+                let restored = repository.restore_backup(number, &options);
                 restored.map_err(|error| match error {
                     Error::Core(bonsaidb_core::Error::DocumentConflict(..)) => failed(
                         "some of these documents are there already: restore into a new folder, or choose a database by --only, and another name by --as",
@@ -164,11 +164,14 @@ pub(crate) fn warn_of_skipped(databases: BTreeSet<String>) {
 }
 
 /// Adds a backup, and removes old ones. What is damaged in the storage is told of at the end.
-fn add(series: &BackupSeries<BackupPlace>, keep: Option<NonZeroUsize>) -> Result<(), Error> {
-    let added = series.add();
+fn add(
+    repository: &IncrementalBackups<DynLocation>,
+    keep: Option<NonZeroUsize>,
+) -> Result<(), Error> {
+    let added = repository.add();
     let is_there = matches!(added, Ok(_) | Err(Error::IncompleteBackup { .. }));
     if let Some(count) = keep.filter(|_| is_there) {
-        for unreadable in series.keep_last(count.get())? {
+        for unreadable in repository.keep_last(count.get())? {
             eprintln!("{unreadable}");
         }
     }
@@ -177,9 +180,9 @@ fn add(series: &BackupSeries<BackupPlace>, keep: Option<NonZeroUsize>) -> Result
 }
 
 /// Fails if there is no such folder, which would be made.
-fn existing(folder: &std::path::Path) -> Result<BackupPlace, Error> {
-    if folder.is_dir() || BackupPlace::is_url(folder) {
-        return BackupPlace::open(folder);
+fn existing(folder: &std::path::Path) -> Result<DynLocation, Error> {
+    if folder.is_dir() || DynLocation::is_url(folder) {
+        return DynLocation::open(folder);
     }
     Err(failed(format!("there is no folder {}", folder.display())))
 }

@@ -2,7 +2,7 @@
 
 use bonsaidb_http::gateway::{Method, Request};
 use bonsaidb_local::cli::{Location, StorageCommand};
-use bonsaidb_local::{BackupPlace, run_blocking};
+use bonsaidb_local::{DynLocation, run_blocking};
 use bonsaidb_server::cli::certificate;
 use clap::Subcommand;
 
@@ -73,7 +73,7 @@ impl Command {
 
 async fn execute_storage_command(command: StorageCommand, target: &Target) -> anyhow::Result<()> {
     let request = |name, Location::Path { mut path }| {
-        if !BackupPlace::is_url(&path) {
+        if !DynLocation::is_url(&path) {
             path = std::path::absolute(path)?;
         }
         let body = serde_json::json!({ "path": serde_json::to_value(path)? }).to_string();

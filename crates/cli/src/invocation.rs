@@ -52,8 +52,8 @@ impl Invocation {
         token_id: Option<u64>,
     ) -> anyhow::Result<Self> {
         #[cfg(feature = "keystorage-s3")]
-        bonsaidb_local::BackupPlace::support_s3(|bucket, prefix| {
-            bonsaidb_local::BackupPlace::new(
+        bonsaidb_local::DynLocation::support_s3(|bucket, prefix| {
+            bonsaidb_local::DynLocation::new(
                 bonsaidb_keystorage_s3::S3BackupLocation::new(bucket).path(prefix),
             )
         });

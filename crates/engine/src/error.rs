@@ -112,11 +112,11 @@ pub enum Error {
         "there is no backup in this place: give the folder that one was made to, and not one above or below it"
     )]
     NoBackup,
-    /// A single backup was to be restored from the place of a series.
+    /// A full restore was attempted on a location with incremental backups.
     #[error(
-        "this place has a series of backups: restore it with `BackupSeries::restore`, or the command `backups restore`"
+        "this location has incremental backups: restore them with `IncrementalBackups::restore`, or the command `backups restore`"
     )]
-    IsBackupSeries,
+    IsIncrementalBackup,
     /// The backup was interrupted.
     #[error(
         "the backup was not finished: make it again, or restore another one. To restore what it has all the same, remove the \
@@ -132,7 +132,7 @@ pub enum Error {
         stored: Vec<String>,
     },
     /// Something is damaged in the storage that a backup was made of: documents, keys, records or databases. The backup is there, and has
-    /// everything else. Or series that are restored together lack databases, and everything else was restored.
+    /// everything else. Or repositories that are restored together lack databases, and everything else was restored.
     #[error(
         "everything was copied but {count} damaged or missing documents, keys, records or databases, of which there may be an earlier state: \
          `Storage::verify` lists what is damaged in a storage. The first: {first}"
@@ -143,7 +143,7 @@ pub enum Error {
         /// The description of the first problem.
         first: String,
     },
-    /// No backup of a series has what a database was after a transaction.
+    /// No incremental backup has the state of a database after a transaction.
     #[error(
         "no backup has database `{database}` as it was after transaction {transaction}: that is in none yet, history was not kept then, or the \
          backup is damaged or was removed"
@@ -520,7 +520,7 @@ fn to_core(error: &Error) -> core::Error {
         Error::ReusedWriteToken { .. }
         | Error::ConditionFailed
         | Error::NoBackup
-        | Error::IsBackupSeries
+        | Error::IsIncrementalBackup
         | Error::NotInBackup { .. }
         | Error::StateNotInBackups { .. }
         | Error::NameNotFound { .. }

@@ -14,7 +14,7 @@ use bonsaidb_core::connection::{
     AsyncLowLevelConnection, AsyncStorageConnection, Connection, HasSchema, Range,
 };
 use bonsaidb_local::{self as local, AsyncStorage, Watch};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use bonsaidb_server::internal::lock;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -290,8 +290,8 @@ fn back_up(
 ) -> Result<Vec<local::Problem>, local::Error> {
     let storage = storage.as_blocking();
     match path {
-        Some(path) => storage.backup(&local::BackupPlace::open(path)?)?,
-        None => drop(BackupSeries::new(storage, local::BackupPlace::open(backups)?).add()?),
+        Some(path) => storage.backup(&local::DynLocation::open(path)?)?,
+        None => drop(IncrementalBackups::new(storage, local::DynLocation::open(backups)?).add()?),
     }
     Ok(Vec::new())
 }

@@ -7,7 +7,7 @@ use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_http::gateway::{Access, Body, Method, Request, Tasks, respond};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -121,7 +121,7 @@ async fn backups_are_full_with_a_path_and_incremental_without() {
     let series = world.folder.path().join("series");
     world.tasks.add_backups_to(series.clone());
     assert_eq!(world.run(json!({"name": "backup"})).await["state"], "done");
-    let series = BackupSeries::new(world.storage.as_blocking(), series);
+    let series = IncrementalBackups::new(world.storage.as_blocking(), series);
     assert_eq!(series.list().unwrap().len(), 1);
     // The storage itself is no place for backups.
     let path = world.folder.path().join("storage");

@@ -29,7 +29,7 @@ use crate::settings::{Credentials, below, settings};
 /// ```
 ///
 /// Objects are named as the files of a backup in a folder. Credentials are found as for [`S3VaultKeyStorage`](crate::S3VaultKeyStorage).
-/// A `BackupSeries` of an encrypted storage is encrypted. What `Storage::backup` stores is not: have the bucket do that.
+/// An incremental backup of an encrypted storage is encrypted. What `Storage::backup` stores is not: have the bucket do that.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct S3BackupLocation {

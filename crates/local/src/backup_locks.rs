@@ -7,34 +7,37 @@ use crate::sync::lock;
 
 /// The locations in use. No mutex is held during a backup, because locations are user code.
 #[derive(Debug, Default)]
-pub struct Turns {
+pub struct LocationLocks {
     taken: Mutex<HashSet<String>>,
-    ended: Condvar,
+    released: Condvar,
     /// Held while the backup lineage is changed.
     pub(crate) lineage: Mutex<()>,
 }
 
 /// Unlocks a location when dropped.
-pub struct Turn<'a> {
-    turns: &'a Turns,
-    place: String,
+pub struct LocationGuard<'a> {
+    locks: &'a LocationLocks,
+    identity: String,
 }
 
-impl Turns {
+impl LocationLocks {
     /// Blocks until the location is free, and locks it.
-    pub fn take(&self, place: String) -> Turn<'_> {
+    pub fn take(&self, identity: String) -> LocationGuard<'_> {
         let mut taken = lock(&self.taken);
-        while !taken.insert(place.clone()) {
-            let waited = self.ended.wait(taken);
+        while !taken.insert(identity.clone()) {
+            let waited = self.released.wait(taken);
             taken = waited.unwrap_or_else(PoisonError::into_inner);
         }
-        Turn { turns: self, place }
+        LocationGuard {
+            locks: self,
+            identity,
+        }
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for LocationGuard<'_> {
     fn drop(&mut self) {
-        lock(&self.turns.taken).remove(&self.place);
-        self.turns.ended.notify_all();
+        lock(&self.locks.taken).remove(&self.identity);
+        self.locks.released.notify_all();
     }
 }

@@ -8,11 +8,11 @@ use bonsaidb_engine::progress::{BackupProgress, ProgressReporter};
 use bonsaidb_store::{Database, Folder, Options};
 
 pub use crate::backup::lineage::{Lineage, epoch, foreign_backup};
-pub use crate::backup::location::{AnyBackupLocation, Container, Objects};
-pub use crate::backup::missing::Missing;
-pub use crate::backup::restore::{Filling, Stored, restore_all};
+pub use crate::backup::location::{AnyBackupLocation, Container, ObjectStore};
+pub use crate::backup::omissions::Omissions;
+pub use crate::backup::restore::{RestoreSource, RestoreWriter, restore_all};
 pub use crate::backup::source::{PAGE_BYTES, Source};
-use crate::backup_locks::Turn;
+use crate::backup_locks::LocationGuard;
 use crate::config::StorageConfiguration;
 use crate::folder::Opening;
 pub use crate::shards::name as shard_name;
@@ -25,8 +25,11 @@ pub use crate::verify::greater_id;
 use crate::{Error, Storage};
 
 /// Blocks until no other backup of the storage uses the location with this identity.
-pub fn backup_turn(storage: &Storage, identity: String) -> Result<Turn<'_>, Error> {
-    storage.backup_turn(identity)
+pub fn lock_backup_location(
+    storage: &Storage,
+    identity: String,
+) -> Result<LocationGuard<'_>, Error> {
+    storage.lock_backup_location(identity)
 }
 
 pub fn backup_reporter(storage: &Storage) -> ProgressReporter<BackupProgress> {

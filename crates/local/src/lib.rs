@@ -65,7 +65,7 @@ pub use argon2;
 pub use asynchronous::{AsyncDatabase, AsyncStorage};
 #[cfg(feature = "backup")]
 #[doc(hidden)] // for command lines and servers
-pub use backup::BackupPlace;
+pub use backup::DynLocation;
 #[doc(hidden)]
 #[cfg(feature = "backup")]
 pub use backup::FileName;

@@ -11,7 +11,7 @@ use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::vault::LocalVaultKeyStorage;
 use bonsaidb_local::{Database, Error, RestoreOptions, Storage};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -165,7 +165,7 @@ fn a_series_begins_with_what_can_be_read_and_goes_on() {
         notes.map(|note| note.header.id).collect::<Vec<_>>()
     };
     let backups = tempfile::tempdir().unwrap();
-    let series = BackupSeries::new(&storage, backups.path().to_path_buf());
+    let series = IncrementalBackups::new(&storage, backups.path().to_path_buf());
     for name in ["first", "second"] {
         let added = series.add();
         let Err(Error::IncompleteBackup { count: 3, .. }) = added else {

@@ -1,6 +1,6 @@
 //! Maintenance tools for a BonsaiDb storage.
 //!
-//! - [`BackupSeries`]: incremental backups, and point-in-time restore.
+//! - [`IncrementalBackups`]: incremental backups, and point-in-time restore.
 //! - [`recover_database`]: salvages the readable data of a damaged database.
 //! - [`inspect`]: reads a database without the application's types.
 //!
@@ -10,5 +10,5 @@ mod incremental;
 pub mod inspect;
 mod recovery;
 
-pub use incremental::{BackupSeries, SeriesBackup, UnreadableBackup};
+pub use incremental::{BackupInfo, IncrementalBackups, UnreadableBackup};
 pub use recovery::{RecoveredCollection, RecoveredDatabase, recover_database};

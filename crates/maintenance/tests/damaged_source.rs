@@ -8,7 +8,7 @@ use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Error, RestoreOptions, Storage};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -50,8 +50,8 @@ impl Fixture {
         self.open()
     }
 
-    fn series(&self, storage: &Storage) -> BackupSeries<PathBuf> {
-        BackupSeries::new(storage, self.path("backups"))
+    fn repository(&self, storage: &Storage) -> IncrementalBackups<PathBuf> {
+        IncrementalBackups::new(storage, self.path("backups"))
     }
 }
 
@@ -118,21 +118,21 @@ fn a_damaged_record_of_a_transaction_has_everything_copied_once() {
     let fixture = Fixture::new(false);
     let storage = fixture.open();
     write(&storage, "a", "first");
-    fixture.series(&storage).add().unwrap();
+    fixture.repository(&storage).add().unwrap();
     write(&storage, "deleted-and-damaged", "");
     delete(&storage, "deleted-and-damaged");
     write(&storage, "b", "second");
     let storage = fixture.damage(storage, "deleted-and-damaged");
-    let series = fixture.series(&storage);
-    let first = first(series.add());
+    let repository = fixture.repository(&storage);
+    let first = first(repository.add());
     assert!(first.contains("transactions"), "{first}");
     assert!(first.contains("everything was copied"), "{first}");
     write(&storage, "c", "third");
-    let last = series.add().unwrap();
-    assert_eq!(series.verify().unwrap(), []);
+    let last = repository.add().unwrap();
+    assert_eq!(repository.verify().unwrap(), []);
     storage.delete_database("work").unwrap();
     let options = RestoreOptions::default().only("work");
-    series.restore_backup(last.number, &options).unwrap();
+    repository.restore_backup(last.number, &options).unwrap();
     let expected = texts(&[("a", "first"), ("b", "second"), ("c", "third")]);
     assert_eq!(take(&storage, "work"), expected);
 }
@@ -144,26 +144,26 @@ fn a_damaged_row_of_the_history_hides_the_documents_in_it_alone() {
     let storage = fixture.open();
     write(&storage, "a", "what a was before");
     write(&storage, "b", "what b was before");
-    fixture.series(&storage).add().unwrap();
+    fixture.repository(&storage).add().unwrap();
     let before = write(&storage, "c", "third");
     let after = write(&storage, "a", "later");
     delete(&storage, "b");
     let storage = fixture.damage(storage, "what a was before");
-    let series = fixture.series(&storage);
-    let damage = first(series.add());
+    let repository = fixture.repository(&storage);
+    let damage = first(repository.add());
     assert!(damage.contains("history"), "{damage}");
 
-    let damage = first(series.restore_until("work", before, "before"));
+    let damage = first(repository.restore_until("work", before, "before"));
     assert!(
         damage.starts_with("document `a` of `private.notes`"),
         "{damage}"
     );
     let expected = texts(&[("b", "what b was before"), ("c", "third")]);
     assert_eq!(take(&storage, "before"), expected);
-    series.restore_until("work", after, "after").unwrap();
+    repository.restore_until("work", after, "after").unwrap();
     let expected = texts(&[("a", "later"), ("b", "what b was before"), ("c", "third")]);
     assert_eq!(take(&storage, "after"), expected);
-    series.add().unwrap(); // The damaged row is gone.
+    repository.add().unwrap(); // The damaged row is gone.
 }
 
 #[test]
@@ -171,18 +171,20 @@ fn history_goes_on_behind_a_transaction_of_which_nothing_is_known() {
     let fixture = Fixture::new(true);
     let storage = fixture.open();
     write(&storage, "a", "first");
-    fixture.series(&storage).add().unwrap();
+    fixture.repository(&storage).add().unwrap();
     let before = write(&storage, "b", "second");
     // In the record and in the history.
     let after = write(&storage, "deleted-and-damaged", "");
     delete(&storage, "a");
     let storage = fixture.damage(storage, "deleted-and-damaged");
-    let series = fixture.series(&storage);
-    first(series.add());
-    let error = series.restore_until("work", before, "before").unwrap_err();
+    let repository = fixture.repository(&storage);
+    first(repository.add());
+    let error = repository
+        .restore_until("work", before, "before")
+        .unwrap_err();
     assert!(matches!(error, Error::StateNotInBackups { .. }), "{error}");
     // The document itself is damaged as well.
-    series.restore_until("work", after, "after").unwrap();
+    repository.restore_until("work", after, "after").unwrap();
     let expected = texts(&[("a", "first"), ("b", "second")]);
     assert_eq!(take(&storage, "after"), expected);
 }
@@ -197,9 +199,9 @@ fn a_document_that_was_damaged_when_it_was_overwritten_is_told_to_be_missing() {
     let storage = fixture.damage(storage, "to be damaged");
     let before = write(&storage, "c", "third");
     write(&storage, "a", "whole again");
-    let series = fixture.series(&storage);
-    series.add().unwrap();
-    let damage = first(series.restore_until("work", before, "before"));
+    let repository = fixture.repository(&storage);
+    repository.add().unwrap();
+    let damage = first(repository.restore_until("work", before, "before"));
     assert!(
         damage.starts_with("document `a` of `private.notes`"),
         "{damage}"
@@ -218,9 +220,9 @@ fn the_state_before_the_first_transaction_with_history_can_be_restored() {
     fixture.keeps_history = true;
     let storage = fixture.open();
     let deletion = delete(&storage, "a");
-    let series = fixture.series(&storage);
-    series.add().unwrap();
-    series
+    let repository = fixture.repository(&storage);
+    repository.add().unwrap();
+    repository
         .restore_until("work", deletion - 1, "before")
         .unwrap();
     assert_eq!(take(&storage, "before"), texts(&[("a", "first")]));
@@ -237,23 +239,23 @@ fn the_last_copy_of_a_damaged_document_stays_in_the_backups() {
         .set_key("key", &"what is there of the key")
         .execute()
         .unwrap();
-    fixture.series(&storage).add().unwrap();
+    fixture.repository(&storage).add().unwrap();
     write(&storage, "deleted-and-damaged", "");
     delete(&storage, "deleted-and-damaged");
     let storage = fixture.damage(storage, "what is there of a");
     let storage = fixture.damage(storage, "what is there of the key");
     // Everything is copied.
     let storage = fixture.damage(storage, "deleted-and-damaged");
-    let series = fixture.series(&storage);
-    first(series.add());
+    let repository = fixture.repository(&storage);
+    first(repository.add());
     let restored = || {
-        assert_eq!(series.keep_last(1).unwrap(), []);
-        assert_eq!(series.verify().unwrap(), []);
+        assert_eq!(repository.keep_last(1).unwrap(), []);
+        assert_eq!(repository.verify().unwrap(), []);
         let options = RestoreOptions::default()
             .only("work")
             .rename("work", "last");
-        let last = series.list().unwrap().pop().unwrap().unwrap();
-        series.restore_backup(last.number, &options).unwrap();
+        let last = repository.list().unwrap().pop().unwrap().unwrap();
+        repository.restore_backup(last.number, &options).unwrap();
         let key = storage
             .database::<Note>("last")
             .unwrap()
@@ -271,7 +273,7 @@ fn the_last_copy_of_a_damaged_document_stays_in_the_backups() {
     // Each is told of until it is written anew.
     write(&storage, "c", "third");
     let is_incomplete = |expected| {
-        let added = series.add();
+        let added = repository.add();
         matches!(added, Err(Error::IncompleteBackup { count, .. }) if count == expected)
     };
     assert!(is_incomplete(2));
@@ -286,14 +288,14 @@ fn a_database_whose_file_is_lost_stays_in_the_backups() {
     let fixture = Fixture::new(false);
     let storage = fixture.open();
     write(&storage, "a", "first");
-    fixture.series(&storage).add().unwrap();
+    fixture.repository(&storage).add().unwrap();
     storage.close().unwrap();
     fs::remove_file(fixture.path("one/work/data.redb")).unwrap();
     let storage = fixture.open();
-    let series = fixture.series(&storage);
-    first(series.add());
-    assert_eq!(series.keep_last(1).unwrap(), []);
+    let repository = fixture.repository(&storage);
+    first(repository.add());
+    assert_eq!(repository.keep_last(1).unwrap(), []);
     storage.delete_database("work").unwrap();
-    series.restore().unwrap();
+    repository.restore().unwrap();
     assert_eq!(take(&storage, "work"), texts(&[("a", "first")]));
 }

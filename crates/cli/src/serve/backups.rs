@@ -8,7 +8,7 @@ use std::time::Duration;
 use bonsaidb_http::HttpExt;
 use bonsaidb_local::cli::parse_time;
 use bonsaidb_local::{self as local, Storage};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use bonsaidb_server::{Error, Server};
 use clap::Args;
 use tokio::sync::oneshot;
@@ -42,7 +42,7 @@ impl Backups {
         let Some(folder) = &self.folder else {
             return Ok(());
         };
-        let place = local::BackupPlace::open(folder)?;
+        let place = local::DynLocation::open(folder)?;
         server.http().add_backups_to(folder.clone());
         loop {
             // One node of a cluster makes them, as long as each has all databases.
@@ -59,12 +59,13 @@ impl Backups {
                 }
             }
             let storage = Storage::from(server);
-            let series = BackupSeries::new(&storage, place.clone());
+            let repository = IncrementalBackups::new(&storage, place.clone());
             let (sender, done) = oneshot::channel();
             let (every, keep) = (self.every, self.keep.get());
             // Not one of the runtime's threads, which would keep the process until it is done.
             let thread = thread::Builder::new().name("backup".to_owned());
-            thread.spawn(move || sender.send(back_up_if_due(&storage, &series, every, keep)))?;
+            thread
+                .spawn(move || sender.send(back_up_if_due(&storage, &repository, every, keep)))?;
             let over = server.state().shutdown.begun();
             let next = async {
                 let pause = match done.await {
@@ -88,13 +89,13 @@ impl Backups {
 /// Makes a backup if the last one is old enough. Returns when the next one is due.
 fn back_up_if_due(
     storage: &Storage,
-    series: &BackupSeries<local::BackupPlace>,
+    repository: &IncrementalBackups<local::DynLocation>,
     every: Duration,
     keep: usize,
 ) -> Result<Duration, local::Error> {
     // The backups of another storage are no reason to wait, nor a success to report.
-    series.check_lineage()?;
-    let last = series.list()?.into_iter().rev().find_map(Result::ok);
+    repository.check_lineage()?;
+    let last = repository.list()?.into_iter().rev().find_map(Result::ok);
     if let Some(last) = &last {
         storage.note_backup(last.made_at);
     }
@@ -105,14 +106,14 @@ fn back_up_if_due(
     {
         return Ok(left);
     }
-    match series.add() {
+    match repository.add() {
         Ok(backup) => tracing::info!(number = backup.number, "there is a new backup"),
         Err(error @ local::Error::IncompleteBackup { .. }) => {
             tracing::error!(%error, "there is a new backup, without what is damaged");
         }
         Err(error) => return Err(error),
     }
-    for unreadable in series.keep_last(keep)? {
+    for unreadable in repository.keep_last(keep)? {
         tracing::error!("{unreadable}");
     }
     Ok(every)

@@ -327,7 +327,7 @@ fn a_leaving_node_with_the_only_replica_stays_while_it_is_missing() {
 #[test]
 fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
     use bonsaidb_local::RestoreOptions;
-    use bonsaidb_maintenance::BackupSeries;
+    use bonsaidb_maintenance::IncrementalBackups;
 
     #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
     #[collection(name = "readings")]
@@ -349,10 +349,10 @@ fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
     let folder = tempfile::tempdir().unwrap();
     let [first, second] = [a, b].map(|machine| {
         let path = folder.path().join(machine.id().to_string());
-        BackupSeries::new(&machine.storage, path.clone())
+        IncrementalBackups::new(&machine.storage, path.clone())
             .add()
             .unwrap();
-        BackupSeries::new(&restored.storage, path)
+        IncrementalBackups::new(&restored.storage, path)
     });
     let options = RestoreOptions::default();
     assert!(
@@ -375,7 +375,7 @@ fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
 #[test]
 fn a_combined_restore_reports_a_database_that_no_backup_has() {
     use bonsaidb_local::{Error, RestoreOptions};
-    use bonsaidb_maintenance::BackupSeries;
+    use bonsaidb_maintenance::IncrementalBackups;
 
     #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
     #[collection(name = "readings")]
@@ -395,15 +395,15 @@ fn a_combined_restore_reports_a_database_that_no_backup_has() {
     });
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("backups");
-    BackupSeries::new(&without.unwrap().storage, path.clone())
+    IncrementalBackups::new(&without.unwrap().storage, path.clone())
         .add()
         .unwrap();
-    let series = BackupSeries::new(&restored.storage, path);
-    let together = series.restore_together(&[], &RestoreOptions::default());
+    let repository = IncrementalBackups::new(&restored.storage, path);
+    let together = repository.restore_together(&[], &RestoreOptions::default());
     let alone = Machine::new();
     alone.storage.register_schema::<Reading>().unwrap();
-    let series = BackupSeries::new(&alone.storage, folder.path().join("backups"));
-    for result in [together, series.restore()] {
+    let repository = IncrementalBackups::new(&alone.storage, folder.path().join("backups"));
+    for result in [together, repository.restore()] {
         assert!(
             matches!(&result, Err(Error::IncompleteBackup { first, .. }) if first.contains("`readings`")),
             "{result:?}"
@@ -415,16 +415,16 @@ fn a_combined_restore_reports_a_database_that_no_backup_has() {
 #[test]
 fn what_was_deleted_before_the_newest_backup_is_not_restored() {
     use bonsaidb_local::{Error, RestoreOptions};
-    use bonsaidb_maintenance::BackupSeries;
+    use bonsaidb_maintenance::IncrementalBackups;
 
     let ([a, b], restored) = (&cluster(Mode::Leader), Machine::new());
     let folder = tempfile::tempdir().unwrap();
     let back_up = |machine: &Machine| {
         let path = folder.path().join(machine.id().to_string());
-        BackupSeries::new(&machine.storage, path.clone())
+        IncrementalBackups::new(&machine.storage, path.clone())
             .add()
             .unwrap();
-        BackupSeries::new(&restored.storage, path)
+        IncrementalBackups::new(&restored.storage, path)
     };
     a.storage.create_database::<Note>("gone", false).unwrap();
     a.push([0]);

@@ -39,10 +39,10 @@ pub fn check_folders(context: &RequestContext<'_>) -> Result<(), Problem> {
     Err(Problem::new(403, "not-on-this-machine", detail))
 }
 
-fn location(context: &RequestContext<'_>) -> Result<local::BackupPlace, Problem> {
+fn location(context: &RequestContext<'_>) -> Result<local::DynLocation, Problem> {
     check_folders(context)?;
     let location = serde_json::from_slice::<BackupRequest>(&context.request.body);
-    Ok(local::BackupPlace::open(
+    Ok(local::DynLocation::open(
         &location.map_err(Error::invalid_json)?.path,
     )?)
 }

@@ -10,7 +10,7 @@ use bonsaidb_core::hex;
 const MARK: &str = "$$";
 /// The prefix of the hash of an overlong name. A sidecar file holds the name itself.
 const LONG: &str = "$$long-";
-const APART: &str = "-name";
+const SIDECAR_SUFFIX: &str = "-name";
 /// The temporary name of a file that is being written.
 pub(super) const UNFINISHED: &str = "$$new";
 
@@ -23,23 +23,23 @@ pub struct FileName {
     /// The file name.
     pub file: String,
     /// The sidecar file that holds an overlong object name.
-    pub apart: Option<String>,
+    pub sidecar: Option<String>,
 }
 
 impl FileName {
     /// Returns the file of the object with this name.
     pub fn of(name: &str) -> Self {
         if is_file_name(name) {
-            let (file, apart) = (name.to_owned(), None);
-            return Self { file, apart };
+            let (file, sidecar) = (name.to_owned(), None);
+            return Self { file, sidecar };
         }
         if name.len() <= (BYTES_MAX - MARK.len()) / 2 {
-            let (file, apart) = (MARK.to_owned() + &hex::encode(name.as_bytes()), None);
-            return Self { file, apart };
+            let (file, sidecar) = (MARK.to_owned() + &hex::encode(name.as_bytes()), None);
+            return Self { file, sidecar };
         }
         let file = LONG.to_owned() + &hex::encode(&Revision::new(name.as_bytes()).sha256);
-        let apart = Some(file.clone() + APART);
-        Self { file, apart }
+        let sidecar = Some(file.clone() + SIDECAR_SUFFIX);
+        Self { file, sidecar }
     }
 
     /// Decodes a file name, or returns `None` for a foreign file. `read` loads a sidecar file.
@@ -56,10 +56,10 @@ impl FileName {
         }
         let name = if !file.starts_with(LONG) {
             hex::decode(&file[MARK.len()..])
-        } else if file.ends_with(APART) {
+        } else if file.ends_with(SIDECAR_SUFFIX) {
             None
         } else {
-            Some(read(&(file.to_owned() + APART))?)
+            Some(read(&(file.to_owned() + SIDECAR_SUFFIX))?)
         };
         let name = name.and_then(|name| String::from_utf8(name).ok());
         // Only canonical encodings are ours.
@@ -93,8 +93,8 @@ mod tests {
             assert_eq!(file.file == name, place < 7, "{name}");
             assert!(is_file_name(&file.file) || file.file.starts_with(MARK));
             assert!(file.file.len() <= BYTES_MAX && !file.file.contains('/'));
-            let read = |apart: &str| {
-                assert_eq!(file.apart.as_deref(), Some(apart));
+            let read = |sidecar: &str| {
+                assert_eq!(file.sidecar.as_deref(), Some(sidecar));
                 Ok::<_, Infallible>(name.as_bytes().to_vec())
             };
             assert_eq!(

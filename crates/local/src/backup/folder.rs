@@ -17,7 +17,7 @@ use super::BackupLocation;
 use super::file_name::{FileName, UNFINISHED};
 
 /// Existing files up to this size are compared, and not rewritten if they are equal.
-const SHORT_BYTES: usize = 1 << 20;
+const COMPARE_BYTES_MAX: usize = 1 << 20;
 
 macro_rules! implement {
     ($($path:ty)*) => {$(
@@ -59,7 +59,7 @@ macro_rules! implement {
                 container: &str,
             ) -> Result<Vec<String>, io::Error> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
-                folder.names(Kind::Objects)
+                folder.names(Kind::ObjectStore)
             }
 
             fn load(
@@ -97,13 +97,13 @@ macro_rules! implement {
                 is_kept: &dyn Fn(&str) -> bool,
             ) -> Result<(), io::Error> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
-                folder.visit(Kind::Objects, |file, name| {
+                folder.visit(Kind::ObjectStore, |file, name| {
                     if is_kept(&name) {
                         return Ok(());
                     }
                     folder.remove(file)?;
-                    let apart = FileName::of(&name).apart;
-                    apart.map_or(Ok(()), |apart| folder.remove(&apart))
+                    let sidecar = FileName::of(&name).sidecar;
+                    sidecar.map_or(Ok(()), |sidecar| folder.remove(&sidecar))
                 })
             }
 
@@ -121,7 +121,7 @@ struct Folder(PathBuf);
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Folders,
-    Objects,
+    ObjectStore,
 }
 
 impl Folder {
@@ -132,9 +132,9 @@ impl Folder {
 
     /// Returns the file name of an object, and writes its sidecar file if it needs one.
     fn file(&self, name: &str) -> Result<String, io::Error> {
-        let FileName { file, apart } = FileName::of(name);
-        if let Some(apart) = apart {
-            self.write(&apart, name.as_bytes())?;
+        let FileName { file, sidecar } = FileName::of(name);
+        if let Some(sidecar) = sidecar {
+            self.write(&sidecar, name.as_bytes())?;
         }
         Ok(file)
     }
@@ -154,7 +154,7 @@ impl Folder {
     fn has(&self, file: &str, object: &[u8]) -> bool {
         let path = self.0.join(file);
         let length = fs::metadata(&path).map(|found| found.len());
-        object.len() <= SHORT_BYTES
+        object.len() <= COMPARE_BYTES_MAX
             && length.is_ok_and(|length| length == object.len() as u64)
             && fs::read(&path).is_ok_and(|stored| stored == object)
     }
@@ -210,7 +210,7 @@ impl Folder {
             let Some(file) = file.to_str() else {
                 continue;
             };
-            if let Some(name) = FileName::object(file, |apart| self.read(apart))? {
+            if let Some(name) = FileName::object(file, |sidecar| self.read(sidecar))? {
                 visit(file, name)?;
             }
         }

@@ -10,13 +10,13 @@ use std::hash::{BuildHasher, RandomState};
 use bonsaidb_core as core;
 use serde::{Deserialize, Serialize};
 
-use crate::backup::list::Contents;
+use crate::backup::database_list::Contents;
 use crate::sync::lock;
 use crate::{Error, Storage};
 
 const FILE: &str = "backup-lineage";
 /// The number of full-backup ids that are retained.
-const PLAIN_MAX: usize = 1024;
+const FULL_BACKUP_IDS_MAX: usize = 1024;
 
 /// The contents of the file, as JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ impl Lineage {
             (None, Some(epoch)) => {
                 epoch == self::epoch(storage) || lineage.ancestors.contains(&epoch)
             }
-            (None, None) => !backup.is_published || lineage.has_published,
+            (None, None) => !backup.is_v05 || lineage.has_published,
         };
         descends.then_some(()).ok_or_else(foreign_backup)
     }
@@ -58,14 +58,14 @@ impl Lineage {
     /// Records that a full backup was restored.
     pub(super) fn add_restored(&mut self, backup: &Contents) {
         self.ancestors.extend(backup.epoch);
-        self.has_published |= backup.is_published;
+        self.has_published |= backup.is_v05;
         if let Some(id) = backup.id {
             self.push(id);
         }
     }
 
     fn push(&mut self, id: u64) {
-        if self.plain.len() >= PLAIN_MAX {
+        if self.plain.len() >= FULL_BACKUP_IDS_MAX {
             self.plain.pop_front();
         }
         self.plain.push_back(id);
@@ -87,7 +87,7 @@ impl Lineage {
         if storage.is_read_only() {
             return Err(bonsaidb_store::Error::ReadOnly.into());
         }
-        let _writing = lock(&storage.state.backup_turns.lineage);
+        let _writing = lock(&storage.state.backup_locks.lineage);
         let mut lineage = Self::read(storage)?;
         change(&mut lineage);
         let (folder, json) = (
@@ -107,7 +107,7 @@ pub fn epoch(storage: &Storage) -> u64 {
 
 /// The error of a storage that does not descend from the last backup in a location.
 pub fn foreign_backup() -> Error {
-    let text = "the last backup in this place is of another storage, or of a later state of this one, and is left as it is: check that the \
-        right folder is open, restore that backup first, or choose another place";
+    let text = "the last backup in this location is of another storage, or of a later state of this one, and is left unchanged: check that the \
+        right folder is open, restore that backup first, or choose another location";
     core::Error::invalid_request(text).into()
 }

@@ -206,18 +206,18 @@ pub trait BackupLocation: Send + Sync {
 /// Any [`BackupLocation`].
 pub trait AnyBackupLocation: Send + Sync {
     /// Returns the type-erased location.
-    fn erased(&self) -> Box<dyn Objects + '_>;
+    fn erased(&self) -> Box<dyn ObjectStore + '_>;
 }
 
 impl<L: BackupLocation + ?Sized> AnyBackupLocation for L {
-    fn erased(&self) -> Box<dyn Objects + '_> {
+    fn erased(&self) -> Box<dyn ObjectStore + '_> {
         Box::new(Erased(self))
     }
 }
 
 /// A type-erased location, whose errors name the failed operation.
 #[doc(hidden)]
-pub trait Objects: Send + Sync {
+pub trait ObjectStore: Send + Sync {
     fn store(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error>;
     fn store_durably(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error>;
     fn retain(&self, at: Container<'_>, is_kept: &dyn Fn(&str) -> bool) -> Result<(), Error>;
@@ -255,7 +255,7 @@ impl Container<'_> {
 
 struct Erased<'a, L: ?Sized>(&'a L);
 
-impl<L: BackupLocation + ?Sized> Objects for Erased<'_, L> {
+impl<L: BackupLocation + ?Sized> ObjectStore for Erased<'_, L> {
     fn store(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error> {
         let stored = self.0.store(at.schema, at.database, at.name, name, object);
         stored.map_err(|error| at.error(name, error))
@@ -270,7 +270,7 @@ impl<L: BackupLocation + ?Sized> Objects for Erased<'_, L> {
 
     fn retain(&self, at: Container<'_>, is_kept: &dyn Fn(&str) -> bool) -> Result<(), Error> {
         let removed = self.0.retain(at.schema, at.database, at.name, is_kept);
-        removed.map_err(|error| failed("removing what an earlier backup has", error))
+        removed.map_err(|error| failed("removing the objects of an earlier backup", error))
     }
 
     fn schemas(&self) -> Result<Vec<SchemaName>, Error> {
@@ -285,8 +285,8 @@ impl<L: BackupLocation + ?Sized> Objects for Erased<'_, L> {
 
     fn stored(&self, at: Container<'_>) -> Result<Vec<String>, Error> {
         let listed = self.0.list_stored(at.schema, at.database, at.name);
-        let asked = || format!("listing `{}/{}`", at.database, at.name);
-        listed.map_err(|error| failed(&asked(), error))
+        let operation = || format!("listing `{}/{}`", at.database, at.name);
+        listed.map_err(|error| failed(&operation(), error))
     }
 
     fn load(&self, at: Container<'_>, name: &str) -> Result<Vec<u8>, Error> {
@@ -302,13 +302,13 @@ impl<L: BackupLocation + ?Sized> Objects for Erased<'_, L> {
 /// An error of a location, with the operation that failed.
 #[derive(Debug)]
 struct LocationError {
-    asked: String,
+    operation: String,
     source: Box<dyn AnyError>,
 }
 
 impl Display for LocationError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.asked, self.source)
+        write!(f, "{}: {}", self.operation, self.source)
     }
 }
 
@@ -318,9 +318,9 @@ impl std::error::Error for LocationError {
     }
 }
 
-fn failed(asked: &str, source: impl AnyError) -> Error {
+fn failed(operation: &str, source: impl AnyError) -> Error {
     Error::Backup(Box::new(LocationError {
-        asked: asked.to_owned(),
+        operation: operation.to_owned(),
         source: Box::new(source),
     }))
 }

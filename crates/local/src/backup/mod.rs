@@ -3,46 +3,49 @@
 //! [`Storage::backup`] stores one object per document and key-value entry in a [`BackupLocation`], in the layout of
 //! BonsaiDb 0.5, plus a list of the databases.
 
+mod compat_v05;
+mod database_list;
+mod dyn_location;
 mod file_name;
 mod folder;
+mod full_backup;
+mod full_restore;
 #[doc(hidden)]
 pub mod lineage;
-mod list;
-mod loading;
 pub mod location;
 #[doc(hidden)]
-pub mod missing;
-mod place;
-mod published;
+pub mod omissions;
+mod parallel_load;
 pub mod restore;
-mod restore_plain;
 mod selection;
 #[doc(hidden)]
 pub mod source;
 mod state;
-mod write;
 
 use std::time::SystemTime;
 
+pub use dyn_location::DynLocation;
 pub use file_name::FileName;
 pub(crate) use folder::resolved;
 pub use location::{AnyBackupLocation, BackupLocation};
-pub use place::BackupPlace;
 pub use restore::RestoreOptions;
 
-use crate::backup_locks::Turn;
+use crate::backup_locks::LocationGuard;
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::{Error, Storage};
 
 impl Storage {
     /// Blocks until no other backup uses the location.
-    pub(crate) fn backup_turn(&self, place: String) -> Result<Turn<'_>, Error> {
+    pub(crate) fn lock_backup_location(
+        &self,
+        identity: String,
+    ) -> Result<LocationGuard<'_>, Error> {
         // The backup would mix with the databases.
-        if std::path::Path::new(&place) == resolved(&self.registry().path) {
-            let text = format!("{place} is the folder of this storage: name another one");
+        if std::path::Path::new(&identity) == resolved(&self.registry().path) {
+            let text = format!("{identity} is the folder of this storage: name another one");
             return Err(bonsaidb_core::Error::invalid_request(text).into());
         }
-        Ok(self.state.backup_turns.take(place))
+        Ok(self.state.backup_locks.take(identity))
     }
 
     /// Returns a reporter for the progress listener.
@@ -75,9 +78,9 @@ impl Storage {
     ///   [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error). Nothing is stored then.
     pub fn backup<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<(), Error> {
         let objects = location.erased();
-        let _turn = self.backup_turn(objects.identity())?;
+        let _guard = self.lock_backup_location(objects.identity())?;
         let begun = SystemTime::now();
-        write::write(self, &*objects)?;
+        full_backup::write(self, &*objects)?;
         self.note_backup(begun);
         Ok(())
     }
@@ -112,6 +115,6 @@ impl Storage {
         location: &L,
         options: &RestoreOptions,
     ) -> Result<(), Error> {
-        restore_plain::restore(self, &*location.erased(), options)
+        full_restore::restore(self, &*location.erased(), options)
     }
 }

@@ -92,7 +92,7 @@ impl RestoreOptions {
 
 /// A database of a backup.
 #[doc(hidden)]
-pub struct Stored<T> {
+pub struct RestoreSource<T> {
     pub schema: SchemaName,
     pub name: String,
     /// Whether it was encrypted. If so, the restored one is too, whatever the configuration says.
@@ -105,9 +105,9 @@ pub struct Stored<T> {
 #[doc(hidden)]
 pub fn restore_all<T>(
     storage: &Storage,
-    databases: Vec<Stored<T>>,
+    databases: Vec<RestoreSource<T>>,
     options: &RestoreOptions,
-    mut fill: impl FnMut(&T, &mut Filling<'_>) -> Result<(), Error>,
+    mut fill: impl FnMut(&T, &mut RestoreWriter<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     // All databases are validated before any is restored.
     for Selected {
@@ -122,7 +122,7 @@ pub fn restore_all<T>(
         let mut copied = 0;
         let mut fill = |database: &Database, part: Option<Part>| {
             let is_new = part.is_some();
-            let mut filling = Filling {
+            let mut writer = RestoreWriter {
                 database,
                 reporter: &mut reporter,
                 is_new,
@@ -137,10 +137,10 @@ pub fn restore_all<T>(
                 .iter()
                 .filter(|(one, _)| !is_new || Some(*one) == part)
             {
-                fill(contents, &mut filling)?;
+                fill(contents, &mut writer)?;
             }
-            filling.insert()?;
-            copied = filling.copied;
+            writer.insert()?;
+            copied = writer.copied;
             Ok::<_, Error>(())
         };
         let is_new = name != ADMIN_DATABASE_NAME
@@ -168,14 +168,14 @@ pub fn restore_all<T>(
         if name == ADMIN_DATABASE_NAME {
             storage.convert_tokens()?;
         }
-        tell(&mut reporter, &name, copied, true);
+        report(&mut reporter, &name, copied, true);
     }
     Ok(())
 }
 
 /// The batching writer of a database that is being restored.
 #[doc(hidden)]
-pub struct Filling<'a> {
+pub struct RestoreWriter<'a> {
     database: &'a Database,
     reporter: &'a mut ProgressReporter<BackupProgress>,
     /// Whether the database is new, and therefore invisible until it is complete.
@@ -189,7 +189,7 @@ pub struct Filling<'a> {
 }
 
 #[doc(hidden)]
-impl Filling<'_> {
+impl RestoreWriter<'_> {
     pub fn schematic(&self) -> Arc<Schematic> {
         Arc::clone(&self.database.data.schematic)
     }
@@ -285,7 +285,7 @@ impl Filling<'_> {
         }
         if count > 0 {
             self.copied += count as u64;
-            tell(
+            report(
                 self.reporter,
                 shards::name::plain(&self.database.data.name),
                 self.copied,
@@ -359,7 +359,7 @@ impl Database {
     }
 }
 
-fn tell(
+fn report(
     reporter: &mut ProgressReporter<BackupProgress>,
     database: &str,
     copied: u64,

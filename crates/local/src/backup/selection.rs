@@ -10,7 +10,7 @@ use bonsaidb_core::permissions::bonsai::{
 use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{SchemaName, Schematic};
 
-use super::restore::{RestoreOptions, Stored};
+use super::restore::{RestoreOptions, RestoreSource};
 use crate::catalog::expect_schema;
 use crate::shards::{self, Part, refusals};
 use crate::{Error, Storage};
@@ -27,14 +27,14 @@ pub(super) struct Selected<T> {
 /// Returns the validated databases to restore, under their new names.
 pub(super) fn select<T>(
     storage: &Storage,
-    mut databases: Vec<Stored<T>>,
+    mut databases: Vec<RestoreSource<T>>,
     options: &RestoreOptions,
 ) -> Result<Vec<Selected<T>>, Error> {
-    let is_named = |stored: &Stored<T>, name: &String| {
+    let is_named = |stored: &RestoreSource<T>, name: &String| {
         stored.name == *name || shards::name::plain(&stored.name) == name
     };
-    let asked_for = options.only.iter().chain(options.names.keys());
-    if let Some(missing) = asked_for
+    let requested = options.only.iter().chain(options.names.keys());
+    if let Some(missing) = requested
         .filter(|name| !databases.iter().any(|stored| is_named(stored, name)))
         .min()
     {
@@ -52,8 +52,8 @@ pub(super) fn select<T>(
     for database in &mut selected {
         // Otherwise, single shards were selected by name.
         if options.only.is_empty() || options.only.contains(&database.name) {
-            database.check_whole()?;
-        } else if database.check_whole().is_err() {
+            database.check_complete()?;
+        } else if database.check_complete().is_err() {
             tracing::warn!(
                 db.namespace = %database.name,
                 "only the parts that were named are restored, and the other shards get nothing"
@@ -86,9 +86,9 @@ pub(super) fn select<T>(
 }
 
 /// Groups shards by their database.
-fn group<T>(stored: Vec<Stored<T>>) -> Vec<Selected<T>> {
+fn group<T>(stored: Vec<RestoreSource<T>>) -> Vec<Selected<T>> {
     let mut databases = Vec::<Selected<T>>::new();
-    for Stored {
+    for RestoreSource {
         schema,
         name,
         is_encrypted,
@@ -119,7 +119,7 @@ fn group<T>(stored: Vec<Stored<T>>) -> Vec<Selected<T>> {
 }
 
 impl<T> Selected<T> {
-    fn check_whole(&self) -> Result<(), core::Error> {
+    fn check_complete(&self) -> Result<(), core::Error> {
         let missing =
             Part::all(self.shards).find(|part| self.parts.iter().all(|(there, _)| there != part));
         missing.map_or(Ok(()), |part| {

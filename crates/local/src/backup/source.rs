@@ -29,7 +29,7 @@ use crate::shards::{self, Part};
 use crate::{Database, Error, Storage};
 
 /// The number of snapshots that are taken together. Each keeps its file open until it is copied.
-const AT_ONCE: usize = 64;
+const SNAPSHOT_BATCH: usize = 64;
 
 /// The approximate size of one read.
 pub const PAGE_BYTES: usize = 1 << 20;
@@ -83,7 +83,7 @@ impl Source {
         databases: &[connection::Database],
         mut copy: impl FnMut(&connection::Database, Result<Self, Error>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        for databases in databases.chunks(AT_ONCE) {
+        for databases in databases.chunks(SNAPSHOT_BATCH) {
             let opened = databases.iter().map(|database| {
                 let opened = storage.named(shards::name::on_list(&database.name));
                 (database, opened)

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Subcommand;
 
 use crate::AsyncStorage;
-use crate::BackupPlace;
+use crate::DynLocation;
 use crate::{Error, Storage};
 
 /// Where a backup is.
@@ -26,7 +26,7 @@ impl Location {
     /// Those of [`Storage::backup`].
     pub fn backup(&self, storage: &Storage) -> Result<(), Error> {
         match self {
-            Self::Path { path } => storage.backup(&BackupPlace::open(path)?),
+            Self::Path { path } => storage.backup(&DynLocation::open(path)?),
         }
     }
 
@@ -37,7 +37,7 @@ impl Location {
     /// Those of [`Storage::restore`].
     pub fn restore(&self, storage: &Storage) -> Result<(), Error> {
         match self {
-            Self::Path { path } => storage.restore(&BackupPlace::open(path)?),
+            Self::Path { path } => storage.restore(&DynLocation::open(path)?),
         }
     }
 
@@ -48,7 +48,7 @@ impl Location {
     /// Those of [`Storage::backup`].
     pub async fn backup_async(&self, storage: &AsyncStorage) -> Result<(), Error> {
         match self {
-            Self::Path { path } => storage.backup(BackupPlace::open(path)?).await,
+            Self::Path { path } => storage.backup(DynLocation::open(path)?).await,
         }
     }
 
@@ -59,7 +59,7 @@ impl Location {
     /// Those of [`Storage::restore`].
     pub async fn restore_async(&self, storage: &AsyncStorage) -> Result<(), Error> {
         match self {
-            Self::Path { path } => storage.restore(BackupPlace::open(path)?).await,
+            Self::Path { path } => storage.restore(DynLocation::open(path)?).await,
         }
     }
 }

@@ -26,7 +26,7 @@ pub(crate) struct StorageState {
     #[cfg(feature = "encryption")]
     pub vault: Option<crate::vault::Vault>,
     #[cfg(feature = "backup")]
-    pub backup_turns: crate::backup_locks::Turns,
+    pub backup_locks: crate::backup_locks::LocationLocks,
     /// The time of the last complete backup in Unix seconds, or 0.
     pub last_backup_s: AtomicU64,
     /// The cluster node, while it runs.
@@ -72,7 +72,7 @@ impl StorageState {
             #[cfg(feature = "encryption")]
             vault: opening.vault,
             #[cfg(feature = "backup")]
-            backup_turns: crate::backup_locks::Turns::default(),
+            backup_locks: crate::backup_locks::LocationLocks::default(),
             last_backup_s: AtomicU64::new(0),
             cluster: Mutex::default(),
             #[cfg(feature = "async")]

@@ -130,7 +130,7 @@ fn check_permission(handle: &impl HasSession, database: &str) -> Result<(), Erro
 }
 
 /// The number of rows between progress reports.
-const ROWS_TOLD: u64 = 1 << 14;
+const PROGRESS_ROWS: u64 = 1 << 14;
 
 /// The check of one snapshot.
 struct Check<'a> {
@@ -192,23 +192,25 @@ impl Check<'_> {
         let collections = tables.filter_map(|(name, _)| collection_of(name));
         for name in collections.collect::<Vec<_>>() {
             let checked = self.collection(&name);
-            self.go_on(Some(&name), None, checked)?;
+            self.record_error(Some(&name), None, checked)?;
         }
         let views = stored_indexes(self.snapshot);
         let views = match views {
-            Err(error) => self.go_on(None, None, Err(error)).map(|()| Vec::new())?,
+            Err(error) => self
+                .record_error(None, None, Err(error))
+                .map(|()| Vec::new())?,
             views => views?,
         };
         for view in views {
             let checked = self.view(&*view);
-            self.go_on(None, Some(view.name()), checked)?;
+            self.record_error(None, Some(view.name()), checked)?;
         }
         let checked = self.records();
-        self.go_on(None, None, checked)
+        self.record_error(None, None, checked)
     }
 
     /// Records a read error as a problem, unless the store has reported it. Fails only if the check must stop.
-    fn go_on(
+    fn record_error(
         &mut self,
         collection: Option<&CollectionName>,
         view: Option<&ViewName>,
@@ -247,7 +249,7 @@ impl Check<'_> {
     fn read(&mut self, rows: u64) -> Result<(), Error> {
         let before = self.rows;
         self.rows += rows;
-        if before / ROWS_TOLD != self.rows / ROWS_TOLD {
+        if before / PROGRESS_ROWS != self.rows / PROGRESS_ROWS {
             self.reporter.tell(VerificationProgress::new(
                 self.database.to_owned(),
                 self.rows,

@@ -5,7 +5,7 @@ use std::fs;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_local::RestoreOptions;
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 
 use super::items::{Item, expect_filled, filled, in_memory, refused};
 
@@ -39,7 +39,7 @@ fn a_backup_that_lacks_a_shard_is_restored_only_part_by_part() {
     let storage = in_memory();
     filled(&storage);
     storage.backup(&whole).unwrap();
-    let series = BackupSeries::new(&storage, folder.path().join("series"));
+    let series = IncrementalBackups::new(&storage, folder.path().join("series"));
     let number = series.add().unwrap().number;
     storage.delete_database("items").unwrap();
     refused(

@@ -11,21 +11,21 @@ use bonsaidb_engine::changeset::State;
 use bonsaidb_engine::progress::ProgressReporter;
 use bonsaidb_engine::transactions::retention;
 use bonsaidb_local::config::BackupProgress;
-use bonsaidb_local::internal::{self, Missing, Source};
+use bonsaidb_local::internal::{self, Omissions, Source};
 use bonsaidb_local::{Error, Storage};
 
-use super::additions::Additions;
 use super::archive::{Archive, Damage};
-use super::changed::Changed;
+use super::changed::ChangedKeys;
 use super::claim::Claim;
-use super::copying::Copying;
-use super::earlier::Earlier;
+use super::copier::Copier;
+use super::dedup::DedupWriter;
+use super::fallback::Fallback;
 use super::manifest::{Manifest, StoredDatabase};
-use super::run::{Merged, Run, RunReader, RunWriter};
+use super::run::{MergeReader, Run, RunReader, RunWriter};
 use super::{changed, history, marks};
 
 /// The number of similar-sized runs that one run replaces. It bounds both the run count and the write amplification.
-const ALIKE: usize = 8;
+const TIER_FANOUT: usize = 8;
 /// The limit on runs per database. A restore reads all of them at once.
 const RUNS_MAX: usize = 64;
 
@@ -46,15 +46,15 @@ pub(super) fn add(
     let last = readable.find_map(|number| Manifest::load(archive, *number).ok());
 
     let key = archive.keys.number();
-    let mut adding = Adding {
+    let mut writer = BackupWriter {
         archive,
-        additions: Additions::new(archive)?,
+        dedup: DedupWriter::new(archive)?,
         series: match &last {
             Some(last) if !last.series.is_empty() => last.series.clone(),
             _ => marks::random()?,
         },
         has_same_key: last.as_ref().is_some_and(|last| last.key == key),
-        missing: Missing::default(),
+        missing: Omissions::default(),
     };
     let last = last.map_or(Vec::new(), |last| last.databases);
     let mut copied = Vec::new();
@@ -62,15 +62,15 @@ pub(super) fn add(
     Source::visit_all(storage, &databases, |database, source| {
         let last = last.iter().find(|last| last.name == database.name);
         let stored = source.and_then(|source| {
-            let stored = adding.copy(&source, last, internal::backup_reporter(storage))?;
+            let stored = writer.copy(&source, last, internal::backup_reporter(storage))?;
             histories.push((Arc::clone(source.data()), stored.transaction));
             Ok(stored)
         });
         match stored {
             Err(error) if error.is_damage() => {
-                adding.missing.add(&error);
+                writer.missing.add(&error);
                 copied.extend(
-                    last.map(|last| adding.take_over(last))
+                    last.map(|last| writer.carry_forward(last))
                         .transpose()?
                         .flatten(),
                 );
@@ -81,7 +81,7 @@ pub(super) fn add(
     })?;
     let mut manifest = Manifest {
         number: claim.number,
-        series: adding.series,
+        series: writer.series,
         storage: storage.unique_id().to_string(),
         epoch: Some(internal::epoch(storage)),
         is_recorded: false,
@@ -91,27 +91,27 @@ pub(super) fn add(
         elsewhere,
         ids,
     };
-    claim.commit(archive, &mut manifest, &mut adding.additions)?;
+    claim.commit(archive, &mut manifest, &mut writer.dedup)?;
     for (data, last) in histories {
         if let Err(error) = data.housekeeper.trimmer.trim_history(last) {
-            tracing::warn!(db.namespace = %data.name, %error, "the next backup has what is in this one, too");
+            tracing::warn!(db.namespace = %data.name, %error, "the history was not trimmed, so the next backup repeats it");
         }
     }
-    adding.missing.check().map(|()| manifest)
+    writer.missing.check().map(|()| manifest)
 }
 
 /// The state of a backup in progress.
-struct Adding<'a> {
+struct BackupWriter<'a> {
     archive: Archive<'a>,
-    additions: Additions<'a>,
+    dedup: DedupWriter<'a>,
     /// The id of the repository.
     series: String,
     /// Whether the last backup has the same encryption key. Otherwise none of its objects are reused.
     has_same_key: bool,
-    missing: Missing,
+    missing: Omissions,
 }
 
-impl Adding<'_> {
+impl BackupWriter<'_> {
     /// Copies a database. `last` is the database of the same name in the last backup.
     fn copy(
         &mut self,
@@ -132,7 +132,7 @@ impl Adding<'_> {
             .collect::<Result<BTreeMap<_, _>, Error>>()?;
         // Visit all runs, even after an incomplete one, so that their objects are deduplicated.
         let runs = last.iter().flat_map(|last| &last.runs);
-        let are_whole = runs.filter(|run| !self.additions.recognize(run)).count() == 0;
+        let are_complete = runs.filter(|run| !self.dedup.trust_run(run)).count() == 0;
         // Another database may have had the name.
         let former = match last {
             Some(last) if marks::is_successor(snapshot, &self.series, last)? => Some(last),
@@ -141,7 +141,7 @@ impl Adding<'_> {
         let continued = former.filter(|former| {
             self.has_same_key
                 && former.has_revisions
-                && are_whole
+                && are_complete
                 && former.schema == *source.schema()
                 && former.collections == collections
         });
@@ -149,23 +149,23 @@ impl Adding<'_> {
             Some(former) => self.changed(source, former)?,
             None => (0, None),
         };
-        let copied = Copying::new(
+        let copied = Copier::new(
             source,
             &collections,
-            RunWriter::new(&mut self.additions),
-            Earlier::new(self.archive, former, kept),
+            RunWriter::new(&mut self.dedup),
+            Fallback::new(self.archive, former, kept),
             &mut self.missing,
             reporter,
         )
         .copy(changed)?;
         let runs = former.iter().flat_map(|former| &former.runs[..kept]);
         let runs = runs.cloned().chain(copied.run).collect();
-        let mut damaged = RunWriter::new(&mut self.additions);
+        let mut damaged = RunWriter::new(&mut self.dedup);
         for key in copied.damaged.iter().flat_map(|damaged| &damaged.keys) {
             damaged.push(key, None)?;
         }
         let damaged = damaged.finish(transaction)?;
-        let history = history::copy(source, &mut self.additions, &mut self.missing)?;
+        let history = history::copy(source, &mut self.dedup, &mut self.missing)?;
         // Without a mark, the next backup reads everything again. A read-only storage cannot write one.
         let make_mark = |_| marks::make(source.data(), snapshot, &self.series, former).ok();
         Ok(StoredDatabase {
@@ -188,9 +188,9 @@ impl Adding<'_> {
         &mut self,
         source: &Source,
         last: &StoredDatabase,
-    ) -> Result<(usize, Option<Changed>), Error> {
+    ) -> Result<(usize, Option<ChangedKeys>), Error> {
         let mut damage = None;
-        for kept in [few(&last.runs), last.runs.len()] {
+        for kept in [runs_to_reuse(&last.runs), last.runs.len()] {
             let runs = &last.runs[..kept];
             let Some(run) = runs.last().filter(|_| kept < RUNS_MAX) else {
                 break;
@@ -215,7 +215,7 @@ impl Adding<'_> {
     }
 
     /// Adds the keys that were damaged during the last backup. Returns whether they fit in memory.
-    fn add_damaged(&self, last: &StoredDatabase, changed: &mut Changed) -> Result<bool, Error> {
+    fn add_damaged(&self, last: &StoredDatabase, changed: &mut ChangedKeys) -> Result<bool, Error> {
         let Some(run) = &last.damaged else {
             return Ok(true);
         };
@@ -229,20 +229,20 @@ impl Adding<'_> {
     }
 
     /// Returns the last backup's copy of an unreadable database, unless that copy is damaged too.
-    fn take_over(&mut self, last: &StoredDatabase) -> Result<Option<StoredDatabase>, Error> {
+    fn carry_forward(&mut self, last: &StoredDatabase) -> Result<Option<StoredDatabase>, Error> {
         if self.has_same_key {
             return Ok(Some(last.clone()));
         }
-        match self.copy_again(last) {
+        match self.reencrypt(last) {
             Err(error) if Damage::has_caused(&error) => Ok(None),
             copied => copied.map(Some),
         }
     }
 
     /// Rewrites a database of the last backup with the current key.
-    fn copy_again(&mut self, last: &StoredDatabase) -> Result<StoredDatabase, Error> {
-        let mut merged = Merged::of(self.archive, &last.runs, last.has_revisions)?;
-        let mut run = RunWriter::new(&mut self.additions);
+    fn reencrypt(&mut self, last: &StoredDatabase) -> Result<StoredDatabase, Error> {
+        let mut merged = MergeReader::of(self.archive, &last.runs, last.has_revisions)?;
+        let mut run = RunWriter::new(&mut self.dedup);
         while let Some((key, state)) = merged.next()? {
             if let State::Value(value) = state {
                 run.push(&key, Some(&value))?;
@@ -260,10 +260,13 @@ impl Adding<'_> {
 }
 
 /// Returns the number of runs that remain when trailing runs of similar size are replaced.
-fn few(runs: &[Run]) -> usize {
-    let mut few = runs.len();
-    while few >= ALIKE && runs[few - ALIKE].bytes / ALIKE as u64 <= runs[few - 1].bytes {
-        few -= ALIKE;
+fn runs_to_reuse(runs: &[Run]) -> usize {
+    let mut runs_to_reuse = runs.len();
+    while runs_to_reuse >= TIER_FANOUT
+        && runs[runs_to_reuse - TIER_FANOUT].bytes / TIER_FANOUT as u64
+            <= runs[runs_to_reuse - 1].bytes
+    {
+        runs_to_reuse -= TIER_FANOUT;
     }
-    few
+    runs_to_reuse
 }

@@ -14,10 +14,10 @@ use bonsaidb_core::{AnyError, hex};
 use bonsaidb_engine::compression;
 use bonsaidb_local::Error;
 use bonsaidb_local::config::Compression;
-use bonsaidb_local::internal::{Container, Objects};
+use bonsaidb_local::internal::{Container, ObjectStore};
 use serde::{Deserialize, Serialize};
 
-use super::keys::Keys;
+use super::keyring::Keyring;
 
 /// The pseudo-schema and database under which a location holds the repository.
 static SCHEMA: LazyLock<SchemaName> = LazyLock::new(|| SchemaName::new("bonsaidb", "backups"));
@@ -37,45 +37,45 @@ const HEADER_BYTES: usize = MAGIC.len() + 1;
 /// The content address of an object.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
-pub(super) struct Name(pub [u8; 32]);
+pub(super) struct ObjectId(pub [u8; 32]);
 
-impl Name {
+impl ObjectId {
     /// Returns the SHA-256 of the content, which is the id of an unencrypted object.
     pub fn of(content: &[u8]) -> Self {
         Self(Revision::new(content).sha256)
     }
 }
 
-impl Display for Name {
+impl Display for ObjectId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&hex::encode(&self.0))
     }
 }
 
-impl Debug for Name {
+impl Debug for ObjectId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         Display::fmt(self, f)
     }
 }
 
-impl FromStr for Name {
+impl FromStr for ObjectId {
     type Err = Damage;
 
     fn from_str(text: &str) -> Result<Self, Damage> {
         let bytes = hex::decode(text).and_then(|bytes| bytes.try_into().ok());
         // An upper-case name belongs to a foreign object.
         let name = bytes.map(Self).filter(|name| name.to_string() == text);
-        name.ok_or(Damage::Changed)
+        name.ok_or(Damage::Corrupt)
     }
 }
 
-impl From<Name> for String {
-    fn from(name: Name) -> Self {
+impl From<ObjectId> for String {
+    fn from(name: ObjectId) -> Self {
         name.to_string()
     }
 }
 
-impl TryFrom<String> for Name {
+impl TryFrom<String> for ObjectId {
     type Error = Damage;
 
     fn try_from(text: String) -> Result<Self, Damage> {
@@ -87,7 +87,7 @@ impl TryFrom<String> for Name {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Damage {
     #[error("it is damaged")]
-    Changed,
+    Corrupt,
     #[error("it is missing")]
     Missing,
     #[error("a later version has written it")]
@@ -104,7 +104,7 @@ pub(super) enum Damage {
 impl Damage {
     /// Whether the error is permanent: an object is damaged or missing. A failed location or a missing key may recover.
     pub fn has_caused(error: &Error) -> bool {
-        matches!(Self::of(error), Some(Self::Changed | Self::Missing))
+        matches!(Self::of(error), Some(Self::Corrupt | Self::Missing))
     }
 
     /// Whether the error is a missing vault key.
@@ -123,19 +123,19 @@ impl Damage {
 /// The objects of one repository.
 #[derive(Clone, Copy)]
 pub(super) struct Archive<'a> {
-    pub objects: &'a dyn Objects,
-    pub keys: &'a Keys,
+    pub objects: &'a dyn ObjectStore,
+    pub keys: &'a Keyring,
 }
 
 impl Archive<'_> {
     /// Stores `content`, whose id must be `name`.
-    pub fn store(&self, name: Name, content: &[u8]) -> Result<(), Error> {
+    pub fn store(&self, name: ObjectId, content: &[u8]) -> Result<(), Error> {
         let object = wrap(self.keys, name, content);
         self.objects.store(at(OBJECTS), &name.to_string(), &object)
     }
 
     /// Returns the content of an object.
-    pub fn load(&self, name: Name) -> Result<Vec<u8>, Error> {
+    pub fn load(&self, name: ObjectId) -> Result<Vec<u8>, Error> {
         match self.objects.load(at(OBJECTS), &name.to_string()) {
             Ok(object) => unwrap(self.keys, name, &object),
             // Locations have no common "not found" error.
@@ -145,7 +145,7 @@ impl Archive<'_> {
     }
 
     /// Lists all objects, including partial ones.
-    pub fn names(&self) -> Result<HashSet<Name>, Error> {
+    pub fn names(&self) -> Result<HashSet<ObjectId>, Error> {
         let names = self.objects.stored(at(OBJECTS))?;
         Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
     }
@@ -156,17 +156,17 @@ impl Archive<'_> {
     }
 
     /// Returns the id of a backup's manifest.
-    pub fn manifest(&self, number: u32) -> Result<Name, Error> {
+    pub fn manifest(&self, number: u32) -> Result<ObjectId, Error> {
         let file = name_of(number);
         let name = String::from_utf8(self.objects.load(at(BACKUPS), &file)?);
         let name = name
-            .map_err(|_| Damage::Changed)
+            .map_err(|_| Damage::Corrupt)
             .and_then(|name| name.parse());
         name.map_err(|damage| at(BACKUPS).error(&file, damage))
     }
 
     /// Commits a backup whose objects are all stored.
-    pub fn add(&self, number: u32, manifest: Name) -> Result<(), Error> {
+    pub fn add(&self, number: u32, manifest: ObjectId) -> Result<(), Error> {
         let name = manifest.to_string();
         self.objects
             .store_durably(at(BACKUPS), &name_of(number), name.as_bytes())
@@ -179,14 +179,14 @@ impl Archive<'_> {
     }
 
     /// Removes objects, if the location supports removal.
-    pub fn retain_objects(&self, is_kept: &dyn Fn(Name) -> bool) -> Result<(), Error> {
+    pub fn retain_objects(&self, is_kept: &dyn Fn(ObjectId) -> bool) -> Result<(), Error> {
         let is_kept = |name: &str| name.parse().map_or(true, is_kept);
         self.objects.retain(at(OBJECTS), &is_kept)
     }
 }
 
 /// Returns the error for an unreadable object.
-pub(super) fn failed(name: Name, why: impl AnyError) -> Error {
+pub(super) fn failed(name: ObjectId, why: impl AnyError) -> Error {
     at(OBJECTS).error(&name.to_string(), why)
 }
 
@@ -199,7 +199,7 @@ pub(super) fn at(container: &str) -> Container<'_> {
 }
 
 /// Lists the numbered objects of a container, in order.
-pub(super) fn numbers(objects: &dyn Objects, container: &str) -> Result<Vec<u32>, Error> {
+pub(super) fn numbers(objects: &dyn ObjectStore, container: &str) -> Result<Vec<u32>, Error> {
     let names = objects.stored(at(container))?;
     let mut numbers = names
         .iter()
@@ -221,7 +221,7 @@ fn number_of(name: &str) -> Option<u32> {
 }
 
 /// Compresses and encrypts content into an object.
-fn wrap(keys: &Keys, name: Name, content: &[u8]) -> Vec<u8> {
+fn wrap(keys: &Keyring, name: ObjectId, content: &[u8]) -> Vec<u8> {
     let mut object = MAGIC.to_vec();
     object.push(0);
     if let Some(block) = Compression::Lz4.compress(content) {
@@ -231,7 +231,7 @@ fn wrap(keys: &Keys, name: Name, content: &[u8]) -> Vec<u8> {
     } else {
         object.extend_from_slice(content);
     }
-    if keys.are_used() {
+    if keys.is_active() {
         object[MAGIC.len()] |= ENCRYPTED;
         keys.encrypt(
             &associated(name, object[MAGIC.len()]),
@@ -243,10 +243,10 @@ fn wrap(keys: &Keys, name: Name, content: &[u8]) -> Vec<u8> {
 }
 
 /// Decodes and verifies an object.
-fn unwrap(keys: &Keys, name: Name, object: &[u8]) -> Result<Vec<u8>, Error> {
+fn unwrap(keys: &Keyring, name: ObjectId, object: &[u8]) -> Result<Vec<u8>, Error> {
     let failed = |damage: Damage| failed(name, damage);
     let Some((&form, rest)) = object.strip_prefix(MAGIC).and_then(<[u8]>::split_first) else {
-        return Err(failed(Damage::Changed));
+        return Err(failed(Damage::Corrupt));
     };
     if form & !(COMPRESSED | ENCRYPTED) != 0 {
         return Err(failed(Damage::Later));
@@ -262,15 +262,15 @@ fn unwrap(keys: &Keys, name: Name, object: &[u8]) -> Result<Vec<u8>, Error> {
         content = decompress(name, &content)?;
     }
     // An encrypted object has a keyed id, which the AEAD has authenticated.
-    if is_encrypted || Name::of(&content) == name {
+    if is_encrypted || ObjectId::of(&content) == name {
         Ok(content)
     } else {
-        Err(failed(Damage::Changed))
+        Err(failed(Damage::Corrupt))
     }
 }
 
-fn decompress(name: Name, bytes: &[u8]) -> Result<Vec<u8>, Error> {
-    let damaged = || failed(name, Damage::Changed);
+fn decompress(name: ObjectId, bytes: &[u8]) -> Result<Vec<u8>, Error> {
+    let damaged = || failed(name, Damage::Corrupt);
     let (length, block) = bytes.split_first_chunk().ok_or_else(damaged)?;
     let length = usize::try_from(u64::from_le_bytes(*length)).map_err(|_| damaged())?;
     let mut content = Vec::new();
@@ -284,7 +284,7 @@ fn decompress(name: Name, bytes: &[u8]) -> Result<Vec<u8>, Error> {
 }
 
 /// Returns the associated data of an encrypted object.
-fn associated(name: Name, form: u8) -> [u8; 33] {
+fn associated(name: ObjectId, form: u8) -> [u8; 33] {
     let mut bytes = [form; 33];
     bytes[..32].copy_from_slice(&name.0);
     bytes
@@ -297,31 +297,35 @@ mod tests {
     #[test]
     fn a_changed_byte_or_another_name_is_noticed() {
         #[allow(clippy::default_constructed_unit_structs)] // without encryption
-        let keys = Keys::default();
+        let keys = Keyring::default();
         for content in [b"content".to_vec(), b"content".repeat(100)] {
             let name = keys.name(&content);
             let object = wrap(&keys, name, &content);
             assert_eq!(unwrap(&keys, name, &object).unwrap(), content);
             unwrap(&keys, keys.name(b"other"), &object).unwrap_err();
-            for place in 0..object.len() {
+            for index in 0..object.len() {
                 let mut changed = object.clone();
-                changed[place] ^= 1;
+                changed[index] ^= 1;
                 // Different compressed blocks can have equal contents.
                 if let Ok(read) = unwrap(&keys, name, &changed) {
                     assert_eq!(read, content);
                 }
-                unwrap(&keys, name, &object[..place]).unwrap_err();
+                unwrap(&keys, name, &object[..index]).unwrap_err();
             }
         }
     }
 
     #[test]
     fn names_are_read_as_they_are_written_alone() {
-        let name = Name::of(b"content");
+        let name = ObjectId::of(b"content");
         assert_eq!(name.to_string().parse(), Ok(name));
         let capital = name.to_string().to_uppercase();
         for foreign in ["", "00", "$$new", &capital] {
-            assert_eq!(foreign.parse::<Name>(), Err(Damage::Changed), "{foreign}");
+            assert_eq!(
+                foreign.parse::<ObjectId>(),
+                Err(Damage::Corrupt),
+                "{foreign}"
+            );
         }
         for number in [1, 999_999, 1_000_000, u32::MAX - 1] {
             assert_eq!(number_of(&name_of(number)), Some(number));

@@ -12,18 +12,18 @@ use bonsaidb_local::internal::Source;
 use bonsaidb_store::{Reservation, Usage};
 
 /// The keys may use 1/N of the memory budget. Beyond that, a full copy is hardly slower.
-const SHARE: usize = 4;
+const BUDGET_DIVISOR: usize = 4;
 /// The memory overhead of a key.
 const KEY_BYTES: usize = 40;
 
 /// A memory-bounded set of changeset keys.
-pub(super) struct Changed {
+pub(super) struct ChangedKeys {
     pub keys: BTreeSet<Vec<u8>>,
     bytes: usize,
     reservation: Reservation,
 }
 
-impl Changed {
+impl ChangedKeys {
     pub fn new(source: &Source) -> Self {
         Self {
             keys: BTreeSet::new(),
@@ -39,7 +39,7 @@ impl Changed {
             self.bytes += bytes;
         }
         self.reservation.resize(self.bytes);
-        self.bytes <= self.reservation.budget().bytes() / SHARE
+        self.bytes <= self.reservation.budget().bytes() / BUDGET_DIVISOR
     }
 
     /// Adds the keys of one transaction.
@@ -66,9 +66,9 @@ impl Changed {
 }
 
 /// Returns the keys that changed after transaction `id`, or `None` if the log was trimmed or they exceed the budget.
-pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<Changed>, Error> {
+pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>, Error> {
     let snapshot = source.snapshot();
-    let mut changed = Changed::new(source);
+    let mut changed = ChangedKeys::new(source);
     while id < snapshot.sequence().as_u64() {
         let page = source.data().transaction_log.after(snapshot, id, None)?;
         if page.last_id <= id {
@@ -82,23 +82,23 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<Changed>, Err
         }
     }
     // Buffered key-value changes are not in the log yet.
-    let has_room = source
+    let fits = source
         .unwritten_keys()
         .all(|row| changed.add(key_of(KEYS, row)));
-    Ok(has_room.then_some(changed))
+    Ok(fits.then_some(changed))
 }
 
 /// Returns the keys that one transaction changed, unless its record is damaged or trimmed.
-pub(super) fn by(source: &Source, id: u64) -> Result<Option<Changed>, Error> {
+pub(super) fn by(source: &Source, id: u64) -> Result<Option<ChangedKeys>, Error> {
     let table = source.data().transaction_log.table;
     let executed = match transactions::list(source.snapshot(), table, Some(id), Some(1)) {
         Err(error) if error.is_damaged_value() => return Ok(None),
         executed => executed?,
     };
-    let mut changed = Changed::new(source);
+    let mut changed = ChangedKeys::new(source);
     let Some(executed) = executed.first().filter(|executed| executed.id == id) else {
         return Ok(None);
     };
-    let has_room = changed.add_changes(&executed.changes)?;
-    Ok(has_room.then_some(changed))
+    let fits = changed.add_changes(&executed.changes)?;
+    Ok(fits.then_some(changed))
 }

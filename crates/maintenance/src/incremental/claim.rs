@@ -13,8 +13,8 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::internal::{Lineage, foreign_backup};
 use bonsaidb_local::{Error, Storage};
 
-use super::additions::Additions;
-use super::archive::{Archive, Damage, Name, at, name_of};
+use super::archive::{Archive, Damage, ObjectId, at, name_of};
+use super::dedup::DedupWriter;
 use super::manifest::Manifest;
 use super::marks;
 
@@ -70,15 +70,15 @@ impl<'a> Claim<'a> {
         self,
         archive: Archive<'_>,
         manifest: &mut Manifest,
-        additions: &mut Additions<'_>,
+        dedup: &mut DedupWriter<'_>,
     ) -> Result<(), Error> {
         manifest.is_recorded = true;
-        let mut name = manifest.store(additions)?;
+        let mut name = manifest.store(dedup)?;
         self.check(archive)?;
         // Record it before the commit, so that no crash leaves a backup that its storage does not know.
         if record(self.storage, &manifest.series, self.number, name).is_err() {
             manifest.is_recorded = false;
-            name = manifest.store(additions)?;
+            name = manifest.store(dedup)?;
         }
         archive.add(self.number, name)?;
         // Copies of one folder have the same id, and do not see each other's claims.
@@ -94,7 +94,7 @@ impl<'a> Claim<'a> {
 }
 
 /// Records that the storage descends from a backup. The previous one is retained, in case this one is never committed.
-fn record(storage: &Storage, series: &str, number: u32, name: Name) -> Result<(), Error> {
+fn record(storage: &Storage, series: &str, number: u32, name: ObjectId) -> Result<(), Error> {
     Lineage::update(storage, |lineage| {
         let known = lineage.series.entry(series.to_owned()).or_default();
         known.retain(|other, _| *other < number);
@@ -126,7 +126,7 @@ pub(super) fn expect_descendant(
 ) -> Result<(), Error> {
     let lineage = Lineage::read(storage)?;
     for &number in backups.iter().rev() {
-        let is_recorded = |name: Name| {
+        let is_recorded = |name: ObjectId| {
             lineage
                 .series
                 .values()
@@ -192,7 +192,6 @@ fn parse(claim: &str) -> Option<(u32, &str)> {
 }
 
 fn concurrent_backup() -> Error {
-    let text =
-        "another storage adds backups to this place, too: choose a place of its own for each";
+    let text = "another storage adds backups to this location, too: give each storage its own";
     core::Error::invalid_request(text).into()
 }

@@ -6,15 +6,15 @@
 use bonsaidb_engine::changeset::{KEYS, State, key_of};
 use bonsaidb_engine::transactions::history;
 use bonsaidb_local::Error;
-use bonsaidb_local::internal::{Missing, Source};
+use bonsaidb_local::internal::{Omissions, Source};
 use serde::{Deserialize, Serialize};
 
-use super::additions::Additions;
 use super::changed;
+use super::dedup::DedupWriter;
 use super::run::{Run, RunWriter};
 
 /// The size of a sort batch.
-const PART_BYTES: usize = 64 << 20;
+const BATCH_BYTES: usize = 64 << 20;
 /// The memory overhead of a change.
 const CHANGE_BYTES: usize = 64;
 
@@ -29,15 +29,15 @@ pub(super) struct History {
 /// Copies the history of a database, if it keeps one.
 pub(super) fn copy(
     source: &Source,
-    additions: &mut Additions<'_>,
-    missing: &mut Missing,
+    dedup: &mut DedupWriter<'_>,
+    missing: &mut Omissions,
 ) -> Result<Option<History>, Error> {
     let Some(table) = source.data().transaction_log.history else {
         return Ok(None);
     };
     let snapshot = source.snapshot();
     let last = snapshot.sequence().as_u64();
-    let mut part = Part::default();
+    let mut part = Batch::default();
     let mut copied = History {
         since: last,
         runs: Vec::new(),
@@ -53,15 +53,15 @@ pub(super) fn copy(
                         part.push(key, transaction, State::Damaged);
                     }
                 } else {
-                    part = Part::default();
+                    part = Batch::default();
                     copied.since = transaction;
                     copied.runs.clear();
                 }
             }
             pushed => pushed?,
         }
-        if part.bytes >= PART_BYTES {
-            copied.runs.extend(part.store(transaction, additions)?);
+        if part.bytes >= BATCH_BYTES {
+            copied.runs.extend(part.store(transaction, dedup)?);
         }
         Ok(())
     })?;
@@ -76,18 +76,18 @@ pub(super) fn copy(
             }
         }
     }
-    copied.runs.extend(part.store(last, additions)?);
+    copied.runs.extend(part.store(last, dedup)?);
     Ok(Some(copied))
 }
 
 /// A batch of changes, in transaction order.
 #[derive(Default)]
-struct Part {
+struct Batch {
     changes: Vec<(Vec<u8>, Vec<u8>)>,
     bytes: usize,
 }
 
-impl Part {
+impl Batch {
     fn push(&mut self, key: Vec<u8>, transaction: u64, before: State<&[u8]>) {
         let mut value = transaction.to_le_bytes().to_vec();
         match before {
@@ -113,12 +113,12 @@ impl Part {
     fn store(
         &mut self,
         transaction: u64,
-        additions: &mut Additions<'_>,
+        dedup: &mut DedupWriter<'_>,
     ) -> Result<Option<Run>, Error> {
         let mut changes = std::mem::take(self).changes;
         // The sort is stable, so the changes of one key stay in order.
         changes.sort_by(|(a, _), (b, _)| a.cmp(b));
-        let mut run = RunWriter::new(additions);
+        let mut run = RunWriter::new(dedup);
         for (key, value) in changes {
             run.push(&key, Some(&value))?;
         }

@@ -10,8 +10,8 @@ use bonsaidb_local::internal::{self, shard_name};
 use bonsaidb_local::{Error, Storage};
 use serde::{Deserialize, Serialize};
 
-use super::additions::Additions;
-use super::archive::{Archive, Damage, Name, failed};
+use super::archive::{Archive, Damage, ObjectId, failed};
+use super::dedup::DedupWriter;
 use super::history::History;
 use super::run::Run;
 
@@ -98,14 +98,14 @@ impl Manifest {
             database.is_encrypted.get_or_insert(manifest.key.is_some());
         }
         if manifest.number != number {
-            return Err(failed(name, Damage::Changed)); // Two references were swapped.
+            return Err(failed(name, Damage::Corrupt)); // Two references were swapped.
         }
         Ok(manifest)
     }
 
     /// Stores the manifest, and returns its id.
-    pub fn store(&self, additions: &mut Additions<'_>) -> Result<Name, Error> {
-        additions.store(&serde_json::to_vec(self).map_err(std::io::Error::from)?)
+    pub fn store(&self, dedup: &mut DedupWriter<'_>) -> Result<ObjectId, Error> {
+        dedup.store(&serde_json::to_vec(self).map_err(std::io::Error::from)?)
     }
 
     /// Whether a database of this backup had been deleted when another node made `newer`.

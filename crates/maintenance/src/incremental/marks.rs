@@ -28,14 +28,17 @@ pub(super) fn random() -> Result<String, Error> {
 /// Whether the snapshot descends from a backed-up state.
 pub(super) fn is_successor(
     snapshot: &Snapshot,
-    series: &str,
+    repository: &str,
     state: &StoredDatabase,
 ) -> Result<bool, Error> {
     let (Some(table), Some(mark)) = (snapshot.find_table(MARKS_TABLE, Scope::Node), &state.mark)
     else {
         return Ok(false);
     };
-    match snapshot.get(table, series.as_bytes()).map_err(Error::from) {
+    match snapshot
+        .get(table, repository.as_bytes())
+        .map_err(Error::from)
+    {
         Err(error) if error.is_damaged_value() => Ok(false),
         marks => Ok(marks?.is_some_and(|marks| {
             let mut marks = marks.split(|byte| *byte == b' ');
@@ -49,7 +52,7 @@ pub(super) fn is_successor(
 pub(super) fn make(
     data: &Engine,
     snapshot: &Snapshot,
-    series: &str,
+    repository: &str,
     last: Option<&StoredDatabase>,
 ) -> Result<String, Error> {
     // The backup includes buffered entries. After a crash without the mark, the next backup reads all entries.
@@ -68,7 +71,7 @@ pub(super) fn make(
     let marks = marks.collect::<Vec<_>>().join(" ").into_bytes();
     data.store.derive(|plan| {
         let table = plan.table(MARKS_TABLE, Scope::Node)?;
-        plan.put(table, series.as_bytes().to_vec(), marks.clone());
+        plan.put(table, repository.as_bytes().to_vec(), marks.clone());
         Ok::<_, Error>(())
     })?;
     data.store.flush()?;

@@ -5,22 +5,22 @@
 //! restored or removed independently.
 
 mod add;
-mod additions;
 mod archive;
 mod changed;
 mod claim;
-mod copying;
-mod earlier;
+mod copier;
+mod dedup;
+mod fallback;
 mod history;
-mod keep;
 #[cfg(feature = "encryption")]
-mod keys;
+mod keyring;
 #[cfg(not(feature = "encryption"))]
-#[path = "absent.rs"]
-mod keys;
+#[path = "no_keyring.rs"]
+mod keyring;
 mod manifest;
 mod marks;
 mod restore;
+mod retention;
 mod run;
 mod verify;
 
@@ -29,7 +29,7 @@ use std::time::SystemTime;
 use archive::Archive;
 use bonsaidb_local::internal::{self, AnyBackupLocation};
 use bonsaidb_local::{Error, RestoreOptions, Storage};
-use keys::Keys;
+use keyring::Keyring;
 use manifest::Manifest;
 pub use verify::UnreadableBackup;
 
@@ -48,7 +48,7 @@ use self::claim::Claim;
 /// use bonsaidb_core::connection::StorageConnection;
 /// use bonsaidb_core::schema::{Collection, SerializedCollection};
 /// use bonsaidb_local::config::{Builder, StorageConfiguration};
-/// use bonsaidb_maintenance::BackupSeries;
+/// use bonsaidb_maintenance::IncrementalBackups;
 /// use bonsaidb_local::{RestoreOptions, Storage};
 /// use serde::{Deserialize, Serialize};
 ///
@@ -60,23 +60,23 @@ use self::claim::Claim;
 /// let db = storage.create_database::<Note>("work", false)?;
 /// Note("Water the tree".to_owned()).push_into(&db)?;
 ///
-/// let series = BackupSeries::new(&storage, backups.clone());
-/// let first = series.add()?;
+/// let repository = IncrementalBackups::new(&storage, backups.clone());
+/// let first = repository.add()?;
 /// Note("Feed the cat".to_owned()).push_into(&db)?;
-/// series.add()?;
-/// assert!(series.verify()?.is_empty());
+/// repository.add()?;
+/// assert!(repository.verify()?.is_empty());
 ///
 /// // After the disk is gone: the last one, into a new storage.
 /// let restored = Storage::open(StorageConfiguration::new(other).with_schema::<Note>()?)?;
-/// BackupSeries::new(&restored, backups).restore()?;
+/// IncrementalBackups::new(&restored, backups).restore()?;
 /// assert_eq!(Note::all(&restored.database::<Note>("work")?).count()?, 2);
 ///
 /// // A database as it was, beside the one as it is.
 /// let options = RestoreOptions::default().only("work").rename("work", "work-before");
-/// series.restore_backup(first.number, &options)?;
+/// repository.restore_backup(first.number, &options)?;
 /// assert_eq!(Note::all(&storage.database::<Note>("work-before")?).count()?, 1);
 ///
-/// series.keep_last(30)?;
+/// repository.keep_last(30)?;
 /// # Ok(())
 /// # }
 /// ```
@@ -93,16 +93,16 @@ use self::claim::Claim;
 /// copies everything, and earlier ones need the former key, which stays in the key storage. The number and times of
 /// backups and the sizes of objects remain visible.
 #[derive(Clone, Debug)]
-pub struct BackupSeries<L> {
+pub struct IncrementalBackups<L> {
     storage: Storage,
     location: L,
     is_plain: bool,
 }
 
-/// The summary of one backup in [`BackupSeries`].
+/// The summary of one backup in [`IncrementalBackups`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct SeriesBackup {
+pub struct BackupInfo {
     /// Its number, which is greater than those of earlier backups.
     pub number: u32,
     /// Its creation time.
@@ -111,7 +111,7 @@ pub struct SeriesBackup {
     pub databases: Vec<String>,
 }
 
-impl From<Manifest> for SeriesBackup {
+impl From<Manifest> for BackupInfo {
     fn from(manifest: Manifest) -> Self {
         Self {
             number: manifest.number,
@@ -125,7 +125,7 @@ impl From<Manifest> for SeriesBackup {
     }
 }
 
-impl<L: AnyBackupLocation> BackupSeries<L> {
+impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// Returns the repository in `location`, such as the path of a folder. It may be empty or missing.
     pub fn new(storage: &Storage, location: L) -> Self {
         Self {
@@ -145,7 +145,7 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
     fn read<T>(&self, read: impl FnOnce(Archive<'_>) -> Result<T, Error>) -> Result<T, Error> {
         let objects = self.location.erased();
         let objects = &*objects;
-        let keys = &Keys::open(objects, &self.storage)?;
+        let keys = &Keyring::open(objects, &self.storage)?;
         read(Archive { objects, keys })
     }
 
@@ -166,11 +166,11 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
     /// - [`Error::IncompleteBackup`] if the storage is damaged. The backup is made, with the previous backup's version
     ///   of the damaged data. Every backup reports this until that data is rewritten.
     /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything.
-    pub fn add(&self) -> Result<SeriesBackup, Error> {
+    pub fn add(&self) -> Result<BackupInfo, Error> {
         let objects = self.location.erased();
-        let _turn = internal::backup_turn(&self.storage, objects.identity())?;
+        let _guard = internal::lock_backup_location(&self.storage, objects.identity())?;
         let objects = &*objects;
-        let mut keys = Keys::open(objects, &self.storage)?;
+        let mut keys = Keyring::open(objects, &self.storage)?;
         let claim = Claim::take(
             &self.storage,
             Archive {
@@ -180,7 +180,7 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
         )?;
         keys.prepare(objects, &self.storage, self.is_plain, claim.number)?;
         let keys = &keys;
-        let backup = SeriesBackup::from(add::add(&self.storage, Archive { objects, keys }, claim)?);
+        let backup = BackupInfo::from(add::add(&self.storage, Archive { objects, keys }, claim)?);
         self.storage.note_backup(backup.made_at);
         Ok(backup)
     }
@@ -200,13 +200,13 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
     /// # Errors
     ///
     /// [`Error::Backup`] if the location cannot list them.
-    pub fn list(&self) -> Result<Vec<Result<SeriesBackup, UnreadableBackup>>, Error> {
+    pub fn list(&self) -> Result<Vec<Result<BackupInfo, UnreadableBackup>>, Error> {
         self.read(|archive| {
             let backups = archive.backups()?.into_iter();
             let backups = backups.map(|number| {
                 let manifest = Manifest::load(archive, number);
                 let manifest = manifest.map_err(|error| UnreadableBackup::new(number, &error));
-                manifest.map(SeriesBackup::from)
+                manifest.map(BackupInfo::from)
             });
             Ok(backups.collect())
         })
@@ -271,10 +271,11 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
     ///
     /// [`Error::Backup`] if the location cannot list or remove something.
     pub fn keep_last(&self, count: usize) -> Result<Vec<UnreadableBackup>, Error> {
-        let _turn = internal::backup_turn(&self.storage, self.location.erased().identity())?;
+        let _guard =
+            internal::lock_backup_location(&self.storage, self.location.erased().identity())?;
         self.read(|archive| {
             claim::expect_descendant(&self.storage, archive, &archive.backups()?)?;
-            keep::keep_last(archive, count)
+            retention::keep_last(archive, count)
         })
     }
 }

@@ -10,15 +10,15 @@ use bonsaidb_engine::changeset::{KEYS, State, split_key};
 use bonsaidb_engine::keyvalue::Entry;
 use bonsaidb_engine::tables::split_row_key;
 use bonsaidb_local::internal::{
-    self, AnyBackupLocation, Filling, Missing, Stored, restore_all, shard_name,
+    self, AnyBackupLocation, Omissions, RestoreSource, RestoreWriter, restore_all, shard_name,
 };
 use bonsaidb_local::{Error, RestoreOptions, Storage};
 
-use super::BackupSeries;
+use super::IncrementalBackups;
 use super::archive::Archive;
 use super::claim::record_restore;
 use super::manifest::{Manifest, StoredDatabase};
-use super::run::{Merged, split_document};
+use super::run::{MergeReader, split_document};
 
 /// Restores the databases of a backup.
 pub(super) fn restore(
@@ -29,7 +29,7 @@ pub(super) fn restore(
 ) -> Result<(), Error> {
     let backup = Manifest::load(archive, number)?;
     restore_databases(storage, archive, backup.databases, options, None)?;
-    let mut missing = Missing::default();
+    let mut missing = Omissions::default();
     if options.selects_all() {
         record_restore(storage, archive, &backup.series)?;
         add_lacking(&backup.elsewhere, &mut missing);
@@ -37,7 +37,7 @@ pub(super) fn restore(
     missing.check()
 }
 
-impl<L: AnyBackupLocation> BackupSeries<L> {
+impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// Restores a cluster from the last backups of this repository and of `others`, which other nodes made. Each
     /// database and shard comes from the newest backup that has it. Databases that were deleted before the newest
     /// backup are skipped.
@@ -54,14 +54,14 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
         let backups = others
             .iter()
             .chain([self])
-            .map(|series| Ok((series, series.read(last)?)));
+            .map(|repository| Ok((repository, repository.read(last)?)));
         let mut backups = backups.collect::<Result<Vec<_>, Error>>()?;
         backups.sort_by_key(|(_, backup)| backup.made_at_ms);
         let mut newest = BTreeMap::new();
         let mut last_transactions = BTreeMap::<String, u64>::new();
         let (_, latest) = backups.last().ok_or(Error::NoBackup)?;
         let mut elsewhere = latest.elsewhere.clone();
-        for (series, backup) in &backups {
+        for (repository, backup) in &backups {
             for database in &backup.databases {
                 if backup.is_deleted_in(latest, &database.name) {
                     tracing::warn!(db.namespace = %database.name, "the backup of a deleted database is left out");
@@ -69,17 +69,17 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
                 }
                 let last = last_transactions.entry(database.name.clone()).or_default();
                 *last = database.transaction.max(*last);
-                newest.insert(database.name.clone(), (series, database));
+                newest.insert(database.name.clone(), (repository, database));
             }
         }
-        let mut missing = Missing::default();
+        let mut missing = Omissions::default();
         if options.selects_all() {
             for name in newest.keys() {
                 elsewhere.remove(shard_name::on_list(name));
             }
             add_lacking(&elsewhere, &mut missing);
         }
-        let databases = newest.into_iter().map(|(name, contents)| Stored {
+        let databases = newest.into_iter().map(|(name, contents)| RestoreSource {
             schema: contents.1.schema.clone(),
             is_encrypted: contents.1.is_encrypted == Some(true),
             name,
@@ -89,34 +89,34 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
             &self.storage,
             databases.collect(),
             options,
-            |(series, database), filling| {
+            |(repository, database), writer| {
                 let later = last_transactions[&database.name];
                 if later > database.transaction {
                     tracing::warn!(
                         db.namespace = %database.name,
                         restored = database.transaction,
                         later,
-                        "an older backup of another series has a later transaction"
+                        "an older backup of another repository has a later transaction"
                     );
                 }
-                series.read(|archive| fill(archive, database, None, filling, &mut missing))
+                repository.read(|archive| fill(archive, database, None, writer, &mut missing))
             },
         )?;
-        for (series, backup) in backups.iter().filter(|_| options.selects_all()) {
-            series.read(|archive| record_restore(&self.storage, archive, &backup.series))?;
+        for (repository, backup) in backups.iter().filter(|_| options.selects_all()) {
+            repository.read(|archive| record_restore(&self.storage, archive, &backup.series))?;
         }
         missing.check()
     }
 }
 
 /// Records the databases whose parts no repository has. Each message names all, since only the first is reported.
-fn add_lacking(parts: &BTreeSet<String>, missing: &mut Missing) {
+fn add_lacking(parts: &BTreeSet<String>, missing: &mut Omissions) {
     let databases = parts.iter().map(|part| shard_name::plain(part));
     let databases = databases.collect::<BTreeSet<_>>();
     let names = databases.iter().copied().collect::<Vec<_>>().join("`, `");
     for _ in databases {
         missing.add(&format_args!(
-            "no series has `{names}`: restore together with the backups of other nodes"
+            "no repository has `{names}`: restore together with the backups of other nodes"
         ));
     }
 }
@@ -168,15 +168,15 @@ fn restore_databases(
     options: &RestoreOptions,
     until: Option<u64>,
 ) -> Result<(), Error> {
-    let databases = databases.into_iter().map(|database| Stored {
+    let databases = databases.into_iter().map(|database| RestoreSource {
         schema: database.schema.clone(),
         is_encrypted: database.is_encrypted == Some(true),
         name: database.name.clone(),
         contents: database,
     });
-    let mut missing = Missing::default();
-    let mut fill = |database: &StoredDatabase, filling: &mut Filling<'_>| {
-        fill(archive, database, until, filling, &mut missing)
+    let mut missing = Omissions::default();
+    let mut fill = |database: &StoredDatabase, writer: &mut RestoreWriter<'_>| {
+        fill(archive, database, until, writer, &mut missing)
     };
     restore_all(storage, databases.collect(), options, &mut fill)?;
     missing.check()
@@ -186,16 +186,16 @@ fn fill(
     archive: Archive<'_>,
     database: &StoredDatabase,
     until: Option<u64>,
-    filling: &mut Filling<'_>,
-    missing: &mut Missing,
+    writer: &mut RestoreWriter<'_>,
+    missing: &mut Omissions,
 ) -> Result<(), Error> {
-    let schematic = filling.schematic();
+    let schematic = writer.schematic();
     check_keys(database, &schematic)?;
-    filling.add_counters(&database.counters);
+    writer.add_counters(&database.counters);
     let collections = schematic.collections();
     let collections = collections.map(|collection| (collection.encoded(), collection));
     let collections = collections.collect::<BTreeMap<_, _>>();
-    let mut merged = Merged::new(archive, database, until)?;
+    let mut merged = MergeReader::new(archive, database, until)?;
     let mut skipped = BTreeSet::new();
     while let Some((key, state)) = merged.next()? {
         let Some((container, id)) = split_key(&key) else {
@@ -215,11 +215,11 @@ fn fill(
         }
         match (state, collection) {
             (State::Nothing, _) => {}
-            (State::Value(value), None) => filling.add_key(id, Entry::decode(id, &value)?)?,
+            (State::Value(value), None) => writer.add_key(id, Entry::decode(id, &value)?)?,
             (State::Value(value), Some(collection)) => {
                 let (revision, contents) = split_document(&value)
                     .ok_or_else(|| Error::damaged("a document of the backup"))?;
-                filling.add(
+                writer.add(
                     collection,
                     DocumentId::try_from(id)?,
                     revision,

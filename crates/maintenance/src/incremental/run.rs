@@ -11,8 +11,8 @@ use bonsaidb_local::Error;
 use bonsaidb_store::varint;
 use serde::{Deserialize, Serialize};
 
-use super::additions::Additions;
-use super::archive::{Archive, Damage, Name, failed};
+use super::archive::{Archive, Damage, ObjectId, failed};
+use super::dedup::DedupWriter;
 use super::history;
 use super::manifest::StoredDatabase;
 
@@ -27,7 +27,7 @@ const OBJECT_BYTES_MAX: usize = 4 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Run {
     /// The object that lists the data objects, in order.
-    pub list: Name,
+    pub list: ObjectId,
     pub changes: u64,
     pub bytes: u64,
     /// The last included transaction.
@@ -36,18 +36,18 @@ pub(super) struct Run {
 
 impl Run {
     /// Returns the ids of the data objects.
-    pub fn objects(&self, archive: Archive<'_>) -> Result<Vec<Name>, Error> {
+    pub fn objects(&self, archive: Archive<'_>) -> Result<Vec<ObjectId>, Error> {
         let list = archive.load(self.list)?;
         let (names, rest) = list.as_chunks::<32>();
         if !rest.is_empty() {
-            return Err(failed(self.list, Damage::Changed));
+            return Err(failed(self.list, Damage::Corrupt));
         }
-        Ok(names.iter().copied().map(Name).collect())
+        Ok(names.iter().copied().map(ObjectId).collect())
     }
 }
 
 /// Whether this change is a chunk boundary. The probability is its size divided by the target size.
-fn is_end(length: usize, key: &[u8], value_bytes: usize) -> bool {
+fn is_chunk_boundary(length: usize, key: &[u8], value_bytes: usize) -> bool {
     let bytes = (key.len() + value_bytes) as u64;
     let is_chosen = u64::from(crc32fast::hash(key)) * OBJECT_BYTES < bytes << 32;
     length >= OBJECT_BYTES_MAX || length >= OBJECT_BYTES_MIN && is_chosen
@@ -55,7 +55,7 @@ fn is_end(length: usize, key: &[u8], value_bytes: usize) -> bool {
 
 /// Writes a run.
 pub(super) struct RunWriter<'a, 'b> {
-    additions: &'a mut Additions<'b>,
+    dedup: &'a mut DedupWriter<'b>,
     list: Vec<u8>,
     changes: u64,
     bytes: u64,
@@ -63,9 +63,9 @@ pub(super) struct RunWriter<'a, 'b> {
 }
 
 impl<'a, 'b> RunWriter<'a, 'b> {
-    pub fn new(additions: &'a mut Additions<'b>) -> Self {
+    pub fn new(dedup: &'a mut DedupWriter<'b>) -> Self {
         Self {
-            additions,
+            dedup,
             list: Vec::new(),
             changes: 0,
             bytes: 0,
@@ -78,14 +78,14 @@ impl<'a, 'b> RunWriter<'a, 'b> {
         self.object.push(key, value);
         self.changes += 1;
         let value_bytes = value.map_or(0, <[u8]>::len);
-        if is_end(self.object.bytes.len(), key, value_bytes) {
+        if is_chunk_boundary(self.object.bytes.len(), key, value_bytes) {
             self.store()?;
         }
         Ok(())
     }
 
     fn store(&mut self) -> Result<(), Error> {
-        let name = self.additions.store(&self.object.bytes)?;
+        let name = self.dedup.store(&self.object.bytes)?;
         self.list.extend_from_slice(&name.0);
         self.bytes += self.object.bytes.len() as u64;
         self.object.clear();
@@ -101,7 +101,7 @@ impl<'a, 'b> RunWriter<'a, 'b> {
             self.store()?;
         }
         Ok(Some(Run {
-            list: self.additions.store(&self.list)?,
+            list: self.dedup.store(&self.list)?,
             changes: self.changes,
             bytes: self.bytes,
             transaction,
@@ -116,9 +116,9 @@ pub(super) type Change = (Vec<u8>, Option<Vec<u8>>);
 pub(super) struct RunReader<'a> {
     archive: Archive<'a>,
     run: Run,
-    objects: vec::IntoIter<Name>,
+    objects: vec::IntoIter<ObjectId>,
     /// The current object, and the offset in it.
-    name: Name,
+    name: ObjectId,
     object: Vec<u8>,
     read: usize,
     /// The previous key, for prefix decompression.
@@ -143,9 +143,9 @@ impl<'a> RunReader<'a> {
     pub fn next(&mut self) -> Result<Option<Change>, Error> {
         while self.read == self.object.len() {
             let Some(name) = self.objects.next() else {
-                let is_whole = self.changes == self.run.changes;
-                let end = is_whole.then_some(None);
-                return end.ok_or_else(|| failed(self.run.list, Damage::Changed));
+                let is_complete = self.changes == self.run.changes;
+                let end = is_complete.then_some(None);
+                return end.ok_or_else(|| failed(self.run.list, Damage::Corrupt));
             };
             (self.name, self.read) = (name, 0);
             self.object = self.archive.load(name)?;
@@ -163,7 +163,7 @@ impl<'a> RunReader<'a> {
 
     /// Returns the error for a malformed object.
     fn damaged(&self) -> Error {
-        failed(self.name, Damage::Changed)
+        failed(self.name, Damage::Corrupt)
     }
 }
 
@@ -237,12 +237,12 @@ impl<'a> Layer<'a> {
 }
 
 /// A merge of runs, in key order.
-pub(super) struct Merged<'a> {
+pub(super) struct MergeReader<'a> {
     /// Later layers override earlier ones.
     layers: Vec<Layer<'a>>,
 }
 
-impl<'a> Merged<'a> {
+impl<'a> MergeReader<'a> {
     /// Reads a database of a backup, or with `until` its state after that transaction.
     pub fn new(
         archive: Archive<'a>,

@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 
 use bonsaidb_local::Error;
 
-use super::archive::{Archive, Damage, Name};
+use super::archive::{Archive, Damage, ObjectId};
 use super::manifest::Manifest;
 use super::run::{Run, RunReader};
 
@@ -39,11 +39,11 @@ impl Display for UnreadableBackup {
 }
 
 /// The result for each run, by its list object. Backups share most runs.
-type Known = HashMap<Name, Result<(), UnreadableBackup>>;
+type RunResults = HashMap<ObjectId, Result<(), UnreadableBackup>>;
 
 /// Reads all backups.
 pub(super) fn verify(archive: Archive<'_>) -> Result<Vec<UnreadableBackup>, Error> {
-    let mut known = Known::new();
+    let mut known = RunResults::new();
     let backups = archive.backups()?.into_iter();
     Ok(backups
         .filter_map(|number| verify_one(archive, number, &mut known).err())
@@ -53,7 +53,7 @@ pub(super) fn verify(archive: Archive<'_>) -> Result<Vec<UnreadableBackup>, Erro
 fn verify_one(
     archive: Archive<'_>,
     number: u32,
-    known: &mut Known,
+    known: &mut RunResults,
 ) -> Result<(), UnreadableBackup> {
     let unreadable = |error| UnreadableBackup::new(number, &error);
     let manifest = Manifest::load(archive, number).map_err(unreadable)?;

@@ -27,7 +27,7 @@ use bonsaidb_store::{Database, Direction, Read, Salvaged, Scope, Snapshot, Table
 use super::{RecoveredCollection, RecoveredDatabase, UNFINISHED};
 
 /// The number of row changes per transaction.
-const CHANGES_AT_ONCE: usize = 10_000;
+const BATCH_ROWS: usize = 10_000;
 /// The limit on reported ids of lost documents.
 const IDS_MAX: usize = 10_000;
 
@@ -71,13 +71,13 @@ pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<Recovere
 
 /// The documents that are lost.
 #[derive(Default)]
-struct Lost {
+struct LostDocuments {
     ids: BTreeSet<DocumentId>,
     /// The number of lost documents beyond `ids`.
     others: u64,
 }
 
-impl Lost {
+impl LostDocuments {
     fn add(&mut self, id: &[u8]) {
         if let Ok(id) = DocumentId::try_from(id)
             && !self.ids.contains(&id)
@@ -114,14 +114,14 @@ impl Repair<'_> {
     fn change(
         &self,
         table: TableId,
-        mut look: impl FnMut(&[u8], &[u8], &mut Vec<Change>) -> Result<(), Error>,
+        mut visit: impl FnMut(&[u8], &[u8], &mut Vec<Change>) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let mut rows = self.snapshot.range(table, ALL, Direction::Ascending)?;
         loop {
             let mut changes = Vec::new();
             rows.visit(|key, value| {
-                look(key, value, &mut changes)?;
-                Ok::<_, Error>(if changes.len() < CHANGES_AT_ONCE {
+                visit(key, value, &mut changes)?;
+                Ok::<_, Error>(if changes.len() < BATCH_ROWS {
                     ControlFlow::Continue(())
                 } else {
                     ControlFlow::Break(())
@@ -165,7 +165,7 @@ impl Repair<'_> {
         name: &CollectionName,
         documents: TableId,
     ) -> Result<RecoveredCollection, Error> {
-        let mut lost = Lost::default();
+        let mut lost = LostDocuments::default();
         let (documents_name, contents_name) = (table_name(name), contents_name(name));
         for TableKey { table, key } in &self.salvaged.damaged {
             let id = match key.split_last_chunk::<4>() {
@@ -196,7 +196,7 @@ impl Repair<'_> {
                 Ok((u32::from_be_bytes(*number) as usize) < count)
             })?;
         }
-        self.raise_greatest_id(name, documents)?;
+        self.advance_id_counter(name, documents)?;
         let id = |key: &Option<Vec<u8>>| DocumentId::try_from(key.as_deref()?).ok();
         let gaps = self.salvaged.gaps.iter();
         let gaps = gaps.filter(|gap| gap.table == documents_name);
@@ -211,7 +211,12 @@ impl Repair<'_> {
     }
 
     /// Records a document as lost if it is missing.
-    fn note_missing(&self, documents: TableId, id: &[u8], lost: &mut Lost) -> Result<(), Error> {
+    fn note_missing(
+        &self,
+        documents: TableId,
+        id: &[u8],
+        lost: &mut LostDocuments,
+    ) -> Result<(), Error> {
         if !self.snapshot.visit_value(documents, id, &mut |_| ())? {
             lost.add(id);
         }
@@ -223,7 +228,7 @@ impl Repair<'_> {
         &self,
         name: &CollectionName,
         documents: TableId,
-        lost: &mut Lost,
+        lost: &mut LostDocuments,
     ) -> Result<(), Error> {
         if self.salvaged.is_uncertain {
             return Ok(()); // They may reference deleted documents.
@@ -255,7 +260,7 @@ impl Repair<'_> {
     }
 
     /// Advances the id counter past all stored documents.
-    fn raise_greatest_id(&self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
+    fn advance_id_counter(&self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
         let Some((_, greatest)) = greater_id(self.snapshot, name, documents)? else {
             return Ok(());
         };

@@ -5,7 +5,7 @@ use std::{fs, io, slice};
 
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::{SchemaName, SerializedCollection};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 
 use super::office::{Office, note, open};
 use super::places::path_of;
@@ -18,10 +18,10 @@ fn damage_is_found_without_restoring_and_mended_by_the_next_backup() {
     let db = storage.create_database::<Office>("work", false).unwrap();
     note("first").push_into(&db).unwrap();
     let backups = Memory::default();
-    let series = BackupSeries::new(&storage, backups.clone());
-    series.add().unwrap();
+    let repository = IncrementalBackups::new(&storage, backups.clone());
+    repository.add().unwrap();
     note("second").push_into(&db).unwrap();
-    series.add().unwrap();
+    repository.add().unwrap();
     let whole = backups.objects.lock().unwrap().clone();
     let mut damaged = BTreeSet::new();
     for (path, object) in whole.iter().filter(|(path, _)| path.1[1] != "claims") {
@@ -32,7 +32,7 @@ fn damage_is_found_without_restoring_and_mended_by_the_next_backup() {
             .lock()
             .unwrap()
             .insert(path.clone(), changed);
-        let found = series.verify().unwrap();
+        let found = repository.verify().unwrap();
         assert!(!found.is_empty(), "{path:?}");
         assert!(
             found[0].to_string().contains(&path.1[2]) || path.1[1] == "backups",
@@ -43,9 +43,9 @@ fn damage_is_found_without_restoring_and_mended_by_the_next_backup() {
 
         backups.objects.lock().unwrap().remove(path);
         if path.1[1] == "objects" {
-            assert!(!series.verify().unwrap().is_empty(), "{path:?}");
-            let last = series.add().unwrap().number;
-            let found = series.verify().unwrap();
+            assert!(!repository.verify().unwrap().is_empty(), "{path:?}");
+            let last = repository.add().unwrap().number;
+            let found = repository.verify().unwrap();
             assert!(
                 found.iter().all(|backup| backup.number < last),
                 "{path:?}: {found:?}"
@@ -54,7 +54,7 @@ fn damage_is_found_without_restoring_and_mended_by_the_next_backup() {
         *backups.objects.lock().unwrap() = whole.clone();
     }
     assert_eq!(damaged, BTreeSet::from([1, 2]));
-    assert_eq!(series.verify().unwrap(), []);
+    assert_eq!(repository.verify().unwrap(), []);
 }
 
 /// One damaged manifest hid all backups, and nothing was removed any more.
@@ -64,15 +64,15 @@ fn a_backup_that_is_damaged_is_named_and_the_others_go_on() {
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
     let backups = folder.path().join("backups");
-    let series = BackupSeries::new(&storage, backups.clone());
+    let repository = IncrementalBackups::new(&storage, backups.clone());
     let add = |count| {
         for _ in 0..count {
             note("text").push_into(&db).unwrap();
-            series.add().unwrap();
+            repository.add().unwrap();
         }
     };
     let numbers = || {
-        let listed = series.list().unwrap().into_iter();
+        let listed = repository.list().unwrap().into_iter();
         let numbers = listed.map(|backup| backup.map(|backup| backup.number));
         numbers.collect::<Vec<_>>()
     };
@@ -93,15 +93,15 @@ fn a_backup_that_is_damaged_is_named_and_the_others_go_on() {
             .count()
     };
     let before = objects();
-    assert_eq!(series.keep_last(2).unwrap(), slice::from_ref(&damaged));
+    assert_eq!(repository.keep_last(2).unwrap(), slice::from_ref(&damaged));
     assert_eq!(numbers(), [Ok(2), Err(damaged.clone()), Ok(4)]);
     assert_eq!(objects(), before);
-    assert_eq!(series.verify().unwrap(), [damaged]);
+    assert_eq!(repository.verify().unwrap(), [damaged]);
     add(2);
-    assert_eq!(series.keep_last(2).unwrap(), []);
+    assert_eq!(repository.keep_last(2).unwrap(), []);
     assert_eq!(numbers(), [Ok(5), Ok(6)]);
     assert!(!manifest.exists());
-    assert_eq!(series.verify().unwrap(), []);
+    assert_eq!(repository.verify().unwrap(), []);
 }
 
 /// Their objects were to be removed.
@@ -111,20 +111,20 @@ fn backups_are_not_damaged_because_their_place_fails_for_a_moment() {
     let storage = open(&folder.path().join("one"));
     storage.create_database::<Office>("work", false).unwrap();
     let backups = Memory::default();
-    let series = BackupSeries::new(&storage, backups.clone());
-    series.add().unwrap();
+    let repository = IncrementalBackups::new(&storage, backups.clone());
+    repository.add().unwrap();
     backups.set_hook(|_| Err(io::ErrorKind::TimedOut.into()));
-    let unreadable = series.verify().unwrap();
+    let unreadable = repository.verify().unwrap();
     assert!(!unreadable[0].is_damaged, "{}", unreadable[0]);
-    assert_eq!(series.list().unwrap(), [Err(unreadable[0].clone())]);
-    series.keep_last(1).unwrap_err();
+    assert_eq!(repository.list().unwrap(), [Err(unreadable[0].clone())]);
+    repository.keep_last(1).unwrap_err();
     backups.forget_hook();
-    assert_eq!(series.verify().unwrap(), []);
+    assert_eq!(repository.verify().unwrap(), []);
     let is_object = |path: &(SchemaName, [String; 3])| path.1[1] == "objects";
     backups
         .objects
         .lock()
         .unwrap()
         .retain(|path, _| !is_object(path));
-    assert!(series.verify().unwrap()[0].is_damaged);
+    assert!(repository.verify().unwrap()[0].is_damaged);
 }

@@ -9,7 +9,7 @@ use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::config::Builder;
 use bonsaidb_local::vault::{self, LocalVaultKeyStorage};
 use bonsaidb_local::{Error, RestoreOptions, Storage};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use bonsaidb_store::DiskFolder;
 use bonsaidb_testkit::files::files_with;
 
@@ -44,47 +44,49 @@ fn backups_of_encrypted_storages_are_encrypted_unless_they_are_to_be_plain() {
         .unwrap();
     note("a secret").push_into(&db).unwrap();
     let backups = Memory::default();
-    let series = BackupSeries::new(&storage, backups.clone());
-    let first = series.add().unwrap();
+    let repository = IncrementalBackups::new(&storage, backups.clone());
+    let first = repository.add().unwrap();
     note("a secret, too").push_into(&db).unwrap();
-    series.add().unwrap();
-    assert_eq!(series.verify().unwrap(), []);
+    repository.add().unwrap();
+    assert_eq!(repository.verify().unwrap(), []);
     assert!(!is_readable(&backups));
 
     let restored = open("other", Some("keys"));
-    BackupSeries::new(&restored, backups.clone())
+    IncrementalBackups::new(&restored, backups.clone())
         .restore()
         .unwrap();
     assert_eq!(everything(&restored), everything(&storage));
     // It has a vault key of its own, and adds what that opens.
-    BackupSeries::new(&restored, backups.clone()).add().unwrap();
-    assert_eq!(series.verify().unwrap(), []);
+    IncrementalBackups::new(&restored, backups.clone())
+        .add()
+        .unwrap();
+    assert_eq!(repository.verify().unwrap(), []);
 
-    let stranger = open("stranger", Some("other keys"));
-    let error = BackupSeries::new(&stranger, backups.clone())
+    let outsider = open("outsider", Some("other keys"));
+    let error = IncrementalBackups::new(&outsider, backups.clone())
         .restore()
         .unwrap_err();
     assert!(error.to_string().contains("vault key"), "{error}");
 
     // Earlier backups stay readable with another key.
     restored.change_vault_key().unwrap();
-    let series = BackupSeries::new(&restored, backups.clone());
-    assert!(series.add().unwrap().number > first.number);
-    assert_eq!(series.verify().unwrap(), []);
+    let repository = IncrementalBackups::new(&restored, backups.clone());
+    assert!(repository.add().unwrap().number > first.number);
+    assert_eq!(repository.verify().unwrap(), []);
     assert!(!is_readable(&backups));
 
     let plain = Memory::default();
-    BackupSeries::new(&storage, plain.clone())
+    IncrementalBackups::new(&storage, plain.clone())
         .plain()
         .add()
         .unwrap();
     assert!(is_readable(&plain));
-    BackupSeries::new(&stranger, plain).restore().unwrap();
+    IncrementalBackups::new(&outsider, plain).restore().unwrap();
 
     // A key that is lost together with the storage opens nothing.
     let beside = open("beside", None);
     beside.create_database::<Office>("work", false).unwrap();
-    let error = BackupSeries::new(&beside, Memory::default())
+    let error = IncrementalBackups::new(&beside, Memory::default())
         .add()
         .unwrap_err();
     assert!(
@@ -107,24 +109,26 @@ fn a_key_that_cannot_be_read_hides_what_it_is_for_alone() {
     let db = storage.create_database::<Office>("work", false).unwrap();
     note("text").push_into(&db).unwrap();
     let backups = folder.path().join("backups");
-    let series = BackupSeries::new(&storage, backups.clone());
-    series.add().unwrap();
+    let repository = IncrementalBackups::new(&storage, backups.clone());
+    repository.add().unwrap();
     storage.change_vault_key().unwrap();
-    series.add().unwrap();
+    repository.add().unwrap();
     let key = path_of(&backups, "keys", "000001");
     fs::remove_file(&key).unwrap();
     std::os::unix::fs::symlink("nowhere", &key).unwrap();
 
-    let listed = series.list().unwrap();
+    let listed = repository.list().unwrap();
     let unreadable = listed[0].clone().unwrap_err();
     assert!(
         !unreadable.is_damaged && unreadable.detail.contains("key `000001`"),
         "{unreadable}"
     );
     assert!(listed[1].is_ok());
-    assert_eq!(series.verify().unwrap(), [unreadable]);
+    assert_eq!(repository.verify().unwrap(), [unreadable]);
     let restored = open("other");
-    BackupSeries::new(&restored, backups).restore().unwrap();
+    IncrementalBackups::new(&restored, backups)
+        .restore()
+        .unwrap();
     assert_eq!(everything(&restored), everything(&storage));
 }
 
@@ -142,7 +146,7 @@ fn a_lost_database_of_a_plain_backup_is_encrypted_in_the_next_one() {
     note("text").push_into(&db).unwrap();
     let expected = contents(&db);
     let backups = folder.path().join("backups");
-    BackupSeries::new(&storage, backups.clone())
+    IncrementalBackups::new(&storage, backups.clone())
         .plain()
         .add()
         .unwrap();
@@ -151,20 +155,20 @@ fn a_lost_database_of_a_plain_backup_is_encrypted_in_the_next_one() {
     fs::remove_file(folder.path().join("one/work/data.redb")).unwrap();
 
     let storage = open();
-    let series = BackupSeries::new(&storage, backups.clone());
-    let error = series.add().unwrap_err();
+    let repository = IncrementalBackups::new(&storage, backups.clone());
+    let error = repository.add().unwrap_err();
     assert!(
         matches!(error, Error::IncompleteBackup { count: 1, .. }),
         "{error}"
     );
-    assert_eq!(series.keep_last(1).unwrap(), []);
+    assert_eq!(repository.keep_last(1).unwrap(), []);
     for object in fs::read_dir(path_of(&backups, "objects", "")).unwrap() {
         let object = fs::read(object.unwrap().path()).unwrap();
         assert_eq!(object[8] & 2, 2, "it is not encrypted");
     }
     storage.delete_database("work").unwrap();
     let options = RestoreOptions::default().only("work");
-    series.restore_backup(2, &options).unwrap();
+    repository.restore_backup(2, &options).unwrap();
     assert_eq!(
         contents(&storage.database::<Office>("work").unwrap()),
         expected
@@ -181,10 +185,10 @@ fn a_storage_that_is_to_be_encrypted_has_no_plain_backups() {
     // Its databases are encrypted when they are opened, which is for the backup here.
     let configuration = configuration.default_encryption_key(KeyId::Master);
     let storage = Storage::open(configuration).unwrap();
-    let series = BackupSeries::new(&storage, folder.path().join("backups"));
-    let error = series.add().unwrap_err().to_string();
+    let repository = IncrementalBackups::new(&storage, folder.path().join("backups"));
+    let error = repository.add().unwrap_err().to_string();
     assert!(error.contains("vault_key_storage"), "{error}");
-    assert_eq!(series.list().unwrap(), []);
+    assert_eq!(repository.list().unwrap(), []);
 }
 
 #[test]
@@ -204,14 +208,16 @@ fn a_restored_database_is_encrypted_whatever_the_configuration_says() {
         note(SECRET.repeat(count * 300 + 1)).push_into(&db).unwrap();
     }
     db.set_key(SECRET, &SECRET).execute().unwrap();
-    BackupSeries::new(&storage, path("backups")).add().unwrap();
+    IncrementalBackups::new(&storage, path("backups"))
+        .add()
+        .unwrap();
     for (name, exists) in [("new", false), ("existing", true)] {
         let restored = Storage::open(with_keys(name)).unwrap();
         if exists {
             restored.create_database::<Office>("work", false).unwrap();
         }
         let only = RestoreOptions::default().only("work");
-        BackupSeries::new(&restored, path("backups"))
+        IncrementalBackups::new(&restored, path("backups"))
             .restore_backup(1, &only)
             .unwrap();
         assert_eq!(everything(&restored)["work"], contents(&db));

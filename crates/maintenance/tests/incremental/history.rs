@@ -8,7 +8,7 @@ use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, KeyValuePersistence};
 use bonsaidb_local::{Database, Error, RestoreOptions, Storage};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::seeds::fault_points;
 
@@ -75,19 +75,21 @@ fn the_state_after_each_transaction_can_be_restored() {
             states.insert(last, contents(&db));
             drop(db);
             if random.chance(20) {
-                BackupSeries::new(&storage, backups.clone()).add().unwrap();
+                IncrementalBackups::new(&storage, backups.clone())
+                    .add()
+                    .unwrap();
             }
             if random.chance(10) {
                 storage.close().unwrap();
                 storage = open();
             }
         }
-        let series = BackupSeries::new(&storage, backups.clone());
+        let repository = IncrementalBackups::new(&storage, backups.clone());
         let last = *states.last_key_value().unwrap().0;
-        series.add().unwrap();
-        assert_eq!(series.verify().unwrap(), []);
+        repository.add().unwrap();
+        assert_eq!(repository.verify().unwrap(), []);
         for (transaction, state) in &states {
-            series
+            repository
                 .restore_until("work", *transaction, "before")
                 .unwrap();
             let before = storage.database::<Office>("before").unwrap();
@@ -95,9 +97,11 @@ fn the_state_after_each_transaction_can_be_restored() {
             drop(before);
             storage.delete_database("before").unwrap();
         }
-        let error = series.restore_until("work", last, "work").unwrap_err();
+        let error = repository.restore_until("work", last, "work").unwrap_err();
         assert!(error.to_string().contains("already taken"), "{error}");
-        let error = series.restore_until("work", last + 1, "later").unwrap_err();
+        let error = repository
+            .restore_until("work", last + 1, "later")
+            .unwrap_err();
         assert!(
             matches!(error, Error::StateNotInBackups { transaction, .. } if transaction == last + 1),
             "{error}"
@@ -126,11 +130,13 @@ fn history_is_complete_when_threads_write_the_same_document() {
             });
         }
     });
-    let series = BackupSeries::new(&storage, backups);
-    series.add().unwrap();
+    let repository = IncrementalBackups::new(&storage, backups);
+    repository.add().unwrap();
     let executed = db.list_executed_transactions(Some(before + 1), None);
     let states = executed.unwrap().into_iter().map(|executed| {
-        series.restore_until("work", executed.id, "then").unwrap();
+        repository
+            .restore_until("work", executed.id, "then")
+            .unwrap();
         let then = storage.database::<Office>("then").unwrap();
         let tag = Tag::get("contended", &then).unwrap().unwrap();
         drop(then);
@@ -156,19 +162,19 @@ fn the_state_of_a_deleted_database_is_not_that_of_a_new_one() {
     let folder = tempfile::tempdir().unwrap();
     let [path, backups] = ["one", "backups"].map(|name| folder.path().join(name));
     let storage = Storage::open(configuration(&path).keep_history(true)).unwrap();
-    let series = BackupSeries::new(&storage, backups);
+    let repository = IncrementalBackups::new(&storage, backups);
     let fill = |count| {
         let db = storage.create_database::<Office>("work", false).unwrap();
         for number in 0..count {
             note(format!("note {number}")).push_into(&db).unwrap();
         }
-        series.add().unwrap();
+        repository.add().unwrap();
         db.last_transaction_id().unwrap().unwrap()
     };
     let last = fill(20);
     storage.delete_database("work").unwrap();
     fill(5);
-    series.restore_until("work", last, "before").unwrap();
+    repository.restore_until("work", last, "before").unwrap();
     let before = storage.database::<Office>("before").unwrap();
     assert_eq!(Note::all(&before).count().unwrap(), 20);
 }
@@ -192,11 +198,11 @@ fn keys_that_were_not_written_yet_do_not_belong_to_a_transaction() {
     let last = db.last_transaction_id().unwrap().unwrap();
     db.set_numeric_key("key", 2_u64).execute().unwrap();
 
-    let series = BackupSeries::new(&storage, folder.path().join("backups"));
-    let backup = series.add().unwrap();
-    series.restore_until("work", last, "until").unwrap();
+    let repository = IncrementalBackups::new(&storage, folder.path().join("backups"));
+    let backup = repository.add().unwrap();
+    repository.restore_until("work", last, "until").unwrap();
     let options = RestoreOptions::default().only("work").rename("work", "all");
-    series.restore_backup(backup.number, &options).unwrap();
+    repository.restore_backup(backup.number, &options).unwrap();
     for (name, value) in [("until", 1), ("all", 2)] {
         let db = storage.database::<Office>(name).unwrap();
         assert_eq!(db.get_key("key").into_u64().unwrap(), Some(value), "{name}");

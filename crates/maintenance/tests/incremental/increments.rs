@@ -5,7 +5,7 @@ use std::path::Path;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::disk::copy_folder;
 
@@ -40,31 +40,33 @@ fn only_what_has_changed_is_stored() {
         .execute()
         .unwrap();
     let backups = Memory::default();
-    let series = BackupSeries::new(&storage, backups.clone());
-    let (first, _) = stored_by(&backups, || series.add().unwrap());
+    let repository = IncrementalBackups::new(&storage, backups.clone());
+    let (first, _) = stored_by(&backups, || repository.add().unwrap());
     assert!(first > 5_000_000, "{first}");
     note("short").push_into(&db).unwrap();
-    let (second, _) = stored_by(&backups, || series.add().unwrap());
+    let (second, _) = stored_by(&backups, || repository.add().unwrap());
     assert!(second < 5_000, "{second}");
 
     // Another storage knows nothing of former transactions, but has the same to store.
     let other = open(&folder.path().join("other"));
-    let series = BackupSeries::new(&other, backups.clone());
-    series.restore().unwrap();
-    let (third, _) = stored_by(&backups, || series.add().unwrap());
+    let repository = IncrementalBackups::new(&other, backups.clone());
+    repository.restore().unwrap();
+    let (third, _) = stored_by(&backups, || repository.add().unwrap());
     assert!(third < 2_000_000, "{third}");
-    assert_eq!(series.verify().unwrap(), []);
+    assert_eq!(repository.verify().unwrap(), []);
 }
 
 /// The folder is replaced by a copy, and other transactions get the ids that the last backup knows of.
 #[test]
-fn an_older_copy_does_not_continue_the_series() {
+fn an_older_copy_does_not_continue_the_repository() {
     let folder = tempfile::tempdir().unwrap();
     let [path, copy, backups] = ["one", "copy", "backups"].map(|name| folder.path().join(name));
     let storage = open(&path);
     let db = storage.create_database::<Office>("work", false).unwrap();
     note("first").push_into(&db).unwrap();
-    BackupSeries::new(&storage, backups.clone()).add().unwrap();
+    IncrementalBackups::new(&storage, backups.clone())
+        .add()
+        .unwrap();
     drop(db);
     storage.close().unwrap();
     copy_folder(&path, &copy).unwrap();
@@ -75,7 +77,7 @@ fn an_older_copy_does_not_continue_the_series() {
         for text in texts {
             note(text).push_into(&db).unwrap();
         }
-        BackupSeries::new(&storage, backups.clone())
+        IncrementalBackups::new(&storage, backups.clone())
             .add()
             .map(|_| everything(&storage))
     };
@@ -86,13 +88,15 @@ fn an_older_copy_does_not_continue_the_series() {
         "{error}"
     );
     let restored = open(&folder.path().join("restored"));
-    BackupSeries::new(&restored, backups).restore().unwrap();
+    IncrementalBackups::new(&restored, backups)
+        .restore()
+        .unwrap();
     assert_eq!(everything(&restored), expected);
 }
 
 /// Other series pushed out what this one knows its last backup by, and it copied everything.
 #[test]
-fn other_series_do_not_make_one_begin_anew() {
+fn other_repository_do_not_make_one_begin_anew() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
@@ -102,7 +106,11 @@ fn other_series_do_not_make_one_begin_anew() {
     let [daily, hourly] = [Memory::default(), Memory::default()];
     let add = |backups: &Memory| {
         note("text").push_into(&db).unwrap();
-        let add = || BackupSeries::new(&storage, backups.clone()).add().unwrap();
+        let add = || {
+            IncrementalBackups::new(&storage, backups.clone())
+                .add()
+                .unwrap()
+        };
         stored_by(backups, add).0
     };
     assert!(add(&daily) > 10_000);

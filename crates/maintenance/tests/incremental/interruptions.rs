@@ -11,7 +11,7 @@ use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{SchemaName, SerializedCollection};
 use bonsaidb_local::config::{Builder, KeyValuePersistence};
 use bonsaidb_local::{BackupLocation, Error, RestoreOptions, Storage};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use bonsaidb_testkit::disk::copy_folder;
 use bonsaidb_testkit::seeds::effort;
 
@@ -26,20 +26,20 @@ fn an_interrupted_backup_goes_on_and_halves_are_not_trusted() {
     let db = storage.create_database::<Office>("work", false).unwrap();
     push_long(&db, 1, 20);
     let backups = Memory::default();
-    let series = BackupSeries::new(&storage, backups.clone());
+    let repository = IncrementalBackups::new(&storage, backups.clone());
     let stored = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&stored);
     backups.set_hook(move |_| match count.fetch_add(1, Ordering::Relaxed) {
         0..8 => Ok(()),
         _ => Err(io::Error::other("the cable was pulled")),
     });
-    let error = series.add().unwrap_err();
+    let error = repository.add().unwrap_err();
     assert!(matches!(error, Error::Backup(_)), "{error}");
     assert!(
         error.to_string().contains("the cable was pulled"),
         "{error}"
     );
-    assert_eq!(series.list().unwrap(), []);
+    assert_eq!(repository.list().unwrap(), []);
     // The last one was half written, and one was overwritten by zeros.
     let before = {
         let mut objects = backups.objects.lock().unwrap();
@@ -58,16 +58,18 @@ fn an_interrupted_backup_goes_on_and_halves_are_not_trusted() {
         names.lock().unwrap().insert(name.to_owned());
         Ok(())
     });
-    series.add().unwrap();
+    repository.add().unwrap();
     backups.forget_hook();
     let after = backups.objects.lock().unwrap().clone();
     let changed = before
         .iter()
         .filter(|(path, object)| after[path] != **object);
     assert_eq!(changed.count(), 2);
-    assert_eq!(series.verify().unwrap(), []);
+    assert_eq!(repository.verify().unwrap(), []);
     let restored = open(&folder.path().join("restored"));
-    BackupSeries::new(&restored, backups).restore().unwrap();
+    IncrementalBackups::new(&restored, backups)
+        .restore()
+        .unwrap();
     assert_eq!(everything(&restored), everything(&storage));
 }
 
@@ -90,13 +92,17 @@ fn keys_that_were_not_written_before_a_crash_are_as_they_are_in_the_next_backup(
         }
         Ok(())
     });
-    BackupSeries::new(&storage, place.clone()).add().unwrap();
+    IncrementalBackups::new(&storage, place.clone())
+        .add()
+        .unwrap();
     place.forget_hook();
 
     let storage = open(&crashed);
-    BackupSeries::new(&storage, place.clone()).add().unwrap();
+    IncrementalBackups::new(&storage, place.clone())
+        .add()
+        .unwrap();
     let restored = open(&restored);
-    BackupSeries::new(&restored, place).restore().unwrap();
+    IncrementalBackups::new(&restored, place).restore().unwrap();
     assert_eq!(everything(&restored), everything(&storage));
 }
 
@@ -209,14 +215,14 @@ fn whatever_call_fails_all_backups_that_are_listed_are_whole() {
     let db = storage.create_database::<Office>("work", false).unwrap();
     for done in [Done::Nothing, Done::Half, Done::All] {
         let backups = folder.path().join(format!("{done:?}"));
-        let whole = BackupSeries::new(&storage, backups.clone());
+        let whole = IncrementalBackups::new(&storage, backups.clone());
         let mut failures = 0;
         loop {
             note("before").push_into(&db).unwrap();
             let number = whole.add().unwrap().number;
             note("after").push_into(&db).unwrap();
             let calls_left = Arc::new(AtomicUsize::new(failures));
-            let failing = BackupSeries::new(
+            let failing = IncrementalBackups::new(
                 &storage,
                 Failing {
                     folder: backups.clone(),
@@ -238,9 +244,9 @@ fn whatever_call_fails_all_backups_that_are_listed_are_whole() {
         assert!(failures > 10, "{failures}");
         let number = whole.add().unwrap().number;
         let restored = open(&folder.path().join(format!("restored-{done:?}")));
-        let series = BackupSeries::new(&restored, backups);
+        let repository = IncrementalBackups::new(&restored, backups);
         let options = RestoreOptions::default();
-        series.restore_backup(number, &options).unwrap();
+        repository.restore_backup(number, &options).unwrap();
         assert_eq!(everything(&restored), everything(&storage));
     }
 }

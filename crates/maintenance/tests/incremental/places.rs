@@ -3,15 +3,15 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 
 use super::office::open;
 use crate::backups::Memory;
 
 /// The path of an object of a series in a folder.
 pub fn path_of(backups: &Path, container: &str, name: &str) -> PathBuf {
-    let series = backups.join("bonsaidb.backups/series");
-    series.join(container).join(name)
+    let repository = backups.join("bonsaidb.backups/series");
+    repository.join(container).join(name)
 }
 
 /// A slow place, such as one far away, had the others wait.
@@ -20,10 +20,12 @@ fn a_backup_to_another_place_does_not_wait() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let slow = Memory::default();
-    let other = BackupSeries::new(&storage, folder.path().join("backups"));
+    let other = IncrementalBackups::new(&storage, folder.path().join("backups"));
     let meanwhile = other.clone();
     slow.set_hook(move |_| meanwhile.add().map(drop).map_err(io::Error::other));
-    BackupSeries::new(&storage, slow.clone()).add().unwrap();
+    IncrementalBackups::new(&storage, slow.clone())
+        .add()
+        .unwrap();
     assert!(!other.list().unwrap().is_empty());
 }
 
@@ -37,7 +39,9 @@ fn backups_are_for_their_owner_alone() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("storage"));
     let backups = folder.path().join("backups");
-    BackupSeries::new(&storage, backups.clone()).add().unwrap();
+    IncrementalBackups::new(&storage, backups.clone())
+        .add()
+        .unwrap();
     let mut paths = vec![backups];
     while let Some(path) = paths.pop() {
         let mode = fs::metadata(&path).unwrap().permissions().mode();

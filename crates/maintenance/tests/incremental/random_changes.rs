@@ -9,7 +9,7 @@ use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::Builder;
 use bonsaidb_local::{Database, RestoreOptions, Storage};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::seeds::with_seeds;
 
@@ -123,21 +123,23 @@ fn check_random_changes(seed: u64) {
             storage.close().unwrap();
             storage = open_again(random);
         }
-        let added = BackupSeries::new(&storage, backups.clone()).add().unwrap();
+        let added = IncrementalBackups::new(&storage, backups.clone())
+            .add()
+            .unwrap();
         expected.insert(added.number, everything(&storage));
     }
-    let series = BackupSeries::new(&storage, backups.clone());
-    assert_eq!(series.verify().unwrap(), []);
-    assert_eq!(series.list().unwrap().len(), expected.len());
-    series.keep_last(5).unwrap();
-    assert_eq!(series.verify().unwrap(), []);
-    let kept = series.list().unwrap();
+    let repository = IncrementalBackups::new(&storage, backups.clone());
+    assert_eq!(repository.verify().unwrap(), []);
+    assert_eq!(repository.list().unwrap().len(), expected.len());
+    repository.keep_last(5).unwrap();
+    assert_eq!(repository.verify().unwrap(), []);
+    let kept = repository.list().unwrap();
     assert_eq!(kept.len(), 5);
     for backup in kept.into_iter().map(Result::unwrap) {
         let restored = open(&folder.path().join(format!("restored-{}", backup.number)));
-        let series = BackupSeries::new(&restored, backups.clone());
+        let repository = IncrementalBackups::new(&restored, backups.clone());
         let options = RestoreOptions::default();
-        series.restore_backup(backup.number, &options).unwrap();
+        repository.restore_backup(backup.number, &options).unwrap();
         let number = backup.number;
         assert_eq!(
             everything(&restored),

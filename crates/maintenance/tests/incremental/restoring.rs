@@ -5,7 +5,7 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::{Collection, NamedCollection, Schema, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Error, RestoreOptions, Storage};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 use serde::{Deserialize, Serialize};
 
 use super::office::{Note, Office, Tag, open};
@@ -14,13 +14,16 @@ use super::office::{Note, Office, Tag, open};
 fn a_backup_that_is_not_there_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
-    let series = BackupSeries::new(&storage, folder.path().join("missing"));
-    assert_eq!(series.list().unwrap(), []);
-    assert!(matches!(series.restore().unwrap_err(), Error::NoBackup));
-    series.add().unwrap();
+    let repository = IncrementalBackups::new(&storage, folder.path().join("missing"));
+    assert_eq!(repository.list().unwrap(), []);
+    assert!(matches!(repository.restore().unwrap_err(), Error::NoBackup));
+    repository.add().unwrap();
     let single = storage.restore(&folder.path().join("missing"));
-    assert!(matches!(single, Err(Error::IsBackupSeries)), "{single:?}");
-    let missing = series.restore_backup(2, &RestoreOptions::default());
+    assert!(
+        matches!(single, Err(Error::IsIncrementalBackup)),
+        "{single:?}"
+    );
+    let missing = repository.restore_backup(2, &RestoreOptions::default());
     assert!(matches!(missing.unwrap_err(), Error::Backup(_)));
 }
 
@@ -40,10 +43,14 @@ fn documents_are_not_restored_under_keys_of_another_type() {
     let db = storage.create_database::<Office>("work", false).unwrap();
     Tag(1).insert_into("12345678", &db).unwrap();
     let backups = folder.path().join("backups");
-    BackupSeries::new(&storage, backups.clone()).add().unwrap();
+    IncrementalBackups::new(&storage, backups.clone())
+        .add()
+        .unwrap();
     let other = StorageConfiguration::new(folder.path().join("other"));
     let other = Storage::open(other.with_schema::<LaterOffice>().unwrap()).unwrap();
-    let error = BackupSeries::new(&other, backups).restore().unwrap_err();
+    let error = IncrementalBackups::new(&other, backups)
+        .restore()
+        .unwrap_err();
     assert!(matches!(error, Error::ChangedPrimaryKey { .. }), "{error}");
     assert_eq!(other.list_databases().unwrap().len(), 1);
 }
@@ -57,14 +64,16 @@ fn groups_of_users_come_back() {
         .push_into(&storage.admin())
         .unwrap();
     let backups = folder.path().join("backups");
-    let series = BackupSeries::new(&storage, backups.clone());
-    series.add().unwrap();
+    let repository = IncrementalBackups::new(&storage, backups.clone());
+    repository.add().unwrap();
     storage
         .add_permission_group_to_user(user, group.header.id)
         .unwrap();
-    series.add().unwrap();
+    repository.add().unwrap();
     let restored = open(&folder.path().join("other"));
-    BackupSeries::new(&restored, backups).restore().unwrap();
+    IncrementalBackups::new(&restored, backups)
+        .restore()
+        .unwrap();
     let user = User::load("mira", &restored.admin()).unwrap().unwrap();
     assert_eq!(user.contents.groups, [group.header.id]);
 }

@@ -6,7 +6,7 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::{Schema, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{RestoreOptions, Storage};
-use bonsaidb_maintenance::BackupSeries;
+use bonsaidb_maintenance::IncrementalBackups;
 
 use super::office::{Note, Office, Tag, note, open};
 
@@ -71,17 +71,19 @@ fn a_collection_that_the_schema_lacks_is_warned_of_once() {
     for id in ["a", "b"] {
         Tag(1).insert_into(&id.to_owned(), &db).unwrap();
     }
-    BackupSeries::new(&storage, path("whole")).add().unwrap();
+    IncrementalBackups::new(&storage, path("whole"))
+        .add()
+        .unwrap();
     storage.close().unwrap();
 
-    let series = BackupSeries::new(&without_tags("restored"), path("whole"));
-    let restore = || series.restore().unwrap();
+    let repository = IncrementalBackups::new(&without_tags("restored"), path("whole"));
+    let restore = || repository.restore().unwrap();
     assert_eq!(
         count_warnings(&["not restored", "work", "tags"], restore),
         1
     );
-    let series = BackupSeries::new(&without_tags("storage"), path("part"));
-    let add = || drop(series.add().unwrap());
+    let repository = IncrementalBackups::new(&without_tags("storage"), path("part"));
+    let add = || drop(repository.add().unwrap());
     assert_eq!(count_warnings(&["backup lacks", "work", "tags"], add), 1);
 }
 
@@ -94,10 +96,12 @@ fn restoring_one_shard_is_warned_of() {
     storage
         .create_sharded_database::<Tag>("tags", 2, false)
         .unwrap();
-    let backup = BackupSeries::new(&storage, path("backups")).add().unwrap();
-    let series = BackupSeries::new(&open(&path("restored")), path("backups"));
+    let backup = IncrementalBackups::new(&storage, path("backups"))
+        .add()
+        .unwrap();
+    let repository = IncrementalBackups::new(&open(&path("restored")), path("backups"));
     let options = RestoreOptions::default().only("tags_1of2");
-    let restore = || series.restore_backup(backup.number, &options).unwrap();
+    let restore = || repository.restore_backup(backup.number, &options).unwrap();
     assert_eq!(count_warnings(&["other shards", "tags"], restore), 1);
 }
 
@@ -116,8 +120,10 @@ fn a_later_transaction_in_an_older_backup_is_warned_of() {
     });
     let [ahead, behind] = [ahead, behind].map(|(name, storage)| {
         let backups = folder.path().join(format!("{name}-backups"));
-        BackupSeries::new(&storage, backups.clone()).add().unwrap();
-        BackupSeries::new(&restored, backups)
+        IncrementalBackups::new(&storage, backups.clone())
+            .add()
+            .unwrap();
+        IncrementalBackups::new(&restored, backups)
     });
     let options = RestoreOptions::default().only("work");
     let restore = || behind.restore_together(&[ahead], &options).unwrap();

@@ -12,71 +12,71 @@ use bonsaidb_engine::limits::Room;
 use bonsaidb_engine::progress::ProgressReporter;
 use bonsaidb_local::Error;
 use bonsaidb_local::config::BackupProgress;
-use bonsaidb_local::internal::{Missing, PAGE_BYTES, Source};
+use bonsaidb_local::internal::{Omissions, PAGE_BYTES, Source};
 use bonsaidb_store as store;
 
-use super::changed::Changed;
-use super::earlier::Earlier;
+use super::changed::ChangedKeys;
+use super::fallback::Fallback;
 use super::run::{Run, RunWriter, document_value};
 
 /// The number of changes between progress reports.
-const TOLD_EVERY: u64 = 10_000;
+const PROGRESS_INTERVAL: u64 = 10_000;
 
 /// A database that is being copied.
-pub(super) struct Copying<'a, 'b> {
+pub(super) struct Copier<'a, 'b> {
     source: &'a Source,
     /// The primary key layouts, by encoded collection name.
     collections: &'a BTreeMap<String, KeyLayout>,
     run: RunWriter<'a, 'b>,
-    earlier: Earlier<'b>,
-    missing: &'a mut Missing,
+    fallback: Fallback<'b>,
+    missing: &'a mut Omissions,
     reporter: ProgressReporter<BackupProgress>,
     copied: u64,
     /// The keys of damaged values, and whether all of them fit in memory.
-    damaged: Changed,
-    has_room: bool,
+    damaged: ChangedKeys,
+    fits: bool,
 }
 
 /// The result of copying a database.
-pub(super) struct Copied {
+pub(super) struct CopyResult {
     pub run: Option<Run>,
     /// The keys of damaged values, unless they are too many.
-    pub damaged: Option<Changed>,
+    pub damaged: Option<ChangedKeys>,
 }
 
-impl<'a, 'b> Copying<'a, 'b> {
+impl<'a, 'b> Copier<'a, 'b> {
     pub fn new(
         source: &'a Source,
         collections: &'a BTreeMap<String, KeyLayout>,
         run: RunWriter<'a, 'b>,
-        earlier: Earlier<'b>,
-        missing: &'a mut Missing,
+        fallback: Fallback<'b>,
+        missing: &'a mut Omissions,
         reporter: ProgressReporter<BackupProgress>,
     ) -> Self {
         Self {
             source,
             collections,
             run,
-            earlier,
+            fallback,
             missing,
             reporter,
             copied: 0,
-            damaged: Changed::new(source),
-            has_room: true,
+            damaged: ChangedKeys::new(source),
+            fits: true,
         }
     }
 
     /// Copies the current values of the changed keys, or everything.
-    pub fn copy(mut self, changed: Option<Changed>) -> Result<Copied, Error> {
+    pub fn copy(mut self, changed: Option<ChangedKeys>) -> Result<CopyResult, Error> {
         match changed {
             Some(changed) => self.copy_changed(changed)?,
             None => self.copy_all()?,
         }
-        self.tell(true);
+        self.report(true);
         let transaction = self.source.snapshot().sequence().as_u64();
-        Ok(Copied {
+        Ok(CopyResult {
             run: self.run.finish(transaction)?,
-            damaged: self.has_room.then_some(self.damaged),
+            damaged: self.fits.then_some(self.damaged),
         })
     }
 
@@ -100,28 +100,28 @@ impl<'a, 'b> Copying<'a, 'b> {
         collection: &CollectionName,
     ) -> Result<(), Error> {
         // The ids on a damaged page are unknown, so its documents cannot fall back one by one.
-        let mut pages = if self.earlier.has_any() {
+        let mut pages = if self.fallback.has_any() {
             self.source.known_documents(collection)?
         } else {
             self.source.documents(collection)?
         };
         while let Some(page) = pages.next(self.source.data(), Room::of(PAGE_BYTES))? {
             let mut damaged = page.damaged.into_iter().peekable();
-            for (place, document) in page.documents.iter().enumerate() {
-                while let Some(damaged) = damaged.next_if(|damaged| damaged.after <= place) {
-                    self.take_over(&key_of(container, &damaged.id), &damaged.error)?;
+            for (index, document) in page.documents.iter().enumerate() {
+                while let Some(damaged) = damaged.next_if(|damaged| damaged.after <= index) {
+                    self.carry_forward(&key_of(container, &damaged.id), &damaged.error)?;
                 }
                 let key = key_of(container, &document.header.id);
                 self.push(&key, Some(&document_value(document)))?;
             }
             for damaged in damaged {
-                self.take_over(&key_of(container, &damaged.id), &damaged.error)?;
+                self.carry_forward(&key_of(container, &damaged.id), &damaged.error)?;
             }
         }
         Ok(())
     }
 
-    fn copy_changed(&mut self, changed: Changed) -> Result<(), Error> {
+    fn copy_changed(&mut self, changed: ChangedKeys) -> Result<(), Error> {
         for key in changed.keys {
             let Some((container, id)) = split_key(&key) else {
                 continue;
@@ -148,22 +148,22 @@ impl<'a, 'b> Copying<'a, 'b> {
     ) -> Result<(), Error> {
         match value {
             Err(error @ Error::Store(store::Error::DamagedPage { .. }))
-                if self.earlier.has_any() =>
+                if self.fallback.has_any() =>
             {
                 Err(error)
             }
             Err(error) if error.is_damaged_value() || error.is_damaged_page() => {
-                self.take_over(key, &error)
+                self.carry_forward(key, &error)
             }
             value => self.push(key, value?.as_deref()),
         }
     }
 
     /// Copies the last backup's version of a damaged value.
-    fn take_over(&mut self, key: &[u8], why: &dyn Display) -> Result<(), Error> {
+    fn carry_forward(&mut self, key: &[u8], why: &dyn Display) -> Result<(), Error> {
         self.missing.add(why);
-        self.has_room &= self.damaged.add(key.to_vec());
-        match self.earlier.find(key, self.collections)? {
+        self.fits &= self.damaged.add(key.to_vec());
+        match self.fallback.find(key, self.collections)? {
             Some(State::Value(value)) => self.push(key, Some(&value)),
             Some(State::Nothing) => self.push(key, None),
             // A reused run may have it.
@@ -174,14 +174,14 @@ impl<'a, 'b> Copying<'a, 'b> {
     fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), Error> {
         self.run.push(key, value)?;
         self.copied += 1;
-        if self.copied.is_multiple_of(TOLD_EVERY) {
-            self.tell(false);
+        if self.copied.is_multiple_of(PROGRESS_INTERVAL) {
+            self.report(false);
             self.reporter.check()?;
         }
         Ok(())
     }
 
-    fn tell(&mut self, is_complete: bool) {
+    fn report(&mut self, is_complete: bool) {
         self.reporter.tell(BackupProgress::new(
             self.source.name().to_owned(),
             self.copied,

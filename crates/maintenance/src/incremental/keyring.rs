@@ -7,12 +7,12 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use bonsaidb_local::internal::{self, Objects, Vault};
+use bonsaidb_local::internal::{self, ObjectStore, Vault};
 use bonsaidb_local::{Error, Storage, StorageId};
 use bonsaidb_store::{DecryptError, MasterKeys};
 use zeroize::Zeroizing;
 
-use super::archive::{Damage, Name, at, name_of, numbers};
+use super::archive::{Damage, ObjectId, at, name_of, numbers};
 
 /// The container of the keys.
 const KEYS: &str = "keys";
@@ -23,10 +23,10 @@ const NAMES: &[u8] = b"names of objects";
 
 /// The keys that the vault could unwrap.
 #[derive(Default)]
-pub(super) struct Keys {
+pub(super) struct Keyring {
     opened: Option<MasterKeys>,
     /// The key for new objects.
-    last: Option<Last>,
+    last: Option<ActiveKey>,
     /// The errors of unreadable keys, by key number.
     unreadable: BTreeMap<u32, String>,
 }
@@ -34,15 +34,15 @@ pub(super) struct Keys {
 /// A key, and whether the current vault key of this storage opens it.
 type Key = (Zeroizing<[u8; KEY_BYTES]>, bool);
 
-struct Last {
+struct ActiveKey {
     number: u32,
     /// Keys the object ids, so that they reveal nothing about the contents.
     secret: Zeroizing<[u8; KEY_BYTES]>,
 }
 
-impl Keys {
+impl Keyring {
     /// Loads the keys that the storage's vault can unwrap.
-    pub fn open(objects: &dyn Objects, storage: &Storage) -> Result<Self, Error> {
+    pub fn open(objects: &dyn ObjectStore, storage: &Storage) -> Result<Self, Error> {
         let mut found = Self::default();
         let Some(vault) = internal::backup_vault(storage) else {
             return Ok(found);
@@ -65,7 +65,7 @@ impl Keys {
     /// Selects or creates the key for new objects, if the storage is encrypted and `is_plain` is false.
     pub fn prepare(
         &mut self,
-        objects: &dyn Objects,
+        objects: &dyn ObjectStore,
         storage: &Storage,
         is_plain: bool,
         backup: u32,
@@ -97,12 +97,12 @@ impl Keys {
             keys.add(number, key);
         }
         let secret = Zeroizing::new([NAMES, key].concat());
-        let secret = Zeroizing::new(Name::of(&secret).0);
-        self.last = Some(Last { number, secret });
+        let secret = Zeroizing::new(ObjectId::of(&secret).0);
+        self.last = Some(ActiveKey { number, secret });
     }
 
     /// Whether new objects are encrypted.
-    pub fn are_used(&self) -> bool {
+    pub fn is_active(&self) -> bool {
         self.last.is_some()
     }
 
@@ -112,11 +112,11 @@ impl Keys {
     }
 
     /// Returns the id of an object with this content.
-    pub fn name(&self, content: &[u8]) -> Name {
-        let name = Name::of(content);
+    pub fn name(&self, content: &[u8]) -> ObjectId {
+        let name = ObjectId::of(content);
         match &self.last {
             None => name,
-            Some(last) => Name::of(&[*last.secret, name.0].concat()),
+            Some(last) => ObjectId::of(&[*last.secret, name.0].concat()),
         }
     }
 
@@ -135,13 +135,13 @@ impl Keys {
                     Some(why) => Damage::UnreadableKey(name_of(number), why.clone()),
                     None => Damage::NoKey,
                 },
-                _ => Damage::Changed,
+                _ => Damage::Corrupt,
             })
     }
 }
 
 /// Loads a key, or returns `None` if the vault cannot unwrap it.
-fn read(objects: &dyn Objects, vault: &Vault, number: u32) -> Result<Option<Key>, Error> {
+fn read(objects: &dyn ObjectStore, vault: &Vault, number: u32) -> Result<Option<Key>, Error> {
     let object = objects.load(at(KEYS), &name_of(number))?;
     let Some((id, encrypted)) = object.split_first_chunk() else {
         return Ok(None);

@@ -8,21 +8,21 @@ use bonsaidb_local::Error;
 
 use super::archive::{Archive, Damage};
 use super::manifest::StoredDatabase;
-use super::run::{Merged, Row, Run};
+use super::run::{MergeReader, Row, Run};
 
 /// A forward-only cursor over the replaced runs.
-pub(super) struct Earlier<'a> {
+pub(super) struct Fallback<'a> {
     archive: Archive<'a>,
     runs: Vec<Run>,
     has_revisions: bool,
     /// Their primary key layouts, by encoded collection name.
     collections: BTreeMap<String, KeyLayout>,
     /// Opened by the first lookup.
-    merged: Option<Merged<'a>>,
+    merged: Option<MergeReader<'a>>,
     next: Option<Row>,
 }
 
-impl<'a> Earlier<'a> {
+impl<'a> Fallback<'a> {
     /// `last` must be an ancestor of the database. Its first `kept` runs are reused.
     pub fn new(archive: Archive<'a>, last: Option<&StoredDatabase>, kept: usize) -> Self {
         Self {
@@ -65,9 +65,11 @@ impl<'a> Earlier<'a> {
     fn advance(&mut self, key: &[u8]) -> Result<(), Error> {
         let merged = match &mut self.merged {
             Some(merged) => merged,
-            None => self
-                .merged
-                .insert(Merged::of(self.archive, &self.runs, self.has_revisions)?),
+            None => self.merged.insert(MergeReader::of(
+                self.archive,
+                &self.runs,
+                self.has_revisions,
+            )?),
         };
         while self.next.as_ref().is_none_or(|next| *next.0 < *key) {
             self.next = merged.next()?;

@@ -13,7 +13,7 @@ use std::io;
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
 use bonsaidb_core::schema::{Qualified, Schema, SchemaName};
 
-use super::location::{Container, Objects};
+use super::location::{Container, ObjectStore};
 use crate::Error;
 use crate::database_name::is_database_name;
 use crate::shards;
@@ -35,7 +35,7 @@ pub(super) struct Contents {
     /// Whether the objects are in the staging containers.
     pub is_staged: bool,
     /// Whether there is no list, as in a backup of BonsaiDb 0.5.
-    pub is_published: bool,
+    pub is_v05: bool,
 }
 
 /// Returns the name of a container, or of the one in which its objects are staged.
@@ -44,13 +44,13 @@ pub(super) fn container_name(name: &str, is_staged: bool) -> String {
 }
 
 /// The list object, stored under the admin database.
-pub(super) struct List<'a> {
-    objects: &'a dyn Objects,
+pub(super) struct DatabaseList<'a> {
+    objects: &'a dyn ObjectStore,
     schema: SchemaName,
 }
 
-impl<'a> List<'a> {
-    pub fn of(objects: &'a dyn Objects) -> Self {
+impl<'a> DatabaseList<'a> {
+    pub fn of(objects: &'a dyn ObjectStore) -> Self {
         let schema = Admin::schema_name();
         Self { objects, schema }
     }
@@ -87,11 +87,11 @@ impl<'a> List<'a> {
 
     /// Returns the databases of a backup.
     pub fn read(&self) -> Result<Contents, Error> {
-        let is_there = self.objects.stored(self.at())?.iter().any(|it| it == NAME);
-        if !is_there {
+        let exists = self.objects.stored(self.at())?.iter().any(|it| it == NAME);
+        if !exists {
             return Ok(Contents {
                 databases: self.find()?,
-                is_published: true,
+                is_v05: true,
                 ..Contents::default()
             });
         }
@@ -115,7 +115,7 @@ impl<'a> List<'a> {
             }
             _ => Ok(self.find().ok().map(|databases| Contents {
                 databases,
-                is_published: true,
+                is_v05: true,
                 ..Contents::default()
             })),
         }

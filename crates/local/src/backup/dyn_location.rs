@@ -4,17 +4,17 @@ use std::fmt::{self, Debug};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use super::location::{AnyBackupLocation, BackupLocation, Objects};
+use super::location::{AnyBackupLocation, BackupLocation, ObjectStore};
 use crate::Error;
 
 /// The S3 client is in a crate above this one.
-static S3: OnceLock<fn(&str, &str) -> BackupPlace> = OnceLock::new();
+static S3: OnceLock<fn(&str, &str) -> DynLocation> = OnceLock::new();
 
 /// A backup location of any type.
 #[derive(Clone)]
-pub struct BackupPlace(Arc<dyn AnyBackupLocation>);
+pub struct DynLocation(Arc<dyn AnyBackupLocation>);
 
-impl BackupPlace {
+impl DynLocation {
     /// Wraps a location.
     pub fn new(location: impl BackupLocation + 'static) -> Self {
         Self(Arc::new(location))
@@ -61,15 +61,15 @@ fn split(path: &Path) -> Option<(&str, &str)> {
         .or_else(|| text.starts_with("s3:").then_some(("", text)))
 }
 
-impl AnyBackupLocation for BackupPlace {
-    fn erased(&self) -> Box<dyn Objects + '_> {
+impl AnyBackupLocation for DynLocation {
+    fn erased(&self) -> Box<dyn ObjectStore + '_> {
         self.0.erased()
     }
 }
 
-impl Debug for BackupPlace {
+impl Debug for DynLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("BackupPlace")
+        f.debug_tuple("DynLocation")
             .field(&self.erased().identity())
             .finish()
     }
@@ -81,13 +81,13 @@ mod tests {
 
     #[test]
     fn a_url_is_never_taken_for_a_folder() {
-        assert!(BackupPlace::open(Path::new("backups/s3")).is_ok());
+        assert!(DynLocation::open(Path::new("backups/s3")).is_ok());
         for (url, reason) in [
             ("s3://bucket/daily", "`keystorage-s3`"),
             ("gs://bucket", "name a folder"),
             ("s3:/bucket", "name a folder"),
         ] {
-            let error = BackupPlace::open(Path::new(url)).unwrap_err().to_string();
+            let error = DynLocation::open(Path::new(url)).unwrap_err().to_string();
             assert!(error.contains(reason), "{error}");
         }
     }

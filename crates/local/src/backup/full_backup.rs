@@ -4,13 +4,13 @@ use bonsaidb_core::connection;
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_engine::limits::Room;
 
-use super::list::{List, Listed};
-use super::location::Objects;
-use super::missing::Missing;
-use super::published::{self, KEYS};
+use super::compat_v05::{self, KEYS};
+use super::database_list::{DatabaseList, Listed};
+use super::location::ObjectStore;
+use super::omissions::Omissions;
 use super::source::{PAGE_BYTES, Source};
+use crate::backup::database_list::{Contents, container_name};
 use crate::backup::lineage::{Lineage, epoch};
-use crate::backup::list::{Contents, container_name};
 use crate::backup::location::Container;
 use crate::backup::state;
 use crate::changeset::{Changeset, key_of};
@@ -18,17 +18,17 @@ use crate::config::{BackupProgress, ProgressReporter};
 use crate::{Error, Storage, shards};
 
 struct Writer<'a> {
-    objects: &'a dyn Objects,
+    objects: &'a dyn ObjectStore,
     reporter: ProgressReporter<BackupProgress>,
-    missing: Missing,
-    /// Whether objects go to the [staging](super::list) containers.
+    missing: Omissions,
+    /// Whether objects go to the [staging](super::database_list) containers.
     is_staged: bool,
 }
 
 /// Copies all databases of a storage to a location.
-pub(super) fn write(storage: &Storage, objects: &dyn Objects) -> Result<(), Error> {
+pub(super) fn write(storage: &Storage, objects: &dyn ObjectStore) -> Result<(), Error> {
     let (databases, _) = Source::list(storage)?;
-    let list = List::of(objects);
+    let list = DatabaseList::of(objects);
     let Some(earlier) = list.earlier()? else {
         list.begin()?;
         return write_all(storage, objects, &databases, false)?.check();
@@ -46,14 +46,14 @@ pub(super) fn write(storage: &Storage, objects: &dyn Objects) -> Result<(), Erro
 /// Copies the databases, and commits the copy by writing the list. Returns the skipped damage.
 fn write_all(
     storage: &Storage,
-    objects: &dyn Objects,
+    objects: &dyn ObjectStore,
     databases: &[connection::Database],
     is_staged: bool,
-) -> Result<Missing, Error> {
+) -> Result<Omissions, Error> {
     let mut writer = Writer {
         objects,
         reporter: storage.backup_reporter(),
-        missing: Missing::default(),
+        missing: Omissions::default(),
         is_staged,
     };
     let mut copied = Vec::<Listed>::new();
@@ -67,8 +67,8 @@ fn write_all(
         Ok(())
     })?;
     copied.sort_unstable();
-    List::of(objects).finish(&Contents {
-        is_published: false,
+    DatabaseList::of(objects).finish(&Contents {
+        is_v05: false,
         databases: copied,
         epoch: Some(epoch(storage)),
         id: Lineage::new_id(storage),
@@ -80,7 +80,7 @@ fn write_all(
 /// Removes the staged objects, if the location supports removal.
 fn remove_staged(
     storage: &Storage,
-    objects: &dyn Objects,
+    objects: &dyn ObjectStore,
     databases: &[Listed],
 ) -> Result<(), Error> {
     for (schema, database) in databases {
@@ -130,21 +130,21 @@ impl Writer<'_> {
                 }
                 entry => entry?,
             };
-            if let Some(name) = published::key_name(row) {
+            if let Some(name) = compat_v05::key_name(row) {
                 self.objects
-                    .store(keys, &name, &published::encode(entry)?)?;
+                    .store(keys, &name, &compat_v05::encode(entry)?)?;
                 copied += 1;
             }
             Ok(())
         })?;
         let is_kept = |name: &str| {
-            published::row_key(name).is_none_or(|row| {
+            compat_v05::row_key(name).is_none_or(|row| {
                 // Another name for the same key was written by 0.5.
-                source.has_key(&row) && published::key_name(&row).is_some_and(|own| own == name)
+                source.has_key(&row) && compat_v05::key_name(&row).is_some_and(|own| own == name)
             })
         };
         self.objects.retain(keys, &is_kept)?;
-        self.tell(source, copied, true);
+        self.report(source, copied, true);
         Ok(())
     }
 
@@ -162,7 +162,7 @@ impl Writer<'_> {
         let mut pages = source.documents(collection)?;
         while let Some(page) = pages.next(source.data(), Room::of(PAGE_BYTES))? {
             for document in page.documents {
-                match published::document_name(layout, &document.header.id) {
+                match compat_v05::document_name(layout, &document.header.id) {
                     Ok(name) => {
                         self.objects.store(container, &name, &document.contents)?;
                         if let number @ 1.. = document.header.revision.id {
@@ -183,19 +183,19 @@ impl Writer<'_> {
             for damaged in page.damaged {
                 self.missing.add(&damaged.error);
             }
-            self.tell(source, *copied, false);
+            self.report(source, *copied, false);
             self.reporter.check()?;
         }
         let is_kept = |name: &str| {
-            published::document_id(layout, name).is_none_or(|id| {
-                let own = published::document_name(layout, &id);
+            compat_v05::document_id(layout, name).is_none_or(|id| {
+                let own = compat_v05::document_name(layout, &id);
                 source.has(collection, &id) && own.is_ok_and(|own| own == name)
             })
         };
         self.objects.retain(container, &is_kept)
     }
 
-    fn tell(&mut self, source: &Source, copied: u64, is_complete: bool) {
+    fn report(&mut self, source: &Source, copied: u64, is_complete: bool) {
         if self.is_staged {
             return;
         }

@@ -6,9 +6,9 @@ use crate::Error;
 
 /// The number of skipped documents, entries and databases, and the reason for the first.
 #[derive(Debug, Default)]
-pub struct Missing(Option<(u64, String)>);
+pub struct Omissions(Option<(u64, String)>);
 
-impl Missing {
+impl Omissions {
     pub fn add(&mut self, error: &dyn Display) {
         self.0.get_or_insert_with(|| (0, error.to_string())).0 += 1;
     }

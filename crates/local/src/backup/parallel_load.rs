@@ -4,21 +4,21 @@ use std::sync::Mutex;
 use std::sync::mpsc::{self, SyncSender};
 use std::thread;
 
-use super::location::{Container, Objects};
+use super::location::{Container, ObjectStore};
 use crate::Error;
 use crate::sync::lock;
 
 /// The number of objects in flight and in memory.
-const AT_ONCE: usize = 32;
+const CONCURRENCY: usize = 32;
 
 /// Calls `take` with the index of each name and its object, roughly in order.
 pub(super) fn load_all(
-    objects: &dyn Objects,
+    objects: &dyn ObjectStore,
     at: Container<'_>,
     names: &[&str],
     take: &mut dyn FnMut(usize, Vec<u8>) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    let threads = names.len().min(AT_ONCE);
+    let threads = names.len().min(CONCURRENCY);
     let names = Mutex::new(names.iter().enumerate());
     let next = || lock(&names).next();
     let load = |loaded: SyncSender<_>| {

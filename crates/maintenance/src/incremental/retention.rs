@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use bonsaidb_local::Error;
 
 use super::UnreadableBackup;
-use super::archive::{Archive, Name};
+use super::archive::{Archive, ObjectId};
 use super::manifest::Manifest;
 
 /// Retains backups from the newest on, until `count` are readable. Returns the unreadable ones among them.
@@ -38,7 +38,11 @@ pub(super) fn keep_last(
 }
 
 /// Adds the ids of all objects that a backup references.
-fn add_needed(archive: Archive<'_>, number: u32, needed: &mut HashSet<Name>) -> Result<(), Error> {
+fn add_needed(
+    archive: Archive<'_>,
+    number: u32,
+    needed: &mut HashSet<ObjectId>,
+) -> Result<(), Error> {
     needed.insert(archive.manifest(number)?);
     for run in Manifest::load(archive, number)?.runs() {
         if !needed.contains(&run.list) {

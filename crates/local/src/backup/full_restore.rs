@@ -7,46 +7,44 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::upgrade::Upgrade;
 use bonsaidb_core::schema::{CollectionName, Qualified, SchemaName, Schematic};
 
+use super::compat_v05::{self, KEYS};
+use super::database_list::{Contents, DatabaseList, container_name};
 use super::lineage::Lineage;
-use super::list::{Contents, List, container_name};
-use super::loading::load_all;
-use super::location::{Container, Objects};
-use super::published::{self, KEYS};
-use super::restore::{Filling, RestoreOptions, Stored, restore_all};
+use super::location::{Container, ObjectStore};
+use super::parallel_load::load_all;
+use super::restore::{RestoreOptions, RestoreSource, RestoreWriter, restore_all};
 use super::state::{self, State};
 use crate::changeset::key_of;
 use crate::{Error, Storage};
 
 /// The number of objects that an upgrade buffers, to process them in order.
-const UPGRADED_AT_ONCE: usize = 256;
+const UPGRADE_BATCH: usize = 256;
 
 /// Restores the full backup in a location.
 pub(super) fn restore(
     storage: &Storage,
-    objects: &dyn Objects,
+    objects: &dyn ObjectStore,
     options: &RestoreOptions,
 ) -> Result<(), Error> {
-    let backup = List::of(objects).read()?;
+    let backup = DatabaseList::of(objects).read()?;
     if backup
         .databases
         .iter()
         .any(|(schema, _)| *schema == SchemaName::new("bonsaidb", "backups"))
     {
-        return Err(Error::IsBackupSeries);
+        return Err(Error::IsIncrementalBackup);
     }
     let Contents {
-        is_staged,
-        is_published,
-        ..
+        is_staged, is_v05, ..
     } = backup;
     let databases = backup
         .databases
         .iter()
         .cloned()
         .filter_map(|(schema, name)| {
-            Some(Stored {
+            Some(RestoreSource {
                 is_encrypted: false,
-                schema: present_schema(storage, &schema)?,
+                schema: current_schema(storage, &schema)?,
                 contents: (schema, name.clone()),
                 name,
             })
@@ -55,17 +53,17 @@ pub(super) fn restore(
         storage,
         databases.collect(),
         options,
-        |(schema, name), filling| {
-            let schematic = &filling.schematic();
-            Objectwise {
+        |(schema, name), writer| {
+            let schematic = &writer.schematic();
+            DatabaseReader {
                 objects,
                 schematic,
                 schema,
                 name,
                 is_staged,
-                is_published,
+                is_v05,
             }
-            .give_to(filling)
+            .restore_into(writer)
         },
     )?;
     if options.only.is_empty() {
@@ -76,7 +74,7 @@ pub(super) fn restore(
 
 /// Maps a schema name of the backup to the current one. The server database of 0.5 has another name, and is skipped
 /// unless a server restores it.
-fn present_schema(storage: &Storage, schema: &SchemaName) -> Option<SchemaName> {
+fn current_schema(storage: &Storage, schema: &SchemaName) -> Option<SchemaName> {
     if *schema != SchemaName::new("khonsulabs", "hosted") {
         return Some(schema.clone());
     }
@@ -91,33 +89,28 @@ fn present_schema(storage: &Storage, schema: &SchemaName) -> Option<SchemaName> 
 }
 
 /// The reader of one database in a full backup.
-struct Objectwise<'a> {
-    objects: &'a dyn Objects,
+struct DatabaseReader<'a> {
+    objects: &'a dyn ObjectStore,
     schematic: &'a Schematic,
     /// The schema and name in the backup.
     schema: &'a SchemaName,
     name: &'a str,
     is_staged: bool,
-    is_published: bool,
+    is_v05: bool,
 }
 
-impl Objectwise<'_> {
-    fn give_to(&self, filling: &mut Filling<'_>) -> Result<(), Error> {
+impl DatabaseReader<'_> {
+    fn restore_into(&self, writer: &mut RestoreWriter<'_>) -> Result<(), Error> {
         let State {
             counters,
             revisions,
         } = self.state()?;
-        filling.add_counters(&counters);
+        writer.add_counters(&counters);
         let mut upgraded = Vec::new();
-        for begin in self
-            .schematic
-            .upgrades()
-            .iter()
-            .filter(|_| self.is_published)
-        {
+        for begin in self.schematic.upgrades().iter().filter(|_| self.is_v05) {
             let upgrade = begin();
             upgraded.extend(upgrade.sources());
-            self.upgrade(upgrade, filling)?;
+            self.upgrade(upgrade, writer)?;
         }
         for collection in self
             .schematic
@@ -136,7 +129,7 @@ impl Objectwise<'_> {
                 &mut |index, contents| {
                     let (id, name) = &documents[index];
                     let revision = revisions.get(&key_of(&encoded, name.as_bytes()));
-                    filling.add(
+                    writer.add(
                         collection,
                         id.clone(),
                         revision.copied().unwrap_or(0),
@@ -148,7 +141,7 @@ impl Objectwise<'_> {
         let container = container_name(KEYS, self.is_staged);
         let at = self.container(&container);
         let keys = self.objects.stored(at)?.into_iter();
-        let keys = keys.filter_map(|name| Some((published::row_key(&name)?, name)));
+        let keys = keys.filter_map(|name| Some((compat_v05::row_key(&name)?, name)));
         let keys = keys.collect::<Vec<_>>();
         let names = keys.iter().map(|(_, name)| name.as_str());
         load_all(
@@ -157,8 +150,8 @@ impl Objectwise<'_> {
             &names.collect::<Vec<_>>(),
             &mut |index, object| {
                 let (row, name) = &keys[index];
-                let entry = published::decode(&object).map_err(|error| at.error(name, error))?;
-                filling.add_key(row, entry)
+                let entry = compat_v05::decode(&object).map_err(|error| at.error(name, error))?;
+                writer.add_key(row, entry)
             },
         )
     }
@@ -166,7 +159,7 @@ impl Objectwise<'_> {
     fn upgrade(
         &self,
         mut upgrade: Box<dyn Upgrade>,
-        filling: &mut Filling<'_>,
+        writer: &mut RestoreWriter<'_>,
     ) -> Result<(), Error> {
         for source in upgrade.sources() {
             let container = source.encoded();
@@ -174,7 +167,7 @@ impl Objectwise<'_> {
             let names = self.objects.stored(at)?.into_iter();
             let documents = names.filter_map(|name| Some((name.parse::<DocumentId>().ok()?, name)));
             let documents = Vec::from_iter(documents.collect::<BTreeMap<_, _>>());
-            for chunk in documents.chunks(UPGRADED_AT_ONCE) {
+            for chunk in documents.chunks(UPGRADE_BATCH) {
                 let names = chunk
                     .iter()
                     .map(|(_, name)| name.as_str())
@@ -189,7 +182,7 @@ impl Objectwise<'_> {
                         .document(&source, id.clone(), contents)
                         .map_err(|error| at.error(name, error))?;
                     for (collection, id, contents) in upgraded {
-                        filling.add(&collection, id, 0, contents)?;
+                        writer.add(&collection, id, 0, contents)?;
                     }
                 }
             }
@@ -197,7 +190,7 @@ impl Objectwise<'_> {
         upgrade
             .finish()
             .into_iter()
-            .try_for_each(|(collection, id, contents)| filling.add(&collection, id, 0, contents))
+            .try_for_each(|(collection, id, contents)| writer.add(&collection, id, 0, contents))
     }
 
     fn state(&self) -> Result<State, Error> {
@@ -242,7 +235,7 @@ impl Objectwise<'_> {
         };
         let names = self.objects.stored(self.container(container))?.into_iter();
         let documents =
-            names.filter_map(|name| Some((published::document_id(layout, &name)?, name)));
+            names.filter_map(|name| Some((compat_v05::document_id(layout, &name)?, name)));
         let mut documents = documents.collect::<Vec<_>>();
         documents.sort_unstable();
         Ok(documents)

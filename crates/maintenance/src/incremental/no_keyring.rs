@@ -1,23 +1,23 @@
 //! The no-op keyring of builds without the feature `encryption`.
 
-use bonsaidb_local::internal::{self, Objects};
+use bonsaidb_local::internal::{self, ObjectStore};
 use bonsaidb_local::{Error, Storage};
 
-use super::archive::{Damage, Name};
+use super::archive::{Damage, ObjectId};
 
 #[derive(Default)]
-pub(super) struct Keys;
+pub(super) struct Keyring;
 
 #[allow(clippy::unused_self, clippy::unnecessary_wraps)] // mirrors the real keyring
-impl Keys {
-    pub fn open(_: &dyn Objects, _: &Storage) -> Result<Self, Error> {
+impl Keyring {
+    pub fn open(_: &dyn ObjectStore, _: &Storage) -> Result<Self, Error> {
         Ok(Self)
     }
 
     /// Refuses to write plaintext if only `bonsaidb-local` has the feature.
     pub fn prepare(
         &mut self,
-        _: &dyn Objects,
+        _: &dyn ObjectStore,
         storage: &Storage,
         is_plain: bool,
         _: u32,
@@ -29,7 +29,7 @@ impl Keys {
         Ok(())
     }
 
-    pub fn are_used(&self) -> bool {
+    pub fn is_active(&self) -> bool {
         false
     }
 
@@ -37,8 +37,8 @@ impl Keys {
         None
     }
 
-    pub fn name(&self, content: &[u8]) -> Name {
-        Name::of(content)
+    pub fn name(&self, content: &[u8]) -> ObjectId {
+        ObjectId::of(content)
     }
 
     pub fn encrypt(&self, _: &[u8], _: &mut Vec<u8>, _: usize) {}
