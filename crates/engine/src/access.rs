@@ -291,12 +291,12 @@ mod tests {
         }
     }
 
-    /// Documents can be deleted before a unique view is built, since those that break it have to be. A view
-    /// that was built before such a deletion was durable had entries of documents that were gone.
+    /// Regression: a unique view was built while deletions were admitted but not yet durable, and indexed the deleted
+    /// documents.
     #[test]
     fn a_strict_view_has_nothing_of_documents_whose_deletion_is_on_its_way() {
         let db = TestDatabase::open::<Former>();
-        // With ids so long that the two deletions are not written together.
+        // The ids are so long that the two deletions need separate group commits.
         let mut ids = vec!["a".to_owned(), "b".to_owned()];
         ids.extend((0..20).map(|number| format!("c{number:060000}")));
         for (number, id) in (0..).zip(&ids) {

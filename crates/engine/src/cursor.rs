@@ -106,7 +106,7 @@ impl Source {
     }
 }
 
-/// Returns the next mappings of a query, and their documents, as many as there is room for, also those that are damaged.
+/// Returns the next page of mappings with their documents, including damaged ones.
 fn mappings_with_documents(
     engine: &Arc<Engine>,
     view: &ViewIndex,
@@ -130,8 +130,7 @@ fn mappings_with_documents(
         let Some(length) = length else {
             return Ok(None);
         };
-        // The first document is not counted: however long it is, the mappings of it that follow shall not
-        // need a page each, with the document.
+        // The first document is free, so that each mapping of a large document does not need its own page.
         let counts = !is_endless && counted.insert(id.clone()) && counted.len() > 1;
         Ok(Some(if counts { length } else { 0 }))
     })?;
@@ -157,7 +156,7 @@ fn mappings_with_documents(
     Ok(Page { mappings, ..page })
 }
 
-/// Returns the length of a mapping's document, or `None` if that has changed so that the mapping is not its own.
+/// Returns the size of a mapping's document, or `None` if the document no longer emits the mapping.
 fn source_bytes(
     engine: &Arc<Engine>,
     view: &ViewIndex,

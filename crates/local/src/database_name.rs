@@ -3,10 +3,11 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSession;
 
-/// A file with a line for each database that a node has no part in. So a stopped node tells those from databases whose files are lost.
+/// The file that lists the databases without a replica on this node. It lets a stopped node distinguish them from lost
+/// files.
 pub const ELSEWHERE_FILE: &str = "_elsewhere";
 
-/// What else is, or is going to be, in the folder of a storage.
+/// The names of other files in a storage's folder.
 const RESERVED_NAMES: [&str; 11] = [
     ELSEWHERE_FILE,
     "_cluster",
@@ -21,13 +22,12 @@ const RESERVED_NAMES: [&str; 11] = [
     "_control",
 ];
 
-/// What permissions call other things than databases. A session that may do everything to a database which it names
-/// itself could do it to all users, for example.
+/// The permission resources that are not databases. Permissions on a database of such a name would also cover, for
+/// example, all users.
 const RESOURCES: [&str; 4] = ["user", "role", "authentication-token", "vault"];
 
-/// The first character an ASCII letter, a digit or `_`; the others ASCII letters, digits, `.` or
-/// `-`; and nothing else in the folder of the storage has the name, in upper or lower case: some
-/// file systems do not tell them apart.
+/// Whether a name is valid: an ASCII letter, digit or `_`, followed by letters, digits, `.` or `-`. Reserved names are
+/// refused in any case, because file systems may ignore it.
 pub(crate) fn is_database_name(name: &str) -> bool {
     let is = |reserved: &&str| reserved.eq_ignore_ascii_case(name);
     if RESERVED_NAMES.iter().any(is) {

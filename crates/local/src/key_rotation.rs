@@ -1,4 +1,4 @@
-//! Changing the keys that a storage is encrypted with.
+//! The rotation of a storage's vault key and master key.
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::HasSession;
@@ -24,21 +24,22 @@ impl Storage {
         Ok(self.vault()?.change_vault_key()?)
     }
 
-    /// Makes another master key, and has everything that is encrypted need it in the place of the former ones, which are
-    /// forgotten. Writes a few sectors of each database, and what is in the log to the files of the databases.
+    /// Rotates the master key: rewraps all file keys with a new one, and deletes the old ones. It checkpoints the WAL,
+    /// and rewrites a few sectors of each database.
     ///
-    /// Data is encrypted with keys of its own, which this does not change: [compact](bonsaidb_core::connection::Connection::compact) the
-    /// databases for that.
+    /// The file keys stay the same; [compact](bonsaidb_core::connection::Connection::compact) a database to change its
+    /// key.
     ///
     /// # Errors
     ///
-    /// Those of [`change_vault_key`](Self::change_vault_key), and [`Error::Store`]. What was done stays so: call it again to finish.
+    /// Those of [`change_vault_key`](Self::change_vault_key), and [`Error::Store`]. Call it again to finish an
+    /// interrupted rotation.
     pub fn change_master_key(&self) -> Result<(), Error> {
         self.vault()?
             .change_master_key(self.store(), || self.commit_journals())
     }
 
-    /// Commits the keys of all journals, whose records may need a former master key.
+    /// Flushes and removes all key-value journals, whose records may need an old master key.
     fn commit_journals(&self) -> Result<(), Error> {
         for name in self.store().journaled() {
             let data = match self.unrestricted().named(&name) {

@@ -1,11 +1,10 @@
-//! BonsaiDb on one machine: storages in a folder, databases in a storage, documents and views in
-//! a database.
+//! The embedded BonsaiDb: a storage in a folder, with its databases and accounts.
 //!
-//! [`Storage`] opens a folder; [`Database`] is a [`Connection`](bonsaidb_core::connection::Connection).
-//! Their async twins, [`AsyncStorage`] and [`AsyncDatabase`], run the same code on the blocking
-//! threads of a Tokio runtime.
+//! [`Storage`] opens a folder, and [`Database`] is a [`Connection`](bonsaidb_core::connection::Connection).
+//! [`AsyncStorage`] and [`AsyncDatabase`] are their forms for a Tokio runtime.
 //!
-//! This crate knows nothing of networks; how bytes become durable is `bonsaidb-store`'s business.
+//! This crate has the handles, the catalog, authentication, authorization and the vault. `bonsaidb-engine` executes the
+//! requests.
 
 // A feature gates its entry points. The compiler generates no code for what only they reach.
 #![cfg_attr(
@@ -74,7 +73,7 @@ pub use backup::{BackupLocation, RestoreOptions};
 pub use bonsaidb_core as core;
 /// Reports the progress of one backup, restore, verification or compaction, and can cancel it.
 ///
-/// [Listeners](crate::config::Builder::on_backup_progress) of a storage are told of all of them.
+/// [Listeners](crate::config::Builder::on_backup_progress) receive the progress of all such calls on a storage.
 ///
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {

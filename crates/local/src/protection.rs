@@ -1,22 +1,22 @@
-//! Which collections and databases are to be encrypted, and whether that can be done.
+//! The policy that decides which databases are encrypted.
 
 use bonsaidb_core::document::KeyId;
 use bonsaidb_core::schema::Schematic;
 
-/// Which databases of a storage are encrypted.
+/// The encrypted databases of a storage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(not(feature = "encryption"), allow(dead_code))]
 pub enum Protection {
     /// None: there is no disk to protect, or this build has no encryption.
     Nowhere,
-    /// Those with a collection that asks for it.
+    /// Those with a collection that requires it.
     WhereAsked,
     /// All of them.
     Everywhere,
 }
 
 impl Protection {
-    /// Whether a database with this schema is to be encrypted.
+    /// Whether a database with this schema must be encrypted.
     pub fn is_for(self, schematic: &Schematic) -> bool {
         let mut keys = schematic
             .collections()

@@ -1,7 +1,7 @@
 //! The counters and gauges of a storage, for metrics.
 //!
-//! Counting takes no lock and no memory. Asking for it costs little enough to be done every few seconds: databases that are not in
-//! use stay closed, and of views it is counted up to a limit how far behind they are.
+//! They are cheap enough to scrape every few seconds: idle databases stay closed, and the lag of views is counted only
+//! up to a limit.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -16,41 +16,41 @@ pub use crate::auth::Logins;
 use crate::sync::lock;
 use crate::{Error, Storage};
 
-/// What a storage has counted since it was opened, and what it takes now.
+/// The counters of a storage since it was opened, and its current sizes.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Statistics {
-    /// Whether it can be used.
+    /// The health of the storage.
     pub health: Health,
-    /// How long transactions took, from when they were planned until they were durable.
+    /// The commit latency, from the end of planning until durability.
     pub commits: Durations,
-    /// How long it took each time to make the log durable. Many transactions may share one.
+    /// The latency of WAL syncs. A group commit shares one among many transactions.
     pub log_syncs: Durations,
-    /// How long the files of the log are.
+    /// The size of the WAL, in bytes.
     pub log_bytes: u64,
-    /// How many messages were dropped because subscribers did not take them in time.
+    /// The number of pub/sub messages dropped because a subscriber's queue overflowed.
     pub messages_lost: u64,
     /// The logins with a password or a token.
     pub logins: Logins,
-    /// When the last backup was complete, since the storage was opened.
+    /// The time of the last known complete backup.
     pub last_backup: Option<SystemTime>,
     /// All databases, by name.
     pub databases: Vec<DatabaseStatistics>,
 }
 
-/// What was counted of one database, and what it takes.
+/// The counters and sizes of one database.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct DatabaseStatistics {
     /// The name.
     pub name: String,
-    /// How many transactions were committed.
+    /// The number of committed transactions.
     pub commits: u64,
-    /// How often a transaction met the change of another one: it failed with `DocumentConflict`, or was planned again.
+    /// The number of write conflicts: `DocumentConflict` errors and internal retries.
     pub conflicts: u64,
-    /// How long its file is. What was written last may be in the log alone.
+    /// The size of its file in bytes, without writes that are only in the WAL.
     pub file_bytes: u64,
-    /// How much memory is taken by what is not in its file yet.
+    /// The size of its memtables, in bytes.
     pub memtable_bytes: u64,
     /// Whether it refuses all transactions until the storage is opened again, because its file could not be written.
     pub has_failed: bool,
@@ -59,7 +59,7 @@ pub struct DatabaseStatistics {
 }
 
 impl Storage {
-    /// Returns whether the storage can be used. Costs next to nothing, and needs no permission.
+    /// Returns the health of the storage. It is cheap, and needs no permission.
     ///
     /// # Errors
     ///
@@ -68,7 +68,7 @@ impl Storage {
         Ok(self.store().health()?)
     }
 
-    /// Returns what was counted since the storage was opened, and what it takes now.
+    /// Returns the counters since the storage was opened, and its current sizes.
     ///
     /// ```
     /// # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -124,7 +124,7 @@ impl Storage {
         })
     }
 
-    /// Returns how many logins came to what since the storage was opened.
+    /// Returns the numbers of logins since the storage was opened.
     #[must_use]
     pub fn logins(&self) -> Logins {
         *lock(&self.state.auth.logins)
@@ -136,8 +136,8 @@ impl Storage {
         lock(&self.state.auth.logins).refused += 1;
     }
 
-    /// Takes note that there is a complete backup, made at this time.
-    #[doc(hidden)] // for servers, which find those of earlier processes
+    /// Records the time of a complete backup.
+    #[doc(hidden)] // for servers, which find the backups of earlier processes
     #[cfg(feature = "backup")]
     pub fn note_backup(&self, made_at: SystemTime) {
         let since = made_at.duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -64,7 +64,7 @@ impl StorageId {
     }
 }
 
-/// Writes an id into the file, which is locked: another file must not take its place.
+/// Writes the id in place, because replacing the file would lose its lock.
 fn write(file: &Path, id: u64) -> io::Result<()> {
     let mut file = OpenOptions::new()
         .write(true)

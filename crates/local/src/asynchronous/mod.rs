@@ -157,7 +157,7 @@ impl AsyncStorage {
         offload(&self.runtime, move || storage.health()).await
     }
 
-    /// Returns what was counted since the storage was opened. See [`Storage::statistics`].
+    /// Returns the counters and sizes. See [`Storage::statistics`].
     ///
     /// # Errors
     ///
@@ -287,8 +287,8 @@ impl AsyncDatabase {
         offload(&self.runtime, move || database.unreadable_documents()).await
     }
 
-    /// Returns what receives something when keys have changed, or the database is gone, for servers. What is read
-    /// after this call has all changes that it does not tell of.
+    /// Returns a receiver that fires at the next key-value change, or when the database closes. Subscribe first and
+    /// then read, to miss no change.
     #[doc(hidden)]
     #[must_use]
     pub fn next_key_change(&self) -> Receiver<()> {
@@ -342,7 +342,7 @@ impl AsyncDatabase {
     }
 }
 
-/// The ways between a handle and its async form.
+/// The conversions between a handle and its async form.
 macro_rules! conversions {
     ($blocking:ident, $asynchronous:ident, $field:ident) => {
         impl $blocking {

@@ -1,4 +1,4 @@
-//! Users, and what they are members of.
+//! Account management: users, their groups and roles, and assumed identities.
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
@@ -18,10 +18,10 @@ use super::sessions::SessionHandle;
 use super::{Auth, Proof};
 use crate::host::Host;
 
-/// How long a chain of assumed identities may be. Each link is checked whenever accounts change.
+/// The longest chain of assumed identities. Each link is rechecked whenever accounts change.
 const ASSUMED_MAX: usize = 16;
 
-/// A user, group or role that was named.
+/// A user, group or role, by name or id.
 type Reference<'a> = NamedReference<'a, u64>;
 
 /// The accounts of a storage, and the caller that uses them.
@@ -132,7 +132,7 @@ impl<H: Host> Accounts<'_, H> {
             .begin(SessionAuthentication::Identity(identity.into()), proof)?)
     }
 
-    /// Fails unless the handle may do what an operation needs.
+    /// Fails unless the caller has these permissions.
     pub fn check_needs(&self, needs: Needs<'_>) -> Result<(), core::Error> {
         match needs {
             Needs::User(action, user) if self.session().is_some() => {
@@ -143,7 +143,8 @@ impl<H: Host> Accounts<'_, H> {
         }
     }
 
-    /// Checks an action on a user or role. A refusal names it as the caller did, so it does not tell whether it exists.
+    /// Checks an action on a user or role. The error repeats the caller's reference, so it does not reveal whether the
+    /// target exists.
     pub fn check_on(
         &self,
         resource: &ResourceName<'_>,
@@ -177,7 +178,7 @@ impl<H: Host> Accounts<'_, H> {
         Ok(found.ok_or(core::Error::UserNotFound)?.header.id)
     }
 
-    /// Changes a user; what stays as it was is not stored again.
+    /// Modifies a user, and writes it only if it has changed.
     pub fn modify_user(
         &self,
         id: u64,

@@ -16,20 +16,20 @@ use bonsaidb_core::schema::SerializedCollection;
 use super::Proof;
 use crate::Error;
 
-/// The groups of an identity. They are equal if the same groups are as they were.
+/// The permission groups of an identity. Equality compares their ids and revisions.
 #[derive(Debug, Default)]
 pub struct Grants {
-    /// None if the user or role is not there any more, or what proved it does not count.
+    /// `None` if the identity is deleted, or its proof is revoked.
     groups: Option<Vec<CollectionDocument<PermissionGroup>>>,
 }
 
 impl Grants {
-    /// Whether the identity is gone, or its proof does not count.
+    /// Whether the identity is deleted, or its proof is revoked.
     pub const fn are_revoked(&self) -> bool {
         self.groups.is_none()
     }
 
-    /// What the identity may do: nothing at all when it is not there any more.
+    /// Returns the granted permissions merged with `additional`, or none after a revocation.
     pub fn permissions(&self, besides: &Permissions) -> Permissions {
         let Some(groups) = &self.groups else {
             return Permissions::default();
@@ -55,7 +55,7 @@ impl PartialEq for Grants {
     }
 }
 
-/// Reads what the identity of a session is granted: nothing, if its proof does not count any more.
+/// Reads the grants of a session's identity, after checking its proof.
 pub fn grants_of(
     admin: &impl Connection,
     baseline: &Permissions,

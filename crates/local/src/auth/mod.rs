@@ -31,14 +31,14 @@ impl Drop for Auth {
     }
 }
 
-/// How many logins came to what.
+/// The numbers of logins, by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Logins {
-    /// Those that began a session.
+    /// Logins that started a session.
     pub ok: u64,
-    /// Those with wrong credentials, without the permission, or after too many attempts.
+    /// Logins refused for wrong credentials, a missing permission, or the rate limit.
     pub refused: u64,
-    /// Those that the storage could not check.
+    /// Logins that failed with another error.
     pub failed: u64,
 }

@@ -9,7 +9,7 @@ use bonsaidb_core::document::Revision;
 use bonsaidb_core::schema::SerializedCollection;
 use serde::{Deserialize, Serialize};
 
-/// The token or the password that a session depends on, if any. It tells neither, so servers may store it.
+/// The token or password that a session depends on, if any. It holds only fingerprints, so servers may store it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Proof {
     /// The id of a token.
@@ -17,11 +17,11 @@ pub struct Proof {
     /// The fingerprint of its verifier.
     #[serde(default)]
     verifier: u128,
-    /// When it expires, since 1970.
+    /// The expiry of the token, since the Unix epoch.
     #[serde(default)]
     pub(crate) expiry: Option<Duration>,
     password: Option<Password>,
-    /// The identities that have led to this session: each has assumed the next one, and has to stay allowed to.
+    /// The chain of identities that led to this session. Each must remain allowed to assume the next.
     #[serde(default)]
     pub(crate) assumed_by: Vec<IdentityId>,
 }
@@ -29,9 +29,9 @@ pub struct Proof {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Password {
     user: u64,
-    /// What stands for the hash that the user had.
+    /// The fingerprint of the password hash at login.
     hash: u128,
-    /// The same for the hash that the session itself puts in its place.
+    /// The fingerprint of a replacement that this session has set.
     next: u128,
 }
 
@@ -69,7 +69,7 @@ impl Proof {
         }
     }
 
-    /// It counts while the user has the hash of now, or `next`.
+    /// Returns a proof that is valid while the user has the current hash, or `next`.
     #[cfg(feature = "password-hashing")]
     pub(crate) fn of_password(id: u64, user: &User, next: Option<&str>) -> Self {
         let hash = Self::password_fingerprint(user);

@@ -1,6 +1,6 @@
-//! Deleting a user, a role or a group together with what refers to it.
+//! The cascading deletion of a user, role or group.
 //!
-//! After a restore its id may be given out again, and what was left would count for the new one.
+//! A restore may reuse its id, and dangling references would then grant access to the new owner.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{AuthenticationToken, PermissionGroup, Role, User};
@@ -12,7 +12,7 @@ use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_macros::twin;
 
-/// How often it is tried again when others change the same documents meanwhile.
+/// The most retries after write conflicts.
 const RETRIES_MAX: u32 = 8;
 
 /// Deletes a user, a role or a group, its tokens and its memberships, in one transaction.
@@ -48,7 +48,7 @@ where
     }
 }
 
-/// The documents that may refer to what is deleted.
+/// The documents that may refer to the deleted one.
 #[derive(Default)]
 struct References {
     users: Vec<CollectionDocument<User>>,
@@ -57,7 +57,7 @@ struct References {
 }
 
 impl References {
-    /// The transaction after which nothing is left of `deleted`.
+    /// Returns the transaction that removes `deleted` and all references to it.
     fn without<C>(self, deleted: &CollectionDocument<C>) -> Result<Transaction, Error>
     where
         C: SerializedCollection<PrimaryKey = u64>,

@@ -172,18 +172,18 @@ impl<H: Host> Catalog<'_, H> {
         Ok(parts)
     }
 
-    /// Whether there is a database of this name, by the list.
+    /// Whether the catalog has an entry with this name.
     pub fn contains(&self, name: &str) -> Result<bool, Error> {
         Ok(admin::Database::load(name, &self.host.internal_admin())?.is_some())
     }
 
-    /// How many shards a database has by the list: 1 if it is not sharded.
+    /// Returns the number of shards of a database: 1 if it is not sharded.
     pub fn shard_count(&self, name: &str) -> Result<u16, Error> {
         let layout = Layout::read(&self.registry.admin(), name)?;
         Ok(layout.map_or(1, |layout| layout.count))
     }
 
-    /// Puts a database on the list, together with its shards.
+    /// Inserts the entries of a database and its shards.
     fn insert(&self, name: &str, schema: &SchemaName, shards: u16) -> Result<(), Error> {
         let parts = Part::all(shards).map(|part| admin::Database {
             name: part.name(name),
@@ -193,7 +193,7 @@ impl<H: Host> Catalog<'_, H> {
         Ok(())
     }
 
-    /// Takes a database off the list, together with its shards. Returns whether it was there.
+    /// Removes the entries of a database and its shards. Returns whether they existed.
     fn remove(&self, name: &str) -> Result<bool, Error> {
         let admin = self.host.internal_admin();
         let Some(found) = admin::Database::load(name, &admin)? else {

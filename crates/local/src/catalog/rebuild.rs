@@ -1,4 +1,4 @@
-//! Checks of a storage's folder for files that are unlisted, foreign or unfinished.
+//! The rebuild of a lost catalog from the database files in the folder.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,8 +15,7 @@ use crate::Error;
 use crate::host::Host;
 use crate::shards::{self, Part};
 
-/// Puts every database on the list whose files are there, but for what is left of a creation, or of restoring one,
-/// that was cut short.
+/// Adds every database on disk to the catalog, except the leftovers of an interrupted creation or restore.
 pub fn rebuild(catalog: &Catalog<'_, impl Host>) -> Result<(), Error> {
     let store = &catalog.registry.store;
     let mut parts = Vec::new();
@@ -29,7 +28,7 @@ pub fn rebuild(catalog: &Catalog<'_, impl Host>) -> Result<(), Error> {
             parts.push((name, holds_documents(&database)?));
         }
     }
-    // The first part of a database says how many shards it has: one with documents, or else a shard.
+    // The first part decides the shard count. Parts with documents sort first, then shards.
     let order = |(name, holds_documents): &(String, bool)| {
         (
             shards::name::plain(name).to_owned(),
@@ -46,7 +45,7 @@ pub fn rebuild(catalog: &Catalog<'_, impl Host>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Lists the database of which a part was found. Other parts that are lost are listed as well, so that using them fails.
+/// Inserts the database that a part belongs to. Lost parts get entries too, so that using them fails.
 fn insert_by_part(
     catalog: &Catalog<'_, impl Host>,
     name: &str,
@@ -76,8 +75,8 @@ fn insert_by_part(
     catalog.insert(plain, &schema, shards)
 }
 
-/// Refuses a storage whose databases are there without the one that lists them: a new list would be
-/// empty, and new databases would take the places of the old ones.
+/// Refuses a storage with databases but no admin database. With an empty catalog, new databases would replace the old
+/// ones.
 pub fn refuse_without_list(store: &Store, path: &Path) -> Result<(), Error> {
     if store.database_exists(ADMIN_DATABASE_NAME)? {
         return Ok(());
@@ -92,7 +91,7 @@ pub fn refuse_without_list(store: &Store, path: &Path) -> Result<(), Error> {
     })
 }
 
-/// Whether there is anything in a database that a user has put there.
+/// Whether a database has any document.
 pub(super) fn holds_documents(database: &Database) -> Result<bool, Error> {
     let snapshot = database.snapshot()?;
     for (name, table) in snapshot.tables() {
@@ -103,8 +102,8 @@ pub(super) fn holds_documents(database: &Database) -> Result<bool, Error> {
     Ok(false)
 }
 
-/// The schema of a database that is not on the list, as it says itself. Files of earlier versions do
-/// not: theirs is the only one with all of their collections, if there is one.
+/// Returns the stored schema name of a database. For an older file without one, returns the only schema that has all
+/// its collections, if any.
 pub(super) fn schema_of(
     database: &Database,
     schemas: &[Arc<Schematic>],

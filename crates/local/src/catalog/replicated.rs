@@ -1,5 +1,5 @@
-//! The list of databases in a cluster. A database is created and deleted by one transaction on `_admin`; each node then makes or removes
-//! its files. So no crash leaves a database half made.
+//! The catalog in a cluster. One transaction on `_admin` creates or deletes a database, and each node then creates or
+//! deletes its files. So no crash leaves a partial database.
 
 use std::collections::HashSet;
 
@@ -19,7 +19,7 @@ use crate::database_name::is_database_name;
 use crate::host::{Host, Placement};
 use crate::shards::{self, Part};
 
-/// A database on the list: an [`admin::Database`], and one more field.
+/// A catalog entry in a cluster: an [`admin::Database`] with its origin.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Listed {
     /// The name of the database.
@@ -40,7 +40,7 @@ impl Listed {
             Ok((id, serialization::from_slice(&document.contents)?))
         });
         let mut listed = listed.collect::<Result<Vec<(u64, Listed)>, Error>>()?;
-        // A single server lets programs write any name there.
+        // Outside of a cluster, programs can write any name into the collection.
         let mut names = HashSet::from([admin::ADMIN_DATABASE_NAME.to_owned()]);
         listed.retain(|(_, one)| {
             is_database_name(shards::name::plain(&one.name))
@@ -49,7 +49,7 @@ impl Listed {
         Ok(listed)
     }
 
-    /// What the list is to have of a new database: that, and its shards.
+    /// Returns the entries for a new database and its shards.
     pub(crate) fn parts(
         cluster: &dyn Placement,
         name: &str,
@@ -74,7 +74,7 @@ impl Listed {
     }
 }
 
-/// Puts a database on the list of the cluster. Returns false if it is there.
+/// Inserts the entries of a database. Returns false if it exists.
 pub fn insert(
     catalog: &Catalog<'_, impl Host>,
     name: &str,
@@ -104,14 +104,14 @@ pub fn insert(
         pushed => drop(pushed?),
     }
     if is_first()? == Some(false) {
-        // Another node was faster with the name in another case.
+        // Another node has concurrently created the name in another case.
         remove(catalog, name)?;
         return Err(name_taken(name));
     }
     Ok(true)
 }
 
-/// Takes a database off the list of the cluster.
+/// Removes the entries of a database.
 pub fn remove(catalog: &Catalog<'_, impl Host>, name: &str) -> Result<(), Error> {
     match catalog.remove(name) {
         Ok(false) | Err(Error::Core(core::Error::DocumentNotFound(..))) => {

@@ -104,10 +104,10 @@ impl<H> Drop for StagedDatabase<'_, H> {
     }
 }
 
-/// The row of the meta table that a database has as long as it is filled for the first time.
+/// The row of the meta table that marks a staged database.
 const UNFINISHED_KEY: &[u8] = b"unfinished";
 
-/// Takes note that a database is not whole, or that it is now.
+/// Sets or clears the mark of a staged database.
 pub(super) fn note_unfinished(database: &Database, is_unfinished: bool) -> Result<(), Error> {
     database.transact(|plan| {
         let meta = plan.table(META_TABLE, Scope::Replicated)?;
@@ -121,7 +121,7 @@ pub(super) fn note_unfinished(database: &Database, is_unfinished: bool) -> Resul
     Ok(())
 }
 
-/// Whether a crash has left the database before it was whole.
+/// Whether a database has the mark, as after a crash during a restore.
 pub(super) fn is_unfinished(database: &Database) -> Result<bool, Error> {
     let snapshot = database.snapshot()?;
     let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {

@@ -1,4 +1,4 @@
-//! A database: a connection, and what all connections to it share.
+//! [`Database`], the blocking handle to one database.
 
 mod pubsub;
 mod routing;
@@ -60,7 +60,7 @@ pub struct Database {
     pub(crate) routing: Routing,
 }
 
-/// What every kind of database handle knows without waiting.
+/// The methods of database handles that never block.
 pub trait DatabaseNonBlocking {
     /// Returns the name of the database.
     fn name(&self) -> &str;

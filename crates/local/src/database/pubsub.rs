@@ -1,4 +1,4 @@
-//! Subscribers of a database, behind the guard.
+//! Pub/sub subscribers of a database, and their authorization.
 
 use std::sync::Arc;
 
@@ -18,11 +18,10 @@ use crate::Database;
 
 use crate::auth::Acting;
 
-/// Receives the messages of the topics of a database that it subscribes to.
+/// A pub/sub subscriber on one database.
 ///
-/// A clone is the same subscriber. When the last one is dropped, it is subscribed to nothing any more. Its
-/// [`Receiver`] hears that nothing more comes when the session ends that made the subscriber, or when the last handle
-/// of the storage is dropped.
+/// Clones are the same subscriber, and dropping the last one ends its subscriptions. Its [`Receiver`] disconnects when
+/// its session ends, or the last handle of the storage is dropped.
 #[derive(Clone, Debug)]
 pub struct Subscriber {
     inner: circulate::Subscriber,
@@ -32,7 +31,7 @@ pub struct Subscriber {
 }
 
 impl Subscriber {
-    /// Returns the number of the subscriber, which no other one of its database has.
+    /// Returns the id of the subscriber, which is unique within its database.
     #[must_use]
     pub fn id(&self) -> u64 {
         self.inner.id()

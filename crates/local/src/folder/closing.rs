@@ -1,8 +1,7 @@
-//! Closing storages of async programs: it may take long, and the last handle is often dropped in a thread that
-//! must not block.
+//! The background shutdown of a storage whose last handle is dropped on an async thread, which must not block.
 //!
-//! 1. A storage that is opened again by this process is closed first, however long that takes.
-//! 2. The runtime does not end before the storage is closed.
+//! 1. Reopening the storage in this process waits for the shutdown, without a timeout.
+//! 2. The runtime does not end before the shutdown does.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -50,14 +49,14 @@ impl Closer {
         let thread = self.thread.take();
         drop(self);
         if let Some(thread) = thread {
-            let _ = thread.join(); // A panic was told when it happened.
+            let _ = thread.join(); // The panic hook has reported any panic.
         }
     }
 }
 
 impl Drop for Closer {
     fn drop(&mut self) {
-        // The runtime is ending, and this may be within the end of the last handle: that is not waited for.
+        // The runtime is ending, possibly within the drop of the last handle, so the thread must not wait for that.
         if let Some(thread) = self.thread.take() {
             let _ = self.alive.send(());
             let _ = thread.join();
@@ -65,24 +64,23 @@ impl Drop for Closer {
     }
 }
 
-/// The same path for the same folder, however it was named.
+/// Returns the canonical path, if it can be resolved.
 fn whole(path: &Path) -> PathBuf {
     fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
 }
 
-/// Drops what is left of the storage at `path`: in a runtime, by another thread, as soon as the sender that is
-/// returned is dropped.
+/// Within a runtime, drops `remains` on a new thread once the returned sender is dropped. Otherwise drops it now.
 pub fn drop_where_it_may_block(path: &Path, remains: impl Send + 'static) -> Option<Sender<()>> {
     let runtime = Handle::try_current().ok()?;
     let left = (remains, Closing::begin(path));
     let (alive, is_gone) = mpsc::channel();
-    // None of the runtime's: all of these may be waiting for this storage.
+    // Not a thread of the runtime: all of those may be waiting for this storage.
     let thread = thread::Builder::new().name("bonsaidb-close".to_owned());
     let closing = thread.spawn(move || {
         let _ = is_gone.recv();
         drop(left);
     });
-    // Without a thread to be had, this one has dropped it.
+    // If the spawn fails, this thread has dropped `remains`.
     let thread = Some(closing.ok()?);
     let closer = Closer {
         thread,
@@ -92,7 +90,7 @@ pub fn drop_where_it_may_block(path: &Path, remains: impl Send + 'static) -> Opt
     Some(alive)
 }
 
-/// Waits until a storage is closed that this process is closing.
+/// Waits for a background shutdown of the storage at `path`.
 pub fn wait_until_closed(path: &Path) {
     let path = whole(path);
     let mut closing = lock(&CLOSING);

@@ -1,4 +1,4 @@
-//! The first steps of opening a storage: its folder, its lock, its id and its keys. No database is looked at.
+//! The folder of a storage: its lock, its id and its vault, which are opened before any database.
 
 #[cfg(feature = "async")]
 pub mod closing;
@@ -25,7 +25,7 @@ pub struct Opening {
     pub path: PathBuf,
     pub id: StorageId,
     pub folder: Arc<dyn Folder>,
-    /// How the store in it is to be opened. The lock is part of that.
+    /// The options of the store, including the lock.
     pub options: Options,
     pub protection: Protection,
     #[cfg(feature = "encryption")]
@@ -38,7 +38,7 @@ impl Opening {
         let protection = protection(configuration)?;
         let path = match configuration.path.take() {
             None => PathBuf::from("db.bonsaidb"),
-            // The working directory has a name that can be opened.
+            // An empty path cannot be opened.
             Some(path) if path.as_os_str().is_empty() => PathBuf::from("."),
             Some(path) => path,
         };
@@ -135,7 +135,7 @@ fn lock_folder(
     ))
 }
 
-/// Which databases are to be encrypted.
+/// Returns the encryption policy.
 #[cfg(feature = "encryption")]
 fn protection(configuration: &StorageConfiguration) -> Result<Protection, Error> {
     let key = configuration.default_encryption_key.as_ref();
@@ -149,12 +149,12 @@ fn protection(configuration: &StorageConfiguration) -> Result<Protection, Error>
 }
 
 #[cfg(not(feature = "encryption"))]
-#[allow(clippy::unnecessary_wraps)] // as the other one
+#[allow(clippy::unnecessary_wraps)] // as with the feature
 fn protection(_: &StorageConfiguration) -> Result<Protection, Error> {
     Ok(Protection::Nowhere)
 }
 
-/// Refuses a folder of the published BonsaiDb 0.5, which would look like one without databases.
+/// Refuses a folder of BonsaiDb 0.5, which would otherwise look empty.
 fn refuse_published(folder: &dyn Folder) -> Result<(), Error> {
     let path = folder.locate("");
     let at = |error| Error::io_at(&path, &error);
@@ -164,7 +164,7 @@ fn refuse_published(folder: &dyn Folder) -> Result<(), Error> {
     }
     let is_published = |file: &String| file.ends_with(".nebari") || file == "_transactions";
     for name in folder.list("").map_err(at)? {
-        // What cannot be listed is no folder of a database.
+        // An entry that cannot be listed is no database folder.
         let files = folder.list(&name).unwrap_or_default();
         if files.iter().any(is_published) {
             return Err(Error::PublishedFormat { path });

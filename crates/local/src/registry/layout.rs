@@ -1,4 +1,4 @@
-//! Which shards a database has, by the list of databases.
+//! The shard layout of a database, read from the catalog.
 
 use std::sync::{Arc, Mutex, Weak};
 
@@ -18,9 +18,9 @@ use crate::sync::lock;
 /// The shards of an open database.
 pub struct Layout {
     pub count: u16,
-    /// The document of one shard on the list. The next database of the name has another one.
+    /// The catalog entry of one shard, which distinguishes this database from a later one of the same name.
     listed: Header,
-    /// Each shard is opened by itself, so that one that is unavailable holds up no other.
+    /// Shards open independently, so that an unavailable one blocks no other.
     opened: Vec<Mutex<Weak<OpenDatabase>>>,
 }
 
@@ -61,7 +61,7 @@ impl Layout {
     }
 }
 
-/// Returns the shards of a database, each with its document on the list.
+/// Returns the shards of a database, with the headers of their catalog entries.
 pub fn listed_shards(
     admin: &Arc<OpenDatabase>,
     database: &str,

@@ -92,7 +92,7 @@ impl Registry {
             .ok_or_else(|| core::Error::SchemaNotRegistered(name.clone()).into())
     }
 
-    /// The schema of a database. One that is only read, and whose schema is not registered, describes itself.
+    /// Returns the schema of a database. A read-only storage derives an unregistered one from the stored descriptions.
     pub fn schema_of(&self, database: &str, name: &SchemaName) -> Result<Arc<Schematic>, Error> {
         match self.schema(name) {
             Err(_) if self.options.read_only && self.store.database_exists(database)? => {
@@ -107,7 +107,7 @@ impl Registry {
         lock(&self.schemas).values().cloned().collect()
     }
 
-    /// The administration database. It is opened with the storage, and in a cluster again when it is outdated.
+    /// Returns the admin database, reopening it if replication has changed its tables.
     pub fn admin(&self) -> Arc<OpenDatabase> {
         let first = self.first_admin();
         if !first.is_outdated() {
@@ -138,19 +138,20 @@ impl Registry {
             .expect("the administration database is opened before any handle exists")
     }
 
-    /// Changes whenever users, groups and roles may have changed.
+    /// Returns a number that changes with each commit of the admin database.
     pub fn admin_commits(&self) -> u64 {
         let first = self.first_admin();
         if first.is_outdated() {
             let commits = self.admin().store.commits();
-            // Each of them counts for itself.
+            // A successor may restart the count.
             commits.wrapping_add(self.admin_changes.load(Ordering::Relaxed) << 48)
         } else {
             first.store.commits()
         }
     }
 
-    /// Opens a database in the place of what is outdated. Those who follow its changes go on.
+    /// Opens or creates a database. As the successor of `outdated`, it inherits the subscribers and change feed
+    /// readers.
     pub fn open_database(
         &self,
         outdated: Option<&Arc<OpenDatabase>>,
@@ -200,7 +201,7 @@ impl Registry {
         data.start(on_idle, move || {
             on_commit.iter().for_each(|notify| notify())
         })?;
-        // After the journal, whose records are plain.
+        // After the replay of the journal, whose records are not encrypted.
         let store = &data.store;
         if is_encrypted && !store.is_encrypted() && !self.options.read_only {
             tracing::info!(db.namespace = name, "encrypting");
@@ -209,19 +210,19 @@ impl Registry {
                 .compaction
                 .follow(name, |progress| store.encrypt_with(progress))
             {
-                // A damaged row or a full disk must not keep all other databases from being opened. It is tried again next time.
+                // Damage or a full disk must not block all other databases. The next opening retries.
                 Err(error) if name == ADMIN_DATABASE_NAME => {
                     tracing::warn!(%error, "users and the list of databases are not encrypted");
                 }
                 encrypted => encrypted?,
             }
         }
-        data.transaction_log.commits.notify(); // A copy may have brought changes.
+        data.transaction_log.commits.notify(); // A Raft snapshot may have brought changes.
         data.housekeeper.start();
         Ok(data)
     }
 
-    /// The shards of a database that is being opened. Fails if it has or is one, and its schema does not allow that.
+    /// Returns the shard layout of a database. Fails if the database is or has a shard, and its schema forbids that.
     fn layout(&self, name: &str, schematic: &Schematic) -> Result<Option<Arc<Layout>>, Error> {
         if name == ADMIN_DATABASE_NAME {
             return Ok(None);

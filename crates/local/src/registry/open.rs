@@ -17,7 +17,7 @@ pub struct OpenDatabase {
     /// The shards, if the database is sharded.
     pub shards: Option<Arc<Layout>>,
     pub relay: Arc<OpenRelay>,
-    /// The recent latency of point reads.
+    /// The choice between inline and offloaded execution.
     #[cfg(feature = "async")]
     pub(crate) scheduler: Arc<Scheduler>,
 }

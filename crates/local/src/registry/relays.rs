@@ -1,4 +1,4 @@
-//! The subscribers of each open database. They stay when a replicated database is opened anew.
+//! The pub/sub relay of each open database. A relay outlives the reopening of a replicated database.
 
 use std::collections::HashMap;
 use std::ops::Deref;
@@ -17,7 +17,7 @@ pub struct Relays {
     pub messages_lost: Arc<AtomicU64>,
 }
 
-/// A relay that is closed with the last handle of its database: nothing can be published then.
+/// A relay that closes with the last handle of its database.
 pub struct OpenRelay(Relay);
 
 impl Relays {

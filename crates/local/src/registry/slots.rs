@@ -75,7 +75,7 @@ mod tests {
     use crate::Storage;
     use crate::config::{Builder, StorageConfiguration};
 
-    /// Each name that was ever asked for took memory, however long it was.
+    /// Regression: every requested name stayed in memory.
     #[test]
     fn missing_databases_leave_no_slots() {
         let folder = tempfile::tempdir().unwrap();

@@ -56,7 +56,7 @@ impl Storage {
                 id = executed.id;
                 count += 1;
                 let mut write = |line: Result<Value, Error>| {
-                    // What is damaged hides nothing else.
+                    // One damaged value must not end the export.
                     let mut line =
                         line.unwrap_or_else(|error| json!({ "error": error.to_string() }));
                     line["database"] = database.into();

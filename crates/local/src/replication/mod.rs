@@ -16,7 +16,7 @@ pub use crate::host::Placement;
 pub use crate::service::LocalService;
 use crate::{Error, Storage};
 
-/// Whether a name on the list is this database, or one of its shards.
+/// Whether a catalog name is this database, or one of its shards.
 pub fn is_part_of(listed: &str, database: &str) -> bool {
     listed == database || crate::shards::name::plain(listed) == database
 }
@@ -28,7 +28,7 @@ impl Storage {
     ///
     /// Those of listing databases.
     pub fn databases_elsewhere(&self) -> Result<std::collections::BTreeSet<String>, Error> {
-        bonsaidb_core::connection::StorageConnection::list_databases(self)?; // For its guard.
+        bonsaidb_core::connection::StorageConnection::list_databases(self)?; // Checks the permission.
         let names = Listed::all(&self.catalog())?
             .into_iter()
             .map(|(_, listed)| listed.name);

@@ -16,7 +16,7 @@ impl Storage {
         super::Listed::all(&self.catalog())
     }
 
-    /// Makes this storage a node of a cluster, for as long as that is there.
+    /// Attaches the storage to a cluster node, for that node's lifetime.
     #[doc(hidden)]
     pub fn set_cluster(&self, cluster: std::sync::Weak<dyn super::Cluster>) {
         *crate::sync::lock(&self.state.cluster) = Some(cluster);
@@ -36,8 +36,8 @@ impl Storage {
         Ok(None)
     }
 
-    /// Does what no operation on this node asks for: trims what the writes of others have left, and on the leader removes expired keys.
-    /// A node calls it a few times a second.
+    /// Runs the periodic work of a replica: trimming after remote writes and, on the leader, key expiry. A node calls
+    /// it a few times a second.
     ///
     /// # Errors
     ///
@@ -53,11 +53,11 @@ impl Storage {
         Ok(())
     }
 
-    /// Builds the lazy views of a new replica, so that its first queries need not wait for that.
+    /// Builds the lazy views of a new replica, so that its first queries are fast.
     ///
     /// # Errors
     ///
-    /// Those of opening the database. A view that fails tells those who query it.
+    /// Those of opening the database. Queries report the failure of a view.
     #[doc(hidden)]
     pub fn build_lazy_views(&self, database: &str) -> Result<(), Error> {
         let here = self.named_here(database)?.here()?;
@@ -70,7 +70,7 @@ impl Storage {
         Ok(())
     }
 
-    /// Has those who wait for the next commit of a database look again.
+    /// Wakes the long polls on a database's change feed.
     ///
     /// # Errors
     ///
@@ -85,7 +85,7 @@ impl Storage {
         Ok(())
     }
 
-    /// Returns the subscribers of a database on this node, if it can have any. It does not wait.
+    /// Returns the pub/sub relay of an open database, without blocking.
     #[doc(hidden)]
     pub fn relay(&self, database: &str) -> Option<Relay> {
         self.registry().relays.find(database)

@@ -1,4 +1,5 @@
-//! The names of shards: `notes_2of4` is the second of four shards of `notes`. No name of a user's database has `_` behind its first character.
+//! The names of shards: `notes_2of4` is the second of four shards of `notes`. A user's database name has no `_` after
+//! its first character.
 
 use std::iter::once;
 
@@ -22,7 +23,7 @@ impl Part {
         numbers.map(move |number| Self { number, shards })
     }
 
-    /// The name on the list, and of the folder.
+    /// The name of the catalog entry and of the folder.
     pub fn name(self, database: &str) -> String {
         match self.number {
             0 => database.to_owned(),
@@ -30,7 +31,7 @@ impl Part {
         }
     }
 
-    /// There, part 0 has a number as well, so that a backup without the shards does not look whole.
+    /// The name in backups, where part 0 has a number too, so that a backup without the shards does not look complete.
     pub fn name_in_backups(self, database: &str) -> String {
         match self.shards {
             1 => database.to_owned(),
@@ -55,19 +56,19 @@ pub(crate) fn split(name: &str) -> Option<(&str, Part)> {
     is_valid.then_some((database, part))
 }
 
-/// Returns which shard has this name, if one has.
+/// Returns the shard with this name, if it is one.
 pub(crate) fn shard(name: &str) -> Option<Part> {
     split(name)
         .map(|(_, part)| part)
         .filter(|part| part.number > 0)
 }
 
-/// The name that users and permissions know.
+/// The name that users and permissions see.
 pub fn plain(name: &str) -> &str {
     split(name).map_or(name, |(database, _)| database)
 }
 
-/// The name on the list of what has this name in backups.
+/// Converts a name in backups to the name in the catalog.
 pub fn on_list(name: &str) -> &str {
     if shard(name).is_some() {
         name

@@ -1,4 +1,4 @@
-//! The connection trait of a storage, behind the guard.
+//! The execution of storage requests, and the opening of database handles.
 
 use bonsaidb_core::Error;
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
@@ -92,7 +92,7 @@ impl Storage {
         self.await_lease(Some(ReadLevel::OwnWrites))
     }
 
-    /// The database `name`, which must have the schema `wanted`.
+    /// Opens the database `name`, which must have the schema `wanted`.
     pub(crate) fn opened(&self, name: &str, wanted: &SchemaName) -> Result<Database, Error> {
         refusals::check_not_shard(name)?;
         self.try_lease()?;
@@ -108,21 +108,21 @@ impl Storage {
         Ok(database)
     }
 
-    /// The database `name`, whatever its schema, if it is open already.
+    /// Returns a database of any schema, if it is open already.
     #[cfg(feature = "async")]
     pub(crate) fn opened_by_name(&self, name: &str) -> Option<Database> {
         let data = self.registry().slots.try_database(name)?;
         Some(Database::new(data, self.clone()))
     }
 
-    /// The database `name`, whatever its schema.
+    /// Opens a database of any schema, with its shards.
     pub(crate) fn named(&self, name: &str) -> Result<Database, crate::Error> {
         self.try_lease()?;
         self.named_here(name)
             .inspect(|database| database.each_shard().for_each(drop))
     }
 
-    /// The same by the list that this node has.
+    /// Opens a database by this node's catalog, without waiting for the lease.
     pub(crate) fn named_here(&self, name: &str) -> Result<Database, crate::Error> {
         Ok(Database::new(
             self.catalog().open(name, None)?,

@@ -69,13 +69,13 @@ pub struct Storage {
     client_address: Option<std::net::IpAddr>,
 }
 
-/// What every kind of storage handle can do without waiting.
+/// The methods of storage handles that never block.
 pub trait StorageNonBlocking: Sized {
     /// Returns the folder of the storage.
     fn path(&self) -> &Path;
 
-    /// Returns a handle that acts for `session`: without id, exactly with its permissions; with
-    /// the id of a live session, for that one's identity, with both permissions.
+    /// Returns a handle for `session`. Without an id, it has exactly the given permissions. With the id of a live
+    /// session, it has that session's identity, and the permissions of both.
     ///
     /// # Errors
     ///
@@ -98,16 +98,15 @@ impl Storage {
         Self::open_with(configuration, false)
     }
 
-    /// Opens a storage that has lost its administration database `_admin`, or has an older one, and puts
-    /// every database whose files are there on the list again.
+    /// Opens a storage whose admin database `_admin` is lost or outdated, and rebuilds the catalog from the database
+    /// files.
     ///
-    /// Users, roles and permission groups are in `_admin` alone: what is lost of these has to be made
-    /// again. All schemas must be registered.
+    /// Lost users, roles and permission groups must be created again. All schemas must be registered.
     ///
     /// # Errors
     ///
-    /// Those of [`open`](Self::open), and [`Error::UnknownSchema`]. The list has the databases that come
-    /// before the one at fault, by name.
+    /// Those of [`open`](Self::open), and [`Error::UnknownSchema`]. The catalog then has the databases whose names sort
+    /// before the faulty one.
     pub fn recover(configuration: StorageConfiguration) -> Result<Self, Error> {
         let storage = Self::open_with(configuration, true)?;
         catalog::rebuild::rebuild(&storage.catalog())?;
@@ -139,7 +138,7 @@ impl Storage {
     /// # Errors
     ///
     /// Those of reading and writing the administration database.
-    #[doc(hidden)] // for nodes of a cluster, which cannot write while they open
+    #[doc(hidden)] // for cluster nodes, which cannot write while they open
     #[cfg(feature = "token-authentication")]
     pub fn convert_tokens(&self) -> Result<(), core::Error> {
         crate::auth::login::token::convert_tokens(&self.accounts())
@@ -175,15 +174,14 @@ impl Storage {
         lock(&self.state.cluster).as_ref()?.upgrade()
     }
 
-    /// Waits for background work, makes everything durable and closes the storage. All handles
-    /// are of no use afterwards.
+    /// Waits for background work, makes everything durable, and closes the storage for all its handles.
     ///
-    /// Dropping the last handle does the same, but cannot report errors. In a thread of a Tokio runtime that does not
-    /// wait: the storage is closed by another thread. Opening it again waits for that, and so does the end of the runtime.
+    /// Dropping the last handle does the same, but cannot report errors. Within a Tokio runtime, the drop closes the
+    /// storage on another thread; reopening it and ending the runtime both wait for that.
     ///
     /// # Errors
     ///
-    /// [`Error::Store`] of whatever could not be completed.
+    /// [`Error::Store`] if a flush or checkpoint fails.
     pub fn close(self) -> Result<(), Error> {
         #[cfg(feature = "password-hashing")]
         if !self.store().is_forked() {
@@ -217,7 +215,7 @@ impl Storage {
         self.registry().register_schema(DB::schematic()?)
     }
 
-    /// A handle that may do everything, for what the storage itself does.
+    /// Returns a handle without a session, for internal work.
     pub(crate) fn unrestricted(&self) -> Self {
         Self::of(&self.state)
     }
@@ -231,7 +229,7 @@ impl Storage {
         }
     }
 
-    /// What the files of the databases are written by.
+    /// Returns the underlying store.
     #[doc(hidden)]
     pub fn store(&self) -> &Store {
         &self.registry().store

@@ -25,8 +25,8 @@ impl Storage {
         }
     }
 
-    /// Returns what the session of this handle was proven with.
-    #[doc(hidden)] // for servers, whose sessions go on over other connections
+    /// Returns the credentials that this handle's session depends on.
+    #[doc(hidden)] // for servers, which resume sessions on other connections
     #[must_use]
     pub fn proof(&self) -> Proof {
         let session = self.session.as_deref();
@@ -42,11 +42,11 @@ impl Storage {
             .is_some_and(|session| session.acting().is_revoked())
     }
 
-    /// Assumes an identity again that was proven before.
+    /// Resumes a session from its proof.
     ///
     /// # Errors
     ///
-    /// Those of assuming it, and `InvalidCredentials` if the proof does not count any more.
+    /// Those of assuming the identity, and `InvalidCredentials` if the proof is revoked.
     #[doc(hidden)] // likewise
     pub fn resume_session(
         &self,
@@ -60,8 +60,8 @@ impl Storage {
         Ok(self.for_session(self.accounts().assume(identity, proof)?))
     }
 
-    /// How long a password may be.
-    #[doc(hidden)] // for servers, which do not let longer ones wait
+    /// The longest password, in bytes.
+    #[doc(hidden)] // for servers, which refuse longer ones before queueing
     #[cfg(feature = "password-hashing")]
     pub const PASSWORD_BYTES_MAX: usize = crate::passwords::PASSWORD_BYTES_MAX;
 
@@ -75,7 +75,7 @@ impl Storage {
         }
     }
 
-    /// Prepares for the first password, which takes seconds otherwise.
+    /// Calibrates password hashing in the background, which would otherwise delay the first password by seconds.
     #[doc(hidden)] // for servers that invite the first administrator
     #[cfg(feature = "password-hashing")]
     pub fn prepare_passwords(&self) {
@@ -139,7 +139,7 @@ impl Storage {
         }
     }
 
-    /// Whom the handle acts for, for a subscriber that is made by it.
+    /// Binds a new subscriber to this handle's session, and returns that session.
     pub(crate) fn acting_for(&self, data: &OpenDatabase, subscriber: u64) -> Option<Arc<Acting>> {
         let session = self.session.as_ref()?;
         session.add_subscriber(&self.state.auth.sessions, data, subscriber);

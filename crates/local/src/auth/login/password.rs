@@ -1,4 +1,4 @@
-//! Proving a user by its password.
+//! Password logins, password changes, and the first administrator.
 
 use super::Login;
 use crate::Error;
@@ -28,9 +28,9 @@ use bonsaidb_core::schema::{NamedCollection, NamedReference};
 
 use crate::passwords::{Account, Checked, PASSWORD_BYTES_MAX, Passwords};
 
-/// The group of those who may do everything.
+/// The name of the group with all permissions.
 const ADMINISTRATORS: &str = "administrators";
-/// Among how many users one with a password is looked for.
+/// The number of users that are searched for a decoy hash.
 const USERS_LOOKED_AT: u32 = 100;
 
 pub struct PasswordLogin {
@@ -41,7 +41,7 @@ pub struct PasswordLogin {
     pub result: Option<Result<Checked, Error>>,
 }
 
-/// An attempt that is under way. It has failed unless something else is said, also when the caller does not wait for it.
+/// A login attempt in flight. It counts as failed unless it succeeds, even if the caller abandons it.
 struct Attempt {
     passwords: Arc<Passwords>,
     account: Account,
@@ -61,8 +61,7 @@ impl Drop for Attempt {
     }
 }
 
-/// Has a password checked. What is missing, the user or its password, is not to be noticed: the work is
-/// the same.
+/// Queues the verification of a password. A missing user or hash costs the same work, to prevent user enumeration.
 pub fn begin(
     accounts: &Accounts<'_, impl Host>,
     user: &NamedReference<'_, u64>,
@@ -99,7 +98,7 @@ pub fn begin(
         .as_ref()
         .and_then(|user| user.contents.argon_hash.clone());
     let is_real = own.is_some();
-    // Without any in sight, a new hash is made.
+    // Use another user's hash as a decoy. Without one, a new hash is computed.
     let hash = match own {
         None => {
             let users = User::all(&admin).limit(USERS_LOOKED_AT).query()?;
@@ -130,7 +129,7 @@ pub fn finish(
         .take()
         .filter(|_| checked.is_right)
         .ok_or_else(denied)?;
-    // It may have been deleted, or have got another password, while this one was checked.
+    // The user may have been deleted, or changed its password, during the verification.
     let user = User::get(&before.header.id, &accounts.host.internal_admin())?;
     let is_same =
         |user: &CollectionDocument<User>| user.contents.argon_hash == before.contents.argon_hash;
@@ -144,7 +143,7 @@ pub fn finish(
     let proof = Proof::of_password(user.header.id, &user.contents, renewed);
     if let Some(hash) = checked.renewed {
         user.contents.argon_hash = Some(hash);
-        // The next login tries again, if the user was changed meanwhile.
+        // After a conflict, the next login tries again.
         if let Err(error) = user.update(&accounts.host.internal_admin()) {
             tracing::debug!(%error, "the hash of a password was not renewed");
         }
@@ -171,7 +170,7 @@ pub fn create_first_administrator(
     }
     let hash = accounts.auth.passwords.hash(password)?.recv();
     let hash = hash.map_err(|_| Error::TooManyLogins)??;
-    // One after the other: there is one process that has the storage open.
+    // A mutex suffices, because only one process has the storage open.
     let _creating = lock(&accounts.auth.passwords.creating);
     if User::all(&admin).limit(1).count()? > 0 {
         return Ok(None);
@@ -189,7 +188,7 @@ pub fn create_first_administrator(
     Ok(Some(user.push_into(&admin)?.header.id))
 }
 
-/// Sets the password of a user. That ends the sessions which the former one has proven, except for this one.
+/// Sets the password of a user. This revokes all sessions of the old password, except the caller's.
 pub fn set_password(
     accounts: &Accounts<'_, impl Host>,
     user: &NamedReference<'_, u64>,

@@ -1,4 +1,4 @@
-//! Proving the identity of a token: by answering a challenge, once.
+//! Token logins, by a single-use challenge and response.
 
 use crate::Error;
 use crate::auth::Accounts;
@@ -16,10 +16,10 @@ use bonsaidb_core::admin::{Role, User};
 use bonsaidb_core::connection::{IdentityId, TokenChallengeAlgorithm};
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
 
-/// How far the clock of a client may be off.
+/// The tolerated clock skew of a client.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(300);
 
-/// Checks a request to prove the identity of a token, and answers with a challenge.
+/// Verifies the timestamp of a token login, and returns a challenge.
 pub fn challenge(
     accounts: &Accounts<'_, impl Host>,
     id: u64,
@@ -49,7 +49,7 @@ pub fn challenge(
     })
 }
 
-/// Checks the answer to the challenge of this handle's session, which has no other chance.
+/// Verifies the response to the session's challenge. Each challenge allows one attempt.
 pub fn verify_response(
     accounts: &Accounts<'_, impl Host>,
     response: &[u8],
@@ -101,7 +101,7 @@ pub fn convert_tokens(accounts: &Accounts<'_, impl Host>) -> Result<(), core::Er
     for token in &mut tokens {
         token.update(&admin)?;
     }
-    // Free pages and the log still have the secrets.
+    // Free pages and the WAL still hold the secrets.
     if tokens.is_empty() {
         Ok(())
     } else {
