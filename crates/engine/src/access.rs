@@ -13,7 +13,7 @@ use bonsaidb_store::Snapshot;
 
 use crate::cursor::{distinct, documents};
 use crate::database::Engine;
-use crate::limits::{Budget, Room};
+use crate::limits::{Budget, PageCapacity};
 use crate::views::Reads;
 use crate::write::{PendingWrite, Write};
 use crate::{Cursor, Error, Fold, transactions};
@@ -137,7 +137,8 @@ impl<'a> Access<'a> {
 
     /// Reads a whole selection.
     pub fn select(&self, selection: Selection) -> Result<Page, Error> {
-        let page = Cursor::open(self.engine, selection)?.next(self.engine, Room::endless())?;
+        let page =
+            Cursor::open(self.engine, selection)?.next(self.engine, PageCapacity::unlimited())?;
         Ok(page.unwrap_or_default())
     }
 
@@ -211,7 +212,7 @@ impl<'a> Access<'a> {
         let view = engine.schematic.view_by_name(&query.view)?;
         let mut cursor = Cursor::open(engine, query.select(order, limit, false))?;
         let mut fold = Fold::new(order);
-        while let Some(page) = cursor.next(engine, Room::of(PAGE_BYTES))? {
+        while let Some(page) = cursor.next(engine, PageCapacity::of(PAGE_BYTES))? {
             fold = fold.push(view, page.mappings)?;
         }
         fold.finish(view)
@@ -254,7 +255,7 @@ impl<'a> Access<'a> {
     fn compact(&self, target: &CompactionTarget) -> Result<(), Error> {
         match target {
             CompactionTarget::Database => {}
-            CompactionTarget::KeyValue => self.engine.key_value.write_all()?,
+            CompactionTarget::KeyValue => self.engine.key_value.flush()?,
             CompactionTarget::Collection(name) => _ = self.engine.collection(name)?,
         }
         self.engine.housekeeper.convert()?;
@@ -294,7 +295,7 @@ mod tests {
     /// Regression: a unique view was built while deletions were admitted but not yet durable, and indexed the deleted
     /// documents.
     #[test]
-    fn a_strict_view_has_nothing_of_documents_whose_deletion_is_on_its_way() {
+    fn an_eager_build_waits_for_admitted_deletions() {
         let db = TestDatabase::open::<Former>();
         // The ids are so long that the two deletions need separate group commits.
         let mut ids = vec!["a".to_owned(), "b".to_owned()];

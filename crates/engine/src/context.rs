@@ -41,7 +41,7 @@ pub struct Context {
     /// The table of single-row records, such as id counters.
     pub(crate) meta: TableId,
     /// The table of idempotency records.
-    pub(crate) outcomes: TableId,
+    pub(crate) idempotency_table: TableId,
     pub(crate) collections: BTreeMap<CollectionName, Collection>,
     pub(crate) replica: ReplicaState,
     pub(crate) change_count: AtomicU64,

@@ -16,7 +16,7 @@ use crate::Error;
 use crate::database::Engine;
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{Documents, List};
-use crate::limits::Room;
+use crate::limits::PageCapacity;
 use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
 
 /// The rest of a selection.
@@ -67,16 +67,20 @@ impl Cursor {
     }
 
     /// Returns the next page, or `None` after the last one or an error. A damaged document is part of its page.
-    pub fn next(&mut self, engine: &Arc<Engine>, mut room: Room) -> Result<Option<Page>, Error> {
+    pub fn next(
+        &mut self,
+        engine: &Arc<Engine>,
+        mut capacity: PageCapacity,
+    ) -> Result<Option<Page>, Error> {
         let Some(source) = &mut self.0 else {
             return Ok(None);
         };
         let mut page = Page::default();
-        let filled = source.fill(engine, &mut page, &mut room);
-        if filled.is_err() || !room.is_full {
+        let filled = source.fill(engine, &mut page, &mut capacity);
+        if filled.is_err() || !capacity.is_full {
             self.0 = None;
         }
-        (page.epoch, page.has_more) = (engine.transaction_log.epoch, room.is_full);
+        (page.epoch, page.has_more) = (engine.transaction_log.epoch, capacity.is_full);
         filled.map(|()| Some(page))
     }
 }
@@ -86,20 +90,20 @@ impl Source {
         &mut self,
         engine: &Arc<Engine>,
         page: &mut Page,
-        room: &mut Room,
+        capacity: &mut PageCapacity,
     ) -> Result<(), Error> {
         match self {
             Self::Collection(name, snapshot, list, true) => {
-                *page = documents(engine, snapshot, name)?.list(list, room)?;
+                *page = documents(engine, snapshot, name)?.list(list, capacity)?;
             }
             Self::Collection(name, snapshot, list, false) => {
-                page.headers = documents(engine, snapshot, name)?.headers(list, room)?;
+                page.headers = documents(engine, snapshot, name)?.headers(list, capacity)?;
             }
             Self::View(view, snapshot, query, true) => {
-                *page = mappings_with_documents(engine, view, snapshot, query, room)?;
+                *page = mappings_with_documents(engine, view, snapshot, query, capacity)?;
             }
             Self::View(view, snapshot, query, false) => {
-                page.mappings = view.mappings_with_revisions(engine, snapshot, query, room)?;
+                page.mappings = view.mappings_with_revisions(engine, snapshot, query, capacity)?;
             }
         }
         Ok(())
@@ -112,14 +116,14 @@ fn mappings_with_documents(
     view: &ViewIndex,
     snapshot: &ViewSnapshot,
     query: &mut Query,
-    room: &mut Room,
+    capacity: &mut PageCapacity,
 ) -> Result<Page, Error> {
     let collection = &view.name.collection;
     let documents = documents(engine, &snapshot.documents, collection)?;
-    let is_endless = room.is_endless();
+    let is_unlimited = capacity.is_unlimited();
     let mut counted = BTreeSet::new();
-    let mut mappings = view.mappings(&snapshot.index, query, room, |mapping| {
-        if is_endless && snapshot.is_consistent {
+    let mut mappings = view.mappings(&snapshot.index, query, capacity, |mapping| {
+        if is_unlimited && snapshot.is_consistent {
             return Ok(Some(0));
         }
         let id = &mapping.source.id;
@@ -131,7 +135,7 @@ fn mappings_with_documents(
             return Ok(None);
         };
         // The first document is free, so that each mapping of a large document does not need its own page.
-        let counts = !is_endless && counted.insert(id.clone()) && counted.len() > 1;
+        let counts = !is_unlimited && counted.insert(id.clone()) && counted.len() > 1;
         Ok(Some(if counts { length } else { 0 }))
     })?;
     let ids = distinct(

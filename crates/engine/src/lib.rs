@@ -23,7 +23,7 @@ mod housekeeping;
 pub mod index;
 pub mod jobs;
 pub mod json;
-pub mod keyvalue;
+pub mod kv;
 pub mod limits;
 mod options;
 pub mod progress;
@@ -45,7 +45,7 @@ pub use access::{Access, DeletionRetries, Policy, Unrestricted};
 pub use compression::Compression;
 pub use context::Context;
 #[cfg(feature = "replication")]
-pub use database::follower::note_entry;
+pub use database::follower::apply_remote_entry;
 pub use database::kinds::{drop_indexes, is_index_table, stored_indexes};
 pub use database::{Engine, described, stored_schema, unrepaired, update_tables};
 pub use documents::IdPartition;

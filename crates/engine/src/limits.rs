@@ -41,26 +41,26 @@ impl Budget {
 
 /// The remaining capacity of a response page.
 #[derive(Debug)]
-pub struct Room {
+pub struct PageCapacity {
     pub bytes: usize,
     is_empty: bool,
     pub is_full: bool,
     /// The buffer size, if the reader accepts [flat](core::connection::Page::flat) documents.
     pub flat_bytes: Option<usize>,
     /// Whether the page belongs to a long scan, which bypasses the cache.
-    pub is_of_scan: bool,
+    pub bypasses_cache: bool,
 }
 
-impl Room {
+impl PageCapacity {
     /// Returns an unlimited capacity.
-    pub const fn endless() -> Self {
+    pub const fn unlimited() -> Self {
         Self::of(usize::MAX)
     }
 
-    pub const fn flat(bytes: usize, is_of_scan: bool) -> Self {
+    pub const fn flat(bytes: usize, bypasses_cache: bool) -> Self {
         Self {
             flat_bytes: Some(bytes),
-            is_of_scan,
+            bypasses_cache,
             ..Self::of(bytes)
         }
     }
@@ -71,12 +71,12 @@ impl Room {
             is_empty: true,
             is_full: false,
             flat_bytes: None,
-            is_of_scan: false,
+            bypasses_cache: false,
         }
     }
 
     /// Whether the capacity is unlimited. Valid only while the page is empty.
-    pub const fn is_endless(&self) -> bool {
+    pub const fn is_unlimited(&self) -> bool {
         self.bytes == usize::MAX
     }
 
@@ -104,11 +104,11 @@ mod tests {
 
     #[test]
     fn the_first_item_always_fits_and_others_while_there_is_room() {
-        let mut room = Room::of(10);
-        assert!(room.take(4) && room.take(6) && room.take(0));
-        assert!(!room.is_full);
-        assert!(!room.take(1) && room.is_full);
-        let mut room = Room::of(10);
-        assert!(room.take(11) && !room.take(1));
+        let mut capacity = PageCapacity::of(10);
+        assert!(capacity.take(4) && capacity.take(6) && capacity.take(0));
+        assert!(!capacity.is_full);
+        assert!(!capacity.take(1) && capacity.is_full);
+        let mut capacity = PageCapacity::of(10);
+        assert!(capacity.take(11) && !capacity.take(1));
     }
 }

@@ -111,15 +111,15 @@ progress! {
 
 impl ProgressListener<CompactionProgress> {
     /// Runs `copy` with a callback that reports its row count, and breaks on cancellation.
-    pub fn follow<E>(
+    pub fn track<E>(
         &self,
         database: &str,
         copy: impl FnOnce(&mut dyn FnMut(u64) -> ControlFlow<()>) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut reporter = self.reporter();
         let mut last = 0;
-        let mut tell = |rows, is_complete| {
-            reporter.tell(CompactionProgress {
+        let mut report = |rows, is_complete| {
+            reporter.report(CompactionProgress {
                 database: database.to_owned(),
                 rows,
                 is_complete,
@@ -128,9 +128,9 @@ impl ProgressListener<CompactionProgress> {
         };
         copy(&mut |rows| {
             last = rows;
-            tell(rows, false)
+            report(rows, false)
         })?;
-        let _ = tell(last, true); // Too late to cancel.
+        let _ = report(last, true); // Too late to cancel.
         Ok(())
     }
 }
@@ -193,10 +193,10 @@ impl<P: Progress> ProgressReporter<P> {
     }
 
     /// Reports to the watch and the listener.
-    pub fn tell(&mut self, progress: P) {
+    pub fn report(&mut self, progress: P) {
         if let Some(watch) = &self.watch {
             let (database, count) = progress.position();
-            watch.tell(database, count);
+            watch.report(database, count);
         }
         let Some(listener) = self.listener.0.clone() else {
             return;

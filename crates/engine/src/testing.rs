@@ -43,7 +43,7 @@ impl TestDatabase {
     fn open_in<S: Schema>(storage: Store, configure: impl FnOnce(&mut EngineOptions)) -> Self {
         let mut options = EngineOptions {
             id_partition: None,
-            key_writer: Arc::new(Jobs::new(1)),
+            kv_flusher: Arc::new(Jobs::new(1)),
             key_value_persistence: KeyValuePersistence::lazy([]),
             jobs: Arc::new(Jobs::new(4)),
             parallelization: 2,

@@ -67,7 +67,7 @@ impl Watch {
         lock(&self.0.position).clone()
     }
 
-    pub(crate) fn tell(&self, database: &str, count: u64) {
+    pub(crate) fn report(&self, database: &str, count: u64) {
         let mut position = lock(&self.0.position);
         if position.database != database {
             position.count_before += position.count;

@@ -14,7 +14,7 @@ pub use crate::backup::restore::{RestoreSource, RestoreWriter, restore_all};
 pub use crate::backup::source::{PAGE_BYTES, Source};
 use crate::backup_locks::LocationGuard;
 use crate::config::StorageConfiguration;
-use crate::folder::Opening;
+use crate::folder::LockedFolder;
 pub use crate::shards::name as shard_name;
 pub use crate::shards::refusals::no_history;
 use crate::shards::{Part, refusals};
@@ -72,5 +72,5 @@ pub fn stored_parts(storage: &Storage, name: &str) -> Result<(Database, Vec<Data
 pub fn lock_folder(
     mut configuration: StorageConfiguration,
 ) -> Result<(Arc<dyn Folder>, Options), Error> {
-    Opening::new(&mut configuration).map(|opening| (opening.folder, opening.options))
+    LockedFolder::new(&mut configuration).map(|locked| (locked.folder, locked.options))
 }

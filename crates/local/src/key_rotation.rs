@@ -42,12 +42,12 @@ impl Storage {
     /// Flushes and removes all key-value journals, whose records may need an old master key.
     fn commit_journals(&self) -> Result<(), Error> {
         for name in self.store().journaled() {
-            let data = match self.unrestricted().named(&name) {
+            let open = match self.unrestricted().open_by_name(&name) {
                 Err(Error::Core(core::Error::DatabaseNotFound(_))) => continue,
-                database => database?.data,
+                database => database?.state,
             };
-            data.key_value.write_all()?;
-            data.key_value.remove_journal()?;
+            open.key_value.flush()?;
+            open.key_value.remove_journal()?;
         }
         Ok(())
     }

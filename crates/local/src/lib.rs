@@ -36,13 +36,13 @@ mod backup_locks;
 mod catalog;
 mod cluster;
 mod database_name;
+mod encryption_policy;
 mod folder;
 mod host;
 #[cfg(feature = "encryption")]
 mod key_rotation;
 #[cfg(feature = "password-hashing")]
 mod passwords;
-mod protection;
 mod registry;
 #[doc(hidden)]
 pub mod replication;
@@ -111,6 +111,6 @@ pub use unreadable::UnreadableDocument;
 pub use verify::Problem;
 
 use bonsaidb_engine::{
-    changeset, description, documents, jobs, keyvalue, sort, sync, transactions, user_code, views,
+    changeset, description, documents, jobs, kv, sort, sync, transactions, user_code, views,
 };
 use bonsaidb_store::varint;

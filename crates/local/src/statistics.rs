@@ -98,12 +98,12 @@ impl Storage {
         );
         let stored = self.store().statistics()?;
         let databases = stored.databases.into_iter().map(|database| {
-            let data = match &*database.name {
+            let open = match &*database.name {
                 ADMIN_DATABASE_NAME => Some(registry.admin()),
                 name => registry.slots.try_database(name),
             };
             DatabaseStatistics {
-                views: data.map_or_else(Vec::new, |data| data.index_statistics()),
+                views: open.map_or_else(Vec::new, |open| open.index_statistics()),
                 name: database.name,
                 commits: database.commits,
                 conflicts: database.conflicts,
@@ -150,6 +150,6 @@ impl crate::Database {
     /// Counts a conflict that was found before a transaction, such as by a precondition of HTTP.
     #[doc(hidden)]
     pub fn count_conflict(&self) {
-        self.data.store.count_conflict();
+        self.state.store.count_conflict();
     }
 }

@@ -48,7 +48,7 @@ pub fn unreadable_documents(
     let mut documents = Vec::new();
     for snapshot in snapshots {
         for view in stored_views(snapshot)? {
-            let left_out = view.left_out(snapshot)?;
+            let left_out = view.skipped(snapshot)?;
             if left_out.is_empty() {
                 continue;
             }
@@ -85,8 +85,8 @@ impl Database {
     /// collections that have any; [`Error::Store`] if the database is closed or deleted.
     pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>, Error> {
         let snapshot = |part: &Self| {
-            self.storage.catalog().check_local(&part.data.name)?;
-            Ok::<_, Error>(part.here()?.data.store.snapshot()?)
+            self.storage.catalog().check_local(&part.state.name)?;
+            Ok::<_, Error>(part.here()?.state.store.snapshot()?)
         };
         let mut snapshots = vec![snapshot(self)?];
         for shard in self.each_shard() {

@@ -10,7 +10,7 @@ use bonsaidb_core::connection::{AsyncPages, DamagedDocument, Page, Selection, So
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_core::request::PAGE_BYTES;
 use bonsaidb_core::schema::view::map::Serialized;
-use bonsaidb_engine::limits::Room;
+use bonsaidb_engine::limits::PageCapacity;
 
 use crate::Shards;
 
@@ -106,7 +106,7 @@ impl AsyncPages for Merge {
                 .then_some(None)
                 .ok_or_else(|| bonsaidb_engine::Error::InternalCommunication.into());
         }
-        let (mut room, mut rows) = (Room::of(self.page_bytes), Vec::new());
+        let (mut room, mut rows) = (PageCapacity::of(self.page_bytes), Vec::new());
         while self.remaining > 0
             && let Some(front) = self
                 .front(&mut inputs)

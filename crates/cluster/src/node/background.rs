@@ -108,7 +108,7 @@ impl Services {
             .iter()
             .filter(|running| running.has_copy(self.node.id))
         {
-            result = result.and(self.node.storage.tend(&running.database));
+            result = result.and(self.node.storage.maintain_replica(&running.database));
         }
         Ok(result?)
     }

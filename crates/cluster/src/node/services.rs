@@ -8,7 +8,7 @@ use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::Storage;
-use bonsaidb_local::replication::{Cluster, note_entry};
+use bonsaidb_local::replication::{Cluster, apply_remote_entry};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -62,7 +62,7 @@ impl Services {
             store: node.store().clone(),
             mesh: Arc::clone(&node.mesh),
             writer: LogSyncer::start()?,
-            local_effects: Arc::new(note_entry),
+            local_effects: Arc::new(apply_remote_entry),
             throttle: Arc::default(),
         };
         let files = ReplicaFiles::new(&node);

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_local::replication::note_entry;
+use bonsaidb_local::replication::apply_remote_entry;
 use bonsaidb_store::Replica;
 
 use super::ReplicaFiles;
@@ -50,7 +50,7 @@ impl ReplicaFiles {
                 id,
                 self.node.epoch().first_term(),
                 &founders,
-                &note_entry,
+                &apply_remote_entry,
             )?;
         }
         Ok(())
@@ -89,7 +89,7 @@ impl ReplicaFiles {
 
     /// Applies the whole log: any of its entries may have been acknowledged.
     pub fn apply_all(&self, replica: &Replica) -> Result<(), Error> {
-        replica.apply(replica.entries().last().index, &note_entry)?;
+        replica.apply(replica.entries().last().index, &apply_remote_entry)?;
         Ok(replica.entries().sync()?)
     }
 
@@ -156,7 +156,7 @@ impl ReplicaFiles {
                 id,
                 first_term,
                 &(members, [source].into()),
-                &note_entry,
+                &apply_remote_entry,
             )?;
         } else if last.index.as_u64() > 0 && !fork.has(last) {
             let folder = self.quarantine_folder(&format!("failover-{id}-{first_term:x}"))?;

@@ -12,7 +12,7 @@ mod quarantine;
 use std::sync::Arc;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_local::replication::note_entry;
+use bonsaidb_local::replication::apply_remote_entry;
 use bonsaidb_store::Replica;
 
 use crate::Error;
@@ -103,7 +103,7 @@ impl ReplicaFiles {
                 id,
                 origin.epoch.first_term(),
                 &origin.founders,
-                &note_entry,
+                &apply_remote_entry,
             )?;
         } else {
             claim(&replica, id)?;

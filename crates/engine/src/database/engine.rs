@@ -18,7 +18,7 @@ use crate::context::Context;
 use crate::documents::{self, Collection};
 use crate::housekeeping::Housekeeper;
 use crate::index::Indexes;
-use crate::keyvalue::KeyValueStore;
+use crate::kv::KeyValueStore;
 use crate::options::EngineOptions;
 use crate::replica::ReplicaState;
 use crate::statistics::ViewStatistics;
@@ -27,7 +27,7 @@ use crate::tables::{ABSENT, META_TABLE};
 use crate::transactions::{TRANSACTIONS_TABLE, TransactionLog, epoch, history};
 use crate::views::ViewIndex;
 use crate::write::Writer;
-use crate::write::once::OUTCOMES_TABLE;
+use crate::write::idempotency::IDEMPOTENCY_TABLE;
 use crate::{Error, description, encryption};
 
 /// An open database. It dereferences to the [`Context`] that its parts share.
@@ -43,7 +43,7 @@ pub struct Engine {
     /// The background work.
     pub housekeeper: Arc<Housekeeper>,
     /// The current engine of the database, shared with all predecessors and successors.
-    pub in_use: Arc<Mutex<Weak<Self>>>,
+    pub current: Arc<Mutex<Weak<Self>>>,
 }
 
 impl Engine {
@@ -104,7 +104,7 @@ impl Engine {
             options,
             transaction_log,
             meta: table(META_TABLE),
-            outcomes: table(OUTCOMES_TABLE),
+            idempotency_table: table(IDEMPOTENCY_TABLE),
             collections,
             replica,
             change_count: 0.into(),
@@ -137,7 +137,7 @@ impl Engine {
                 &indexes,
                 outdated.map(|old| &*old.housekeeper),
             ),
-            in_use: outdated.map_or_else(Arc::default, |old| Arc::clone(&old.in_use)),
+            current: outdated.map_or_else(Arc::default, |old| Arc::clone(&old.current)),
             context,
             indexes,
             views,
@@ -153,20 +153,20 @@ impl Engine {
         on_idle: impl Fn() + Send + Sync + 'static,
         on_commit: impl Fn() + Send + Sync + 'static,
     ) -> Result<(), Error> {
-        *lock(&self.in_use) = Arc::downgrade(self);
+        *lock(&self.current) = Arc::downgrade(self);
         // The store keeps only the first listener of each kind, so a listener also serves the successors of this engine.
-        let in_use = Arc::clone(&self.in_use);
+        let current = Arc::clone(&self.current);
         self.store.on_idle(move || {
-            let engine = lock(&in_use).upgrade();
+            let engine = lock(&current).upgrade();
             if let Some(engine) = engine {
                 engine.indexes.release_before(u64::MAX);
                 engine.key_value.release();
                 on_idle();
             }
         });
-        let in_use = Arc::clone(&self.in_use);
+        let current = Arc::clone(&self.current);
         self.store.on_checkpoint(move || {
-            let engine = lock(&in_use).upgrade();
+            let engine = lock(&current).upgrade();
             engine.inspect(|engine| engine.indexes.release_before(u64::MAX));
         });
         let commits = Arc::clone(&self.transaction_log.commits);
@@ -174,7 +174,7 @@ impl Engine {
             commits.notify();
             on_commit();
         });
-        self.key_value.begin()
+        self.key_value.start()
     }
 
     /// Returns a view. Fails if the schema lacks it, or it is unavailable on this replica.
@@ -200,7 +200,7 @@ impl Engine {
 
     /// Returns the current engine of the database: this one or a successor.
     pub fn newest(self: &Arc<Self>) -> Arc<Self> {
-        let newest = lock(&self.in_use).upgrade();
+        let newest = lock(&self.current).upgrade();
         newest.unwrap_or_else(|| Arc::clone(self))
     }
 
@@ -225,7 +225,7 @@ impl Engine {
     }
 
     /// Counts the writes of other nodes as changes, so that this node trims its node-local logs.
-    pub fn count_writes_of_others(&self) {
+    pub fn count_remote_writes(&self) {
         let count = self.replica.take_remote_writes(&self.store);
         if count > 0 {
             for index in self.indexes.iter() {

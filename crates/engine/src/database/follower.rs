@@ -13,7 +13,7 @@ use crate::documents::changes::ChangeList;
 use crate::tables::{changes_name, collection_of};
 
 /// Adds the node-local rows to an entry from another leader.
-pub fn note_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error> {
+pub fn apply_remote_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error> {
     let mut changed = BTreeMap::<TableId, Vec<DocumentId>>::new();
     entry.visit(|table, key, _| {
         let ids = changed.entry(table).or_default();

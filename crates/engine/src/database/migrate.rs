@@ -4,10 +4,10 @@ use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::{self as store, Scope};
 
 use super::{kinds, schema};
-use crate::keyvalue::{EXPIRATIONS_TABLE, KEYS_TABLE};
+use crate::kv::{EXPIRATIONS_TABLE, KEYS_TABLE};
 use crate::tables::META_TABLE;
 use crate::transactions::{TRANSACTIONS_TABLE, epoch};
-use crate::write::once::OUTCOMES_TABLE;
+use crate::write::idempotency::IDEMPOTENCY_TABLE;
 use crate::{Error, description, documents};
 
 /// Creates and drops tables to match a schema: first the replicated ones, then the node-local ones. Writes nothing if
@@ -33,7 +33,7 @@ pub(super) fn update_replicated_tables(
             TRANSACTIONS_TABLE,
             KEYS_TABLE,
             EXPIRATIONS_TABLE,
-            OUTCOMES_TABLE,
+            IDEMPOTENCY_TABLE,
         ] {
             plan.table(name, Scope::Replicated)?;
         }

@@ -2,12 +2,12 @@
 
 pub mod changes;
 mod collection;
-pub mod contents;
 mod convert;
 mod field_names;
 mod free_ids;
 mod id_allocator;
 mod ids;
+pub mod overflow;
 pub mod packed;
 mod packing;
 mod read;

@@ -5,14 +5,14 @@
 //!
 //! - `01`: the contents.
 //! - `01` with [encoding](super::packing) bits: their length, 2 bytes little-endian ‖ the encoded contents.
-//! - `02`, with or without such bits: the length of the [overflow](super::contents) contents, 8 bytes little-endian.
+//! - `02`, with or without such bits: the length of the [overflow](super::overflow) contents, 8 bytes little-endian.
 //! - `09`, with or without such bits: their length, varint ‖ if encoded, their length without [field
 //!   names](super::field_names), varint ‖ the contents without field names. In this form, the counter is a varint.
 
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_store::Read;
 
-use super::contents::{self, INLINE_BYTES_MAX};
+use super::overflow::{self, INLINE_BYTES_MAX};
 use super::packing::{PLAIN, Packing, damaged};
 use crate::{Error, varint};
 
@@ -44,7 +44,7 @@ pub(crate) fn pack(
     contents: &[u8],
 ) -> (Vec<u8>, Vec<Vec<u8>>) {
     if contents.len() > INLINE_BYTES_MAX {
-        let (encodings, pieces) = contents::encode(packing, contents);
+        let (encodings, pieces) = overflow::encode(packing, contents);
         let length = (contents.len() as u64).to_le_bytes();
         return (join(OVERFLOW | encodings, revision, &length, &[]), pieces);
     }
@@ -153,7 +153,7 @@ fn split_form(bytes: &[u8]) -> Option<Parts<'_>> {
 }
 
 /// Returns the length of the overflow contents, or 0.
-pub fn length_apart(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
+pub fn overflow_length(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
     let parts = split(bytes, id)?;
     Ok(parts.inline.map_or(parts.length, |_| 0))
 }
@@ -223,7 +223,7 @@ pub(crate) fn append_contents(
             }
         }
         Some(stored) => packing.decode(parts.encoding, stored, parts.length, &id, contents)?,
-        None => match contents::decode(packing, reader, &id, parts.encoding, parts.length)? {
+        None => match overflow::decode(packing, reader, &id, parts.encoding, parts.length)? {
             overflow if contents.is_empty() => *contents = overflow,
             overflow => contents.extend_from_slice(&overflow),
         },
@@ -298,7 +298,7 @@ mod tests {
         let (inline, pieces) = pack(packing, Revision::with_id(7, contents), contents);
         let mut pieces = Some(pieces);
         let put = |plan: &mut Plan<'_>| {
-            contents::replace(plan, packing.overflow, ID, before, pieces.take().unwrap());
+            overflow::replace(plan, packing.overflow, ID, before, pieces.take().unwrap());
             Ok::<_, Error>(())
         };
         database.transact(put).unwrap();
@@ -325,7 +325,7 @@ mod tests {
             for length in [0, 127, 128, 32_000, 32_001, 65_000, 65_001, 200_000] {
                 let contents = text(length);
                 let bytes = store(&database, &packing, before, &contents);
-                before = length_apart(&bytes, ID).unwrap();
+                before = overflow_length(&bytes, ID).unwrap();
                 assert_eq!(before, if length > 32_000 { length } else { 0 });
                 let encoding = if cfg!(feature = "compression") && length >= 128 {
                     compression.map_or(0, |_| 4)

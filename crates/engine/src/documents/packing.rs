@@ -1,6 +1,6 @@
 //! The encoding of document contents: plain or compressed.
 //!
-//! Each [row](super::packed) and [overflow piece](super::contents) stores its encoding bits, so decoding does not
+//! Each [row](super::packed) and [overflow piece](super::overflow) stores its encoding bits, so decoding does not
 //! depend on the configuration.
 
 use std::borrow::Cow;
@@ -24,7 +24,7 @@ pub(super) const PLAIN: u8 = 0;
 /// The codec of one collection's documents.
 #[derive(Debug)]
 pub struct Packing {
-    /// The table of [long contents](super::contents).
+    /// The table of [long contents](super::overflow).
     pub overflow: TableId,
     /// The compression of new documents.
     pub compression: Option<Compression>,

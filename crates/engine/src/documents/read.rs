@@ -12,7 +12,7 @@ use bonsaidb_store::{self as store, Direction, KeyGap, Read};
 use crate::Error;
 use crate::documents::Collection;
 use crate::documents::packed::{self, REVISION_BYTES};
-use crate::limits::{Budget, Room};
+use crate::limits::{Budget, PageCapacity};
 use crate::tables::{ABSENT, continue_if};
 
 /// The documents of a collection in one snapshot, or in a plan.
@@ -112,11 +112,11 @@ impl<R: Read> Documents<'_, R> {
     }
 
     /// Returns the next page of a scan, including its damaged documents.
-    pub fn list(&self, list: &mut List, room: &mut Room) -> Result<Page, Error> {
+    pub fn list(&self, list: &mut List, capacity: &mut PageCapacity) -> Result<Page, Error> {
         let mut page = Page::default();
-        let is_flat = room.flat_bytes.is_some();
-        page.flat = FlatDocuments::with_capacity(room.flat_bytes.unwrap_or(0));
-        self.scan(list, room, packed::length, |bytes, key| {
+        let is_flat = capacity.flat_bytes.is_some();
+        page.flat = FlatDocuments::with_capacity(capacity.flat_bytes.unwrap_or(0));
+        self.scan(list, capacity, packed::length, |bytes, key| {
             let document = match bytes {
                 Ok(bytes) if is_flat => {
                     let append = |contents: &mut _| {
@@ -172,10 +172,14 @@ impl<R: Read> Documents<'_, R> {
     }
 
     /// Returns the next page of headers.
-    pub fn headers(&self, list: &mut List, room: &mut Room) -> Result<Vec<Header>, Error> {
+    pub fn headers(
+        &self,
+        list: &mut List,
+        capacity: &mut PageCapacity,
+    ) -> Result<Vec<Header>, Error> {
         let mut headers = Vec::new();
         let length = |_: &[u8], id: &[u8]| Ok(REVISION_BYTES + id.len());
-        self.scan(list, room, length, |bytes, key| {
+        self.scan(list, capacity, length, |bytes, key| {
             headers.push(packed::header(bytes?, DocumentId::try_from(key)?)?);
             Ok(())
         })?;
@@ -202,7 +206,7 @@ impl<R: Read> Documents<'_, R> {
     fn scan(
         &self,
         list: &mut List,
-        room: &mut Room,
+        capacity: &mut PageCapacity,
         length: impl Fn(&[u8], &[u8]) -> Result<usize, Error>,
         mut add: impl FnMut(Result<&[u8], Error>, &[u8]) -> Result<(), Error>,
     ) -> Result<(), Error> {
@@ -219,7 +223,7 @@ impl<R: Read> Documents<'_, R> {
             self.reader
                 .range_past_damage(self.collection.documents, ids, order)?
         };
-        if room.is_of_scan {
+        if capacity.bypasses_cache {
             entries.bypass_cache();
         }
         let (mut found, mut next) = (0, None);
@@ -228,7 +232,7 @@ impl<R: Read> Documents<'_, R> {
                 .as_ref()
                 .ok()
                 .and_then(|bytes| length(bytes, key).ok());
-            if !room.take(taken.unwrap_or(0)) {
+            if !capacity.take(taken.unwrap_or(0)) {
                 next = Some(DocumentId::try_from(key)?);
                 return Ok::<_, Error>(ControlFlow::Break(()));
             }

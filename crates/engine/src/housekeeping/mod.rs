@@ -248,7 +248,7 @@ impl Housekeeper {
     }
 
     /// Compacts a file that is mostly free, if that is quick. A program that ends after its deletions is never idle.
-    pub fn tidy_at_close(&self) {
+    pub fn compact_at_close(&self) {
         if self
             .context
             .store
@@ -266,7 +266,7 @@ impl Housekeeper {
         self.context
             .options
             .compaction
-            .follow(&self.context.name, |progress| {
+            .track(&self.context.name, |progress| {
                 self.context.store.compact_with(&mut |rows| {
                     self.context
                         .check_open()
@@ -297,7 +297,7 @@ impl Housekeeper {
         self.context
             .options
             .compaction
-            .follow(&self.context.name, |progress| {
+            .track(&self.context.name, |progress| {
                 let mut count = 0;
                 for collection in self.context.collections.values() {
                     while !collection.is_converted(&self.context.store)? {

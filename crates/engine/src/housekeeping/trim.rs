@@ -13,7 +13,7 @@ use crate::index::Indexes;
 use crate::sync::lock;
 use crate::tables::continue_if;
 use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
-use crate::write::once;
+use crate::write::idempotency;
 
 /// The most rows that one transaction deletes. Small batches cause many checkpoints; large ones delay the syncs of
 /// other transactions.
@@ -68,19 +68,19 @@ impl Trimmer {
             return Ok(()); // The leader trims the replicated tables.
         }
         self.trim_transactions()?;
-        self.trim_outcomes(retention::now_ms())?;
+        self.trim_idempotency_records(retention::now_ms())?;
         self.warn_of_large_history()
     }
 
     /// Deletes expired idempotency records.
-    fn trim_outcomes(&self, now_ms: u64) -> Result<(), Error> {
+    fn trim_idempotency_records(&self, now_ms: u64) -> Result<(), Error> {
         let mut after = Vec::new();
         loop {
             self.context.check_open()?;
             let snapshot = self.context.store.snapshot()?;
-            let expired = once::expired(
+            let expired = idempotency::expired(
                 &snapshot,
-                self.context.outcomes,
+                self.context.idempotency_table,
                 &after,
                 now_ms,
                 self.trim_batch(),
@@ -92,7 +92,7 @@ impl Trimmer {
             self.context.store.transact(|plan| {
                 let mut keys = expired.iter();
                 keys.try_for_each(|key| {
-                    once::remove_expired(plan, self.context.outcomes, key, now_ms)
+                    idempotency::remove_expired(plan, self.context.idempotency_table, key, now_ms)
                 })
             })?;
             after = last;
@@ -302,7 +302,7 @@ mod tests {
         let rows = || {
             let snapshot = db.store.snapshot().unwrap();
             let all = (Bound::Unbounded, Bound::Unbounded);
-            let rows = snapshot.range(db.outcomes, all, Direction::Ascending);
+            let rows = snapshot.range(db.idempotency_table, all, Direction::Ascending);
             rows.unwrap().count()
         };
         push(0, 1, 10_000);
@@ -316,12 +316,12 @@ mod tests {
         let kept_ms = u64::try_from(WriteToken::REMEMBERED_FOR.as_millis()).unwrap();
         db.housekeeper
             .trimmer
-            .trim_outcomes(retention::now_ms() + kept_ms - 60_000)
+            .trim_idempotency_records(retention::now_ms() + kept_ms - 60_000)
             .unwrap();
         assert_eq!(rows(), 4);
         db.housekeeper
             .trimmer
-            .trim_outcomes(retention::now_ms() + kept_ms)
+            .trim_idempotency_records(retention::now_ms() + kept_ms)
             .unwrap();
         assert_eq!(rows(), 0);
         push(0, 1, 1);

@@ -20,7 +20,7 @@ pub struct EngineOptions {
     /// The ids that the engine may assign; all if `None`.
     pub id_partition: Option<IdPartition>,
     /// The thread that flushes the key-value stores of all databases.
-    pub key_writer: Arc<Jobs>,
+    pub kv_flusher: Arc<Jobs>,
     /// The flush policy of the key-value store.
     pub key_value_persistence: KeyValuePersistence,
     /// The threads for all other background work.

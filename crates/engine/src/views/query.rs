@@ -16,7 +16,7 @@ use crate::context::Context;
 use crate::documents::packed::REVISION_BYTES;
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{changes, direction, packed};
-use crate::limits::{Budget, Room};
+use crate::limits::{Budget, PageCapacity};
 use crate::tables::continue_if;
 use crate::views::ViewIndex;
 use crate::views::ViewSnapshot;
@@ -123,7 +123,7 @@ impl ViewIndex {
         &self,
         index: &Snapshot,
         query: &mut Query,
-        room: &mut Room,
+        capacity: &mut PageCapacity,
         mut measure: impl FnMut(&mut Serialized) -> Result<Option<usize>, Error>,
     ) -> Result<Vec<Serialized>, Error> {
         let limit = query.limit;
@@ -141,7 +141,7 @@ impl ViewIndex {
                     })
                 };
                 let bytes = length(&mapping) + besides;
-                let fits = room.take(bytes) || (is_repeated() && room.take_anyway());
+                let fits = capacity.take(bytes) || (is_repeated() && capacity.take_anyway());
                 if !fits {
                     next = Some(self.layout.entry_key(&mapping.key, &mapping.source.id));
                     return Ok(ControlFlow::Break(()));
@@ -162,11 +162,11 @@ impl ViewIndex {
         context: &Context,
         snapshot: &ViewSnapshot,
         query: &mut Query,
-        room: &mut Room,
+        capacity: &mut PageCapacity,
     ) -> Result<Vec<Serialized>, Error> {
         let collection = context.collection(&self.name.collection)?;
         let (reader, documents) = (&snapshot.documents, collection.documents);
-        self.mappings(&snapshot.index, query, room, |mapping| {
+        self.mappings(&snapshot.index, query, capacity, |mapping| {
             let is_behind = mapping.source.revision == UNKNOWN
                 && !snapshot.is_consistent
                 && !context.options.read_only;

@@ -83,7 +83,7 @@ mod tests {
     };
     use serde::{Deserialize, Serialize};
 
-    use crate::limits::Room;
+    use crate::limits::PageCapacity;
     use crate::sync::lock;
     use crate::testing::{TestDatabase, all};
 
@@ -169,7 +169,9 @@ mod tests {
             assert_eq!(tables().len(), first_tables.len());
             let view = db.view(&Notes.view_name()).unwrap();
             let mut query = view.select(&held, None, Sort::Ascending, None).unwrap();
-            let found = view.mappings(&held, &mut query, &mut Room::endless(), |_| Ok(Some(0)));
+            let found = view.mappings(&held, &mut query, &mut PageCapacity::unlimited(), |_| {
+                Ok(Some(0))
+            });
             assert_eq!(found.unwrap().len() as u64, NOTES);
         }
     }

@@ -45,7 +45,7 @@ pub(super) fn is_unchanged(
 
 impl StoredView {
     /// Returns the skipped documents and the reasons, in id order. Omits documents that have changed since.
-    pub fn left_out(&self, snapshot: &Snapshot) -> Result<Vec<(Header, String)>, Error> {
+    pub fn skipped(&self, snapshot: &Snapshot) -> Result<Vec<(Header, String)>, Error> {
         let mut found = Vec::new();
         let skipped = TableRole::Skipped.name(&self.name, &self.state);
         let skipped = snapshot.find_table(&skipped, TableRole::Skipped.scope(&self.state));

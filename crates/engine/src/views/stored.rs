@@ -155,7 +155,7 @@ impl StoredIndex for StoredView {
             let detail = "its partial reductions are not those of its entries: with another `version` of the view they are made anew";
             problems.push(detail.to_owned());
         }
-        for (header, _) in self.left_out(snapshot)? {
+        for (header, _) in self.skipped(snapshot)? {
             let id = show_ids(snapshot, collection, &header.id, 1);
             problems.push(format!("document {id} cannot be read, and is left out; `unreadable_documents` has the reason"));
         }

@@ -213,7 +213,7 @@ impl<'a> Indexer<'a> {
             db.namespace = self.context.name, view = %self.index.name, documents = self.documents, is_complete,
             "building a view"
         );
-        self.reporter.tell(IndexingProgress {
+        self.reporter.report(IndexingProgress {
             database: self.context.name.clone(),
             view: self.index.name.clone(),
             documents: self.documents,

@@ -8,7 +8,7 @@ use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::transaction::{Command, Operation};
 use crc32fast::Hasher;
 
-use crate::keyvalue::Entry;
+use crate::kv::Entry;
 
 /// The CRC-32 of a transaction, as `docs/internals/format.md` says.
 pub(super) fn checksum(operations: &[Operation], keys: Option<&KeyTransaction>) -> u32 {

@@ -19,7 +19,7 @@ use crate::changeset::{Changeset, key_of};
 use crate::context::Context;
 use crate::documents::IdAssigner;
 use crate::documents::changes::ChangeList;
-use crate::documents::{Collection, contents, packed};
+use crate::documents::{Collection, overflow, packed};
 use crate::transactions::history;
 use crate::views::{EagerUpdates, ViewIndex};
 
@@ -113,7 +113,7 @@ impl<'a> CollectionPlanner<'a> {
                 Err(error) if error.is_damaged_value() => {
                     self.record_before_image(plan, id, Err(error))?;
                     let overflow = self.collection.packing.overflow;
-                    let before = contents::length_of_pieces(plan, overflow, id)?;
+                    let before = overflow::length_of_pieces(plan, overflow, id)?;
                     self.store(plan, id.clone(), first()?, contents, before)
                 }
                 stored => match stored? {
@@ -164,8 +164,8 @@ impl<'a> CollectionPlanner<'a> {
     ) -> Result<(), Error> {
         self.record_before_image(plan, id, Ok(Some(stored)))?;
         plan.delete(self.collection.documents, id.to_vec());
-        let before = packed::length_apart(stored, id)?;
-        contents::replace(
+        let before = packed::overflow_length(stored, id)?;
+        overflow::replace(
             plan,
             self.collection.packing.overflow,
             id,
@@ -230,10 +230,10 @@ impl<'a> CollectionPlanner<'a> {
         first: Revision,
         contents: &[u8],
     ) -> Result<OperationResult, Error> {
-        let before = packed::length_apart(stored, &id)?;
+        let before = packed::overflow_length(stored, &id)?;
         let found = packed::revision(stored, &id)?;
         if found.sha256 == first.sha256
-            && contents::is_whole(plan, self.collection.packing.overflow, &id, before)?
+            && overflow::is_whole(plan, self.collection.packing.overflow, &id, before)?
         {
             return Ok(self.updated(Header {
                 id,
@@ -268,7 +268,7 @@ impl<'a> CollectionPlanner<'a> {
         before: usize,
     ) -> Result<OperationResult, Error> {
         let packing = &self.collection.packing;
-        let is_short = contents.len() <= contents::INLINE_BYTES_MAX;
+        let is_short = contents.len() <= overflow::INLINE_BYTES_MAX;
         let (inline, pieces) = match is_short.then(|| {
             packing
                 .names
@@ -281,7 +281,7 @@ impl<'a> CollectionPlanner<'a> {
             _ => packed::pack(packing, revision, contents),
         };
         plan.put(self.collection.documents, id.to_vec(), inline);
-        contents::replace(plan, packing.overflow, &id, before, pieces);
+        overflow::replace(plan, packing.overflow, &id, before, pieces);
         self.record_change(&id);
         let header = Header { id, revision };
         if !self.eager.views.is_empty() {

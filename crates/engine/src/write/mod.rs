@@ -5,7 +5,7 @@
 
 mod checksum;
 mod collection;
-pub mod once;
+pub mod idempotency;
 mod pending;
 mod restored;
 mod transaction;
@@ -19,14 +19,14 @@ use bonsaidb_core::keyvalue::{AppliedWithKeys, Command::Get, KeyTransaction};
 use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_core::transaction::{Command, Operation, WriteToken};
 use bonsaidb_store::{Pending, Snapshot};
-use once::IdempotentWrite;
+use idempotency::IdempotentWrite;
 pub use pending::PendingWrite;
 pub use restored::{IdCounters, Restored};
 use transaction::TransactionPlanner;
 
 use crate::Error;
 use crate::context::Context;
-use crate::keyvalue::KeyValueStore;
+use crate::kv::KeyValueStore;
 use crate::views::ViewIndex;
 
 /// One atomic write.
@@ -85,10 +85,12 @@ impl Writer {
     pub fn submit(&self, write: Write<'_>) -> Result<Submitted, Error> {
         // A read-only transaction is idempotent anyway, and recording its result would let a reader commit.
         let token = write.token.filter(|_| !write.is_read_only());
-        let mut once = token.map(|token| self.once(token, write));
-        self.plan(write, once.as_mut()).or_else(|error| {
+        let mut idempotent = token.map(|token| self.idempotent(token, write));
+        self.plan(write, idempotent.as_mut()).or_else(|error| {
             // The first attempt may have committed under an earlier schema, which had the collection or lacked a view.
-            match once.map(|mut once| self.context.store.submit(|plan| once.find(plan))) {
+            match idempotent
+                .map(|mut idempotent| self.context.store.submit(|plan| idempotent.find(plan)))
+            {
                 Some(Ok(found)) => {
                     Ok(submitted(found.map(|found| {
                         found.ok().and_then(|(applied, _)| applied).ok_or(error)
@@ -102,14 +104,14 @@ impl Writer {
     fn plan(
         &self,
         write: Write<'_>,
-        mut once: Option<&mut IdempotentWrite<'_>>,
+        mut idempotent: Option<&mut IdempotentWrite<'_>>,
     ) -> Result<Submitted, Error> {
         let Write { operations, kv, .. } = write;
         let mut writes = TransactionPlanner::new(self, write.restored);
         let steps = writes.prepare(operations)?;
         let pending = writes.submit(repairs(operations), |writes, plan| {
-            if let Some(once) = &mut once
-                && let Some(applied) = once.find(plan)?
+            if let Some(idempotent) = &mut idempotent
+                && let Some(applied) = idempotent.find(plan)?
             {
                 return Ok((applied, None));
             }
@@ -125,8 +127,8 @@ impl Writer {
             if locked.is_none() {
                 writes.changed += keys.len() as u64; // The cache counts its own writes.
             }
-            if let Some(once) = &once {
-                once.record(plan, &documents, &keys)?;
+            if let Some(idempotent) = &idempotent {
+                idempotent.record(plan, &documents, &keys)?;
             }
             Ok((AppliedWithKeys { documents, keys }, locked))
         })?;
@@ -150,11 +152,17 @@ impl Writer {
         write: Write<'_>,
         error: Option<core::Error>,
     ) -> Result<Submitted, Error> {
-        let mut once = self.once(write.token.ok_or(Error::InternalCommunication)?, write);
-        let decided = self.context.store.submit(|plan| match once.find(plan)? {
-            Some(applied) => Ok(Some(applied)),
-            None => once.record_refusal(plan, error.as_ref()).map(|()| None),
-        })?;
+        let mut idempotent =
+            self.idempotent(write.token.ok_or(Error::InternalCommunication)?, write);
+        let decided = self
+            .context
+            .store
+            .submit(|plan| match idempotent.find(plan)? {
+                Some(applied) => Ok(Some(applied)),
+                None => idempotent
+                    .record_refusal(plan, error.as_ref())
+                    .map(|()| None),
+            })?;
         let error = error.map_or(Error::ConditionFailed, Error::Core);
         Ok(submitted(decided.map(|decided| decided?.0.ok_or(error))))
     }
@@ -175,8 +183,13 @@ impl Writer {
         Ok(PendingWrite::Submitted(pending))
     }
 
-    fn once<'a>(&self, token: &'a WriteToken, write: Write<'a>) -> IdempotentWrite<'a> {
-        IdempotentWrite::new(self.context.outcomes, token, write.operations, write.kv)
+    fn idempotent<'a>(&self, token: &'a WriteToken, write: Write<'a>) -> IdempotentWrite<'a> {
+        IdempotentWrite::new(
+            self.context.idempotency_table,
+            token,
+            write.operations,
+            write.kv,
+        )
     }
 }
 

@@ -129,11 +129,11 @@ impl AsyncStorage {
     #[doc(hidden)]
     pub async fn database_by_name(&self, name: &str) -> Result<AsyncDatabase, core::Error> {
         crate::shards::refusals::check_not_shard(name)?;
-        if let Some(database) = self.storage.opened_by_name(name) {
+        if let Some(database) = self.storage.try_database(name) {
             return Ok(self.wrap(database));
         }
         let (storage, name) = (self.storage.clone(), name.to_owned());
-        let database = offload(&self.runtime, move || storage.named(&name)).await?;
+        let database = offload(&self.runtime, move || storage.open_by_name(&name)).await?;
         Ok(self.wrap(database))
     }
 
@@ -292,7 +292,7 @@ impl AsyncDatabase {
     #[doc(hidden)]
     #[must_use]
     pub fn next_key_change(&self) -> Receiver<()> {
-        self.database.data.key_value.next_change()
+        self.database.state.key_value.next_change()
     }
 
     /// Returns a handle for one idempotent transaction. See [`Database::with_token`].

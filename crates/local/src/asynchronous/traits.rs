@@ -28,7 +28,7 @@ impl AsyncService for AsyncDatabase {
     async fn call(&self, request: Request) -> Result<Response, Error> {
         crate::span::instrument(
             request.name(),
-            &self.database.data.name,
+            &self.database.state.name,
             Stack(&self.service()).call(request),
         )
         .await
@@ -41,7 +41,7 @@ impl AsyncService for AsyncDatabase {
     ) -> Result<Box<dyn AsyncPages>, Error> {
         crate::span::instrument(
             "scan",
-            &self.database.data.name,
+            &self.database.state.name,
             Stack(&self.service()).scan(selection, page_bytes),
         )
         .await

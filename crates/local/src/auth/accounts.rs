@@ -110,7 +110,7 @@ impl<H: Host> Accounts<'_, H> {
             if self
                 .session
                 .as_ref()
-                .is_some_and(|session| session.acting().has_only_grants())
+                .is_some_and(|session| session.principal().has_only_grants())
                 || grants::may_assume(
                     &admin,
                     &self.auth.sessions.baseline,

@@ -30,13 +30,13 @@ impl Grants {
     }
 
     /// Returns the granted permissions merged with `additional`, or none after a revocation.
-    pub fn permissions(&self, besides: &Permissions) -> Permissions {
+    pub fn permissions(&self, additional: &Permissions) -> Permissions {
         let Some(groups) = &self.groups else {
             return Permissions::default();
         };
         let granted = groups.iter().map(|group| group.contents.statements.clone());
         let granted = granted.map(Permissions::from).collect::<Vec<_>>();
-        Permissions::merged(granted.iter().chain([besides]))
+        Permissions::merged(granted.iter().chain([additional]))
     }
 }
 
@@ -66,7 +66,7 @@ pub fn grants_of(
         let groups = Some(Vec::new());
         return Ok(Grants { groups });
     };
-    if !proof.counts(admin)? {
+    if !proof.is_valid(admin)? {
         return Ok(Grants::default());
     }
     let identity = id_of(identity)?;

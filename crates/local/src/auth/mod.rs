@@ -13,7 +13,7 @@ use std::sync::Mutex;
 
 pub use accounts::Accounts;
 pub use proof::Proof;
-pub use sessions::{AccountStore, Acting, SessionHandle, Sessions};
+pub use sessions::{AccountStore, Principal, SessionHandle, Sessions};
 pub use subscriptions::Subscriptions;
 
 /// The in-memory authentication state of a storage.

@@ -91,7 +91,7 @@ impl Proof {
     }
 
     /// Whether the token and the password are unchanged, and the token has not expired.
-    pub(crate) fn counts(&self, admin: &impl Connection) -> Result<bool, Error> {
+    pub(crate) fn is_valid(&self, admin: &impl Connection) -> Result<bool, Error> {
         if let Some(id) = self.token {
             let token = AuthenticationToken::get(&id, admin)?;
             return Ok(token

@@ -66,7 +66,7 @@ impl Drop for Registration {
 
 /// The session that a handle acts for.
 pub struct SessionHandle {
-    acting: Arc<Acting>,
+    principal: Arc<Principal>,
     /// Keeps the session registered, if it has an id.
     registration: Option<Arc<Registration>>,
     /// The subscribers that were made by this handle.
@@ -74,7 +74,7 @@ pub struct SessionHandle {
 }
 
 /// The identity and current permissions of a handle or a subscriber.
-pub struct Acting {
+pub struct Principal {
     first: Version,
     /// The source of the permissions, or `None` if they are fixed.
     source: Option<GrantSource>,
@@ -159,17 +159,17 @@ impl Sessions {
 
 impl SessionHandle {
     /// Returns an unregistered session with fixed permissions.
-    pub fn unkept(session: Session) -> Self {
-        let acting = Acting {
+    pub fn fixed(session: Session) -> Self {
+        let principal = Principal {
             first: session.into(),
             source: None,
         };
-        Self::new(acting, None)
+        Self::new(principal, None)
     }
 
-    fn new(acting: Acting, registration: Option<Arc<Registration>>) -> Self {
+    fn new(principal: Principal, registration: Option<Arc<Registration>>) -> Self {
         Self {
-            acting: Arc::new(acting),
+            principal: Arc::new(principal),
             registration,
             subscribers: Mutex::default(),
         }
@@ -214,15 +214,15 @@ impl SessionHandle {
                 ..session.clone()
             },
         };
-        let acting = Acting {
+        let principal = Principal {
             first: session.into(),
             source: Some(source),
         };
-        Ok(Self::new(acting, Some(registration)))
+        Ok(Self::new(principal, Some(registration)))
     }
 
     pub fn session(&self) -> &Session {
-        self.acting.session()
+        self.principal.session()
     }
 
     pub fn proof(&self) -> Proof {
@@ -248,19 +248,19 @@ impl SessionHandle {
         })
     }
 
-    pub fn acting(&self) -> &Arc<Acting> {
-        &self.acting
+    pub fn principal(&self) -> &Arc<Principal> {
+        &self.principal
     }
 
     /// Binds a subscriber to the lifetime and the permissions of the session.
-    pub fn add_subscriber(&self, sessions: &Sessions, data: &OpenDatabase, subscriber: u64) {
+    pub fn add_subscriber(&self, sessions: &Sessions, open: &OpenDatabase, subscriber: u64) {
         let listener = Arc::new(SessionSubscriber {
-            acting: Arc::clone(&self.acting),
-            database: data.name.clone(),
-            relay: Relay::clone(&data.relay),
+            principal: Arc::clone(&self.principal),
+            database: open.name.clone(),
+            relay: Relay::clone(&open.relay),
             subscriber,
         });
-        if self.acting.source.is_some() {
+        if self.principal.source.is_some() {
             sessions.subscriptions.add(&listener);
         }
         let mut subscribers = lock(&self.subscribers);
@@ -279,7 +279,7 @@ impl Drop for SessionHandle {
     }
 }
 
-impl Acting {
+impl Principal {
     /// Returns the session with its current permissions.
     pub fn session(&self) -> &Session {
         let Some(source) = &self.source else {
@@ -361,7 +361,7 @@ impl Drop for Version {
     }
 }
 
-impl std::fmt::Debug for Acting {
+impl std::fmt::Debug for Principal {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("Acting")
             .field(&self.newest().session)

@@ -8,7 +8,7 @@ use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::permissions::bonsai::PubSubAction;
 use bonsaidb_core::request::Needs;
 
-use super::Acting;
+use super::Principal;
 use super::proof::has_passed;
 use crate::jobs::Jobs;
 use crate::sync::lock;
@@ -23,7 +23,7 @@ pub struct Subscriptions {
 
 /// A subscriber that was made for a session.
 pub(super) struct SessionSubscriber {
-    pub acting: Arc<Acting>,
+    pub principal: Arc<Principal>,
     pub database: String,
     pub relay: Relay,
     pub subscriber: u64,
@@ -33,10 +33,10 @@ impl SessionSubscriber {
     /// Cancels the subscriptions that are no longer permitted, and disconnects the subscriber if the session is
     /// revoked.
     fn check(&self) {
-        if self.acting.is_revoked() {
+        if self.principal.is_revoked() {
             return self.relay.disconnect(self.subscriber);
         }
-        let session = self.acting.session();
+        let session = self.principal.session();
         self.relay.retain_topics(self.subscriber, |topic| {
             let topic = [topic.to_vec()];
             let needs = Needs::Topics(PubSubAction::SubscribeTo, &topic);
@@ -60,7 +60,7 @@ impl Subscriptions {
             listeners.retain(|listener| listener.strong_count() > 0);
         }
         listeners.push(Arc::downgrade(listener));
-        if listener.acting.expiry().is_some()
+        if listener.principal.expiry().is_some()
             && !self.is_checking_expiries.swap(true, Ordering::Relaxed)
         {
             Arc::clone(self).check_expiries();
@@ -74,9 +74,9 @@ impl Subscriptions {
             let expiring = listeners
                 .iter()
                 .filter_map(Weak::upgrade)
-                .filter(|listener| listener.acting.expiry().is_some());
+                .filter(|listener| listener.principal.expiry().is_some());
             let (expired, waiting) =
-                expiring.partition::<Vec<_>, _>(|listener| has_passed(listener.acting.expiry()));
+                expiring.partition::<Vec<_>, _>(|listener| has_passed(listener.principal.expiry()));
             self.is_checking_expiries
                 .store(!waiting.is_empty(), Ordering::Relaxed);
             drop(listeners);

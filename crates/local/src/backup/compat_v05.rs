@@ -14,7 +14,7 @@ use bonsaidb_engine::tables::split_row_key;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::keyvalue::{Entry, row_key_of};
+use crate::kv::{Entry, row_key_of};
 
 /// The container of the key-value store.
 pub(super) const KEYS: &str = "_kv";

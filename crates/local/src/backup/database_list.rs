@@ -22,12 +22,12 @@ const CONTAINER: &str = "_backup";
 const NAME: &str = "databases";
 
 /// A database of a backup.
-pub(super) type Listed = (SchemaName, String);
+pub(super) type CatalogEntry = (SchemaName, String);
 
 /// The decoded list of a complete backup.
 #[derive(Debug, Default)]
 pub(super) struct Contents {
-    pub databases: Vec<Listed>,
+    pub databases: Vec<CatalogEntry>,
     /// The epoch of the storage, if it is known.
     pub epoch: Option<u64>,
     /// The random id under which its storage has [recorded](super::lineage) this backup. A read-only storage records none.
@@ -122,7 +122,7 @@ impl<'a> DatabaseList<'a> {
     }
 
     /// Lists the databases that have any objects.
-    fn find(&self) -> Result<Vec<Listed>, Error> {
+    fn find(&self) -> Result<Vec<CatalogEntry>, Error> {
         let mut found = Vec::new();
         for schema in self.objects.schemas()? {
             let databases = self.objects.databases(&schema)?.into_iter();

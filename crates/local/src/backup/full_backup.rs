@@ -2,10 +2,10 @@
 
 use bonsaidb_core::connection;
 use bonsaidb_core::schema::{CollectionName, Qualified};
-use bonsaidb_engine::limits::Room;
+use bonsaidb_engine::limits::PageCapacity;
 
 use super::compat_v05::{self, KEYS};
-use super::database_list::{DatabaseList, Listed};
+use super::database_list::{CatalogEntry, DatabaseList};
 use super::location::ObjectStore;
 use super::omissions::Omissions;
 use super::source::{PAGE_BYTES, Source};
@@ -56,7 +56,7 @@ fn write_all(
         missing: Omissions::default(),
         is_staged,
     };
-    let mut copied = Vec::<Listed>::new();
+    let mut copied = Vec::<CatalogEntry>::new();
     Source::visit_all(storage, databases, |database, source| {
         match source.and_then(|source| writer.copy(&source)) {
             // It stays listed, since an earlier backup may have it.
@@ -81,12 +81,12 @@ fn write_all(
 fn remove_staged(
     storage: &Storage,
     objects: &dyn ObjectStore,
-    databases: &[Listed],
+    databases: &[CatalogEntry],
 ) -> Result<(), Error> {
     for (schema, database) in databases {
         let Ok(schematic) = storage
             .registry()
-            .schema_of(shards::name::on_list(database), schema)
+            .schema_of(shards::name::catalog_name(database), schema)
         else {
             continue;
         };
@@ -160,7 +160,7 @@ impl Writer<'_> {
         let container = source.container(&name);
         let layout = source.key_layout(collection)?;
         let mut pages = source.documents(collection)?;
-        while let Some(page) = pages.next(source.data(), Room::of(PAGE_BYTES))? {
+        while let Some(page) = pages.next(source.data(), PageCapacity::of(PAGE_BYTES))? {
             for document in page.documents {
                 match compat_v05::document_name(layout, &document.header.id) {
                     Ok(name) => {
@@ -199,7 +199,7 @@ impl Writer<'_> {
         if self.is_staged {
             return;
         }
-        self.reporter.tell(BackupProgress::new(
+        self.reporter.report(BackupProgress::new(
             source.name().to_owned(),
             copied,
             is_complete,

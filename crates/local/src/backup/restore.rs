@@ -21,7 +21,7 @@ use super::selection::{Selected, select};
 use crate::catalog::StagedDatabase;
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::database_name::check_database_name;
-use crate::keyvalue::Entry;
+use crate::kv::Entry;
 use crate::shards::{self, Part};
 use crate::{Database, Error, Storage};
 
@@ -153,10 +153,14 @@ pub fn restore_all<T>(
                 |part, database| fill(database, Some(part)),
             )?;
         if !is_new {
-            let database = storage.opened(&name, &schema)?;
+            let database = storage.open_with_schema(&name, &schema)?;
             if is_encrypted && name != ADMIN_DATABASE_NAME {
                 for part in Part::all(database.shards()) {
-                    let store = &storage.unrestricted().named(&part.name(&name))?.data.store;
+                    let store = &storage
+                        .unrestricted()
+                        .open_by_name(&part.name(&name))?
+                        .state
+                        .store;
                     if !store.is_encrypted() {
                         store.encrypt()?;
                     }
@@ -191,12 +195,12 @@ pub struct RestoreWriter<'a> {
 #[doc(hidden)]
 impl RestoreWriter<'_> {
     pub fn schematic(&self) -> Arc<Schematic> {
-        Arc::clone(&self.database.data.schematic)
+        Arc::clone(&self.database.state.schematic)
     }
 
     /// Adds the id counters of collections. They come before the documents.
     pub fn add_counters(&mut self, counters: &[IdCounters]) {
-        let schematic = &self.database.data.schematic;
+        let schematic = &self.database.state.schematic;
         self.restored.counters.extend(
             counters
                 .iter()
@@ -247,11 +251,11 @@ impl RestoreWriter<'_> {
 
     fn added(&mut self, bytes: usize) -> Result<(), Error> {
         self.bytes += bytes + OPERATION_BYTES;
-        let batch_bytes = BATCH_BYTES.min(self.database.data.store.memory().bytes() / 16);
+        let batch_bytes = BATCH_BYTES.min(self.database.state.store.memory().bytes() / 16);
         if (self.is_new || self.database.shards() > 1) && self.bytes >= batch_bytes {
             self.insert()
         } else if self.bytes > TRANSACTION_BYTES_MAX {
-            let database = self.database.data.name.clone();
+            let database = self.database.state.name.clone();
             Err(Error::TooMuchToRestore { database })
         } else {
             Ok(())
@@ -271,7 +275,7 @@ impl RestoreWriter<'_> {
         }
         if self.is_new {
             self.database
-                .data
+                .state
                 .writer
                 .submit(Write {
                     operations: &documents.operations,
@@ -287,7 +291,7 @@ impl RestoreWriter<'_> {
             self.copied += count as u64;
             report(
                 self.reporter,
-                shards::name::plain(&self.database.data.name),
+                shards::name::plain(&self.database.state.name),
                 self.copied,
                 false,
             );
@@ -344,7 +348,7 @@ impl Database {
             Some(cluster) => cluster.restore(self, documents, keys, restored)?,
             None => {
                 _ = self
-                    .data
+                    .state
                     .writer
                     .submit(Write {
                         operations: &documents.operations,
@@ -365,7 +369,7 @@ fn report(
     copied: u64,
     is_complete: bool,
 ) {
-    reporter.tell(BackupProgress::new(
+    reporter.report(BackupProgress::new(
         database.to_owned(),
         copied,
         is_complete,
@@ -389,13 +393,13 @@ fn create_filled(
         };
         let database = Database::new(open, storage.unrestricted());
         fill(part, &database)?;
-        database.data.key_value.close()?;
+        database.state.key_value.close()?;
     }
     staged.publish(name, schema, shards)?;
     if let Some(cluster) = storage.cluster() {
         for part in Part::all(shards) {
             // Wait without a timeout until a quorum has a replica.
-            let database = storage.named(&part.name(name))?;
+            let database = storage.open_by_name(&part.name(name))?;
             while let Err(error) = cluster.await_leader(&database) {
                 if !(error.is_unavailable() && cluster.has_lease()) {
                     return Err(error.into());

@@ -22,7 +22,7 @@ use bonsaidb_store::{self as store, Read, Snapshot};
 
 use super::location::Container;
 use crate::documents::{Documents, List};
-use crate::keyvalue::{Entry, Moment};
+use crate::kv::{Entry, KvSnapshot};
 use bonsaidb_engine::Engine;
 
 use crate::shards::{self, Part};
@@ -37,7 +37,7 @@ pub const PAGE_BYTES: usize = 1 << 20;
 /// A database and its snapshot.
 pub struct Source {
     /// Dropped before the handle: the last one closes the storage.
-    moment: Moment<Entry>,
+    moment: KvSnapshot<Entry>,
     taken_at: Timestamp,
     /// The name in backups.
     name: String,
@@ -52,7 +52,8 @@ impl Source {
             .catalog()
             .list_parts(storage.list_databases()?, Part::name_in_backups)?;
         let elsewhere = storage.databases_elsewhere()?;
-        databases.retain(|database| !elsewhere.contains(shards::name::on_list(&database.name)));
+        databases
+            .retain(|database| !elsewhere.contains(shards::name::catalog_name(&database.name)));
         if let Some(first) = elsewhere.first() {
             tracing::warn!(
                 count = elsewhere.len(),
@@ -66,7 +67,7 @@ impl Source {
             };
             let schematic = storage
                 .registry()
-                .schema_of(shards::name::on_list(&database.name), &database.schema)?;
+                .schema_of(shards::name::catalog_name(&database.name), &database.schema)?;
             for collection in schematic.collections() {
                 let action = DatabaseAction::Document(DocumentAction::List);
                 check(Needs::action(action, Resource::Collection(collection)))?;
@@ -85,7 +86,7 @@ impl Source {
     ) -> Result<(), Error> {
         for databases in databases.chunks(SNAPSHOT_BATCH) {
             let opened = databases.iter().map(|database| {
-                let opened = storage.named(shards::name::on_list(&database.name));
+                let opened = storage.open_by_name(shards::name::catalog_name(&database.name));
                 (database, opened)
             });
             let opened = opened.collect::<Vec<_>>();
@@ -112,9 +113,9 @@ impl Source {
         if let Some(cluster) = database.cluster_for(Scope::Replica) {
             return Self::take(cluster.local_replica(&database)?);
         }
-        let data = &database.data;
+        let data = &database.state;
         Ok(Self {
-            moment: data.key_value.whole_moment()?,
+            moment: data.key_value.full_snapshot()?,
             taken_at: Timestamp::now(),
             name: Part {
                 number: 0,
@@ -147,11 +148,11 @@ impl Source {
     }
 
     pub fn schema(&self) -> &SchemaName {
-        &self.database.data.schematic.name
+        &self.database.state.schematic.name
     }
 
     pub fn data(&self) -> &Arc<Engine> {
-        &self.database.data
+        &self.database.state
     }
 
     pub fn snapshot(&self) -> &Snapshot {
@@ -169,7 +170,7 @@ impl Source {
     pub fn key_layout(&self, collection: &CollectionName) -> Result<&KeyLayout, Error> {
         let layout = self
             .database
-            .data
+            .state
             .schematic
             .collection_key_layout(collection);
         layout.ok_or(Error::Core(core::Error::CollectionNotFound))
@@ -177,7 +178,7 @@ impl Source {
 
     /// The collections of the schema, by name.
     pub fn collections(&self) -> Vec<CollectionName> {
-        let collections = self.database.data.schematic.collections().cloned();
+        let collections = self.database.state.schematic.collections().cloned();
         let mut collections = collections.collect::<Vec<_>>();
         collections.sort_unstable();
         collections
@@ -198,7 +199,7 @@ impl Source {
         collection: &CollectionName,
         change: impl FnOnce(List) -> List,
     ) -> Result<Cursor, Error> {
-        self.database.data.collection(collection)?;
+        self.database.state.collection(collection)?;
         let all = Range {
             start: connection::Bound::Unbounded,
             end: connection::Bound::Unbounded,
@@ -218,7 +219,7 @@ impl Source {
         let Ok(collection) = collection.parse() else {
             return Ok(None);
         };
-        let collection = match self.database.data.collection(&collection) {
+        let collection = match self.database.state.collection(&collection) {
             Err(Error::Core(core::Error::CollectionNotFound)) => return Ok(None),
             collection => collection?,
         };
@@ -228,7 +229,7 @@ impl Source {
 
     /// Whether a document exists, even if it is damaged.
     pub fn has(&self, collection: &CollectionName, id: &DocumentId) -> bool {
-        let collection = self.database.data.collection(collection);
+        let collection = self.database.state.collection(collection);
         collection.is_ok_and(|collection| {
             let found = self
                 .moment
@@ -257,8 +258,8 @@ impl Source {
     }
 
     /// Returns the row keys that have buffered, uncommitted changes.
-    pub fn unwritten_keys(&self) -> impl Iterator<Item = &[u8]> {
-        self.moment.unwritten_keys()
+    pub fn dirty_keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.moment.dirty_keys()
     }
 
     /// Calls `copy` with the row key of each unexpired entry, and the entry or its damage.

@@ -4,15 +4,16 @@ use bonsaidb_core::admin;
 
 use super::Catalog;
 use crate::Error;
+use crate::encryption_policy::EncryptionPolicy;
 use crate::host::Host;
-use crate::protection::Protection;
 
 /// Encrypts each plaintext database that requires encryption. A failure is logged, and retried when the database is opened.
 pub fn encrypt_all(catalog: &Catalog<'_, impl Host>) {
-    let (registry, protection) = (catalog.registry, catalog.registry.protection);
+    let (registry, encryption) = (catalog.registry, catalog.registry.encryption);
     let (admin, mut schemas) = (registry.admin(), registry.schemas().into_iter());
-    if protection != Protection::Everywhere
-        && !schemas.any(|schema| schema.name != admin.schematic.name && protection.is_for(&schema))
+    if encryption != EncryptionPolicy::Always
+        && !schemas
+            .any(|schema| schema.name != admin.schematic.name && encryption.applies_to(&schema))
     {
         return;
     }
@@ -30,10 +31,10 @@ fn encrypt(catalog: &Catalog<'_, impl Host>, entry: &admin::Database) -> Result<
     let (registry, name) = (catalog.registry, &entry.name);
     let is_plain = || registry.store.is_plain_database(name);
     match registry.schema(&entry.schema) {
-        Ok(schema) if registry.protection.is_for(&schema) && is_plain()? => {
+        Ok(schema) if registry.encryption.applies_to(&schema) && is_plain()? => {
             catalog.open(name, None).map(drop)
         }
-        Err(_) if registry.protection == Protection::Everywhere && is_plain()? => {
+        Err(_) if registry.encryption == EncryptionPolicy::Always && is_plain()? => {
             Ok(catalog.stored(name)?.encrypt()?)
         }
         _ => Ok(()),

@@ -7,7 +7,7 @@ use bonsaidb_engine::update_tables;
 
 use super::rebuild::holds_documents;
 use super::staging::is_unfinished;
-use super::{Catalog, Listed, replicated};
+use super::{Catalog, CatalogEntry, replicated};
 use crate::Error;
 use crate::host::{Host, REPLICATION};
 use crate::shards::{self, Part, refusals};
@@ -40,7 +40,7 @@ impl<H: Host> Catalog<'_, H> {
     fn create_new(&self, name: &str, schema: &SchemaName, shards: u16) -> Result<bool, Error> {
         let (registry, store) = (self.registry, &self.registry.store);
         let schematic = registry.schema(schema)?;
-        let is_encrypted = registry.protection.is_for(&schematic);
+        let is_encrypted = registry.encryption.applies_to(&schematic);
         refusals::check_schema(name, &schematic, shards)?;
         for part in Part::all(shards) {
             store.database_exists(&part.name(name))?; // Fails for an invalid folder name.
@@ -52,7 +52,7 @@ impl<H: Host> Catalog<'_, H> {
             if self.contains(name)? {
                 return Ok(false);
             }
-            let parts = Listed::parts(&*cluster, name, schema, shards, false, is_encrypted)?;
+            let parts = CatalogEntry::parts(&*cluster, name, schema, shards, false, is_encrypted)?;
             return replicated::insert(self, name, &parts);
         }
         let slot = registry.slots.get(name);
@@ -152,7 +152,7 @@ impl<H: Host> Catalog<'_, H> {
             store.discard_lost(name);
         }
         if let Some(open) = state.database.take() {
-            open.key_value.end();
+            open.key_value.abandon();
             open.close();
             open.transaction_log.commits.notify(); // Ends the change feeds.
         }

@@ -18,7 +18,7 @@ use bonsaidb_core::connection;
 use bonsaidb_core::schema::{Collection, NamedCollection, SchemaName, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_store as store;
-pub use replicated::Listed;
+pub use replicated::CatalogEntry;
 pub use staging::StagedDatabase;
 
 use crate::Error;
@@ -148,7 +148,7 @@ impl<H: Host> Catalog<'_, H> {
     pub fn requires_encryption(&self) -> Result<bool, Error> {
         let entries = self.entries()?.into_iter();
         let mut schemas = entries.filter_map(|entry| self.registry.schema(&entry.schema).ok());
-        Ok(schemas.any(|schema| self.registry.protection.is_for(&schema)))
+        Ok(schemas.any(|schema| self.registry.encryption.applies_to(&schema)))
     }
 
     /// Expands `databases` into their parts, each named by `name`.

@@ -10,7 +10,7 @@ use bonsaidb_engine::tables::{collection_of, has_rows};
 use bonsaidb_store::{Database, Store};
 
 use super::Catalog;
-use super::staging::{is_unfinished, note_unfinished};
+use super::staging::{is_unfinished, set_unfinished};
 use crate::Error;
 use crate::host::Host;
 use crate::shards::{self, Part};
@@ -66,7 +66,7 @@ fn insert_by_part(
             // All parts are filled before the first one is finished.
             let part = store.database(&part)?;
             if is_unfinished(&part)? {
-                note_unfinished(&part, false)?;
+                set_unfinished(&part, false)?;
             }
         } else if !holds_documents {
             return Ok(());
@@ -77,7 +77,7 @@ fn insert_by_part(
 
 /// Refuses a storage with databases but no admin database. With an empty catalog, new databases would replace the old
 /// ones.
-pub fn refuse_without_list(store: &Store, path: &Path) -> Result<(), Error> {
+pub fn check_admin_exists(store: &Store, path: &Path) -> Result<(), Error> {
     if store.database_exists(ADMIN_DATABASE_NAME)? {
         return Ok(());
     }

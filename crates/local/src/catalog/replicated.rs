@@ -21,7 +21,7 @@ use crate::shards::{self, Part};
 
 /// A catalog entry in a cluster: an [`admin::Database`] with its origin.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct Listed {
+pub struct CatalogEntry {
     /// The name of the database.
     pub name: String,
     schema: SchemaName,
@@ -30,16 +30,16 @@ pub struct Listed {
     pub origin: Bytes,
 }
 
-impl Listed {
+impl CatalogEntry {
     /// The databases on the list as this node has it, in the order of their ids. No id is used twice.
-    pub(crate) fn all(catalog: &Catalog<'_, impl Host>) -> Result<Vec<(u64, Listed)>, Error> {
+    pub(crate) fn all(catalog: &Catalog<'_, impl Host>) -> Result<Vec<(u64, CatalogEntry)>, Error> {
         let admin = catalog.host.internal_admin();
         let documents = admin.collection::<admin::Database>().all().query()?;
         let listed = documents.iter().map(|document| {
             let id = document.header.id.deserialize()?;
             Ok((id, serialization::from_slice(&document.contents)?))
         });
-        let mut listed = listed.collect::<Result<Vec<(u64, Listed)>, Error>>()?;
+        let mut listed = listed.collect::<Result<Vec<(u64, CatalogEntry)>, Error>>()?;
         // Outside of a cluster, programs can write any name into the collection.
         let mut names = HashSet::from([admin::ADMIN_DATABASE_NAME.to_owned()]);
         listed.retain(|(_, one)| {
@@ -78,10 +78,10 @@ impl Listed {
 pub fn insert(
     catalog: &Catalog<'_, impl Host>,
     name: &str,
-    parts: &[Listed],
+    parts: &[CatalogEntry],
 ) -> Result<bool, Error> {
     let is_first = || {
-        let mut names = Listed::all(catalog)?
+        let mut names = CatalogEntry::all(catalog)?
             .into_iter()
             .map(|(_, listed)| listed.name);
         let first = names.find(|other| other.eq_ignore_ascii_case(name));

@@ -12,7 +12,7 @@ use bonsaidb_engine::update_tables;
 use bonsaidb_store::{Database, Read, Scope};
 
 use super::lifecycle::name_taken;
-use super::{Catalog, Listed, replicated};
+use super::{Catalog, CatalogEntry, replicated};
 use crate::Error;
 use crate::host::{Host, REPLICATION};
 use crate::registry::{OpenDatabase, Slot};
@@ -51,10 +51,10 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
             return Err(name_taken(name));
         }
         self.catalog.remove_leftovers(name)?;
-        let is_encrypted = is_encrypted || registry.protection.is_for(&schematic);
+        let is_encrypted = is_encrypted || registry.encryption.applies_to(&schematic);
         store.database_or_create(name, is_encrypted, |store| {
             update_tables(store, &schematic)?;
-            note_unfinished(store, true)
+            set_unfinished(store, true)
         })?;
         let open = registry.open_database(None, name, &schematic)?;
         state.is_staged = true;
@@ -70,7 +70,7 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
         // A crash after the first of these leaves a complete database, which `Storage::recover` lists. Shards go first,
         // because their names reveal the other parts.
         for (_, part) in self.parts.iter().rev() {
-            note_unfinished(&part.store, false)?;
+            set_unfinished(&part.store, false)?;
         }
         let (true, Some(cluster)) = (REPLICATION, self.catalog.host.placement()) else {
             self.catalog.insert(name, schema, shards)?;
@@ -78,7 +78,7 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
             return Ok(());
         };
         let is_encrypted = self.parts.iter().any(|(_, part)| part.store.is_encrypted());
-        let listed = Listed::parts(&*cluster, name, schema, shards, true, is_encrypted)?;
+        let listed = CatalogEntry::parts(&*cluster, name, schema, shards, true, is_encrypted)?;
         // The insertion may commit even if it reports a failure. The node then adopts the files, or sets them aside.
         self.is_published = true;
         drop(state);
@@ -96,7 +96,7 @@ impl<H> Drop for StagedDatabase<'_, H> {
                 if let Err(error) = self.catalog.registry.store.delete_database(&part.name) {
                     tracing::warn!(db.namespace = %part.name, %error, "deleting a staged database failed");
                 }
-                part.key_value.end();
+                part.key_value.abandon();
             }
             part.close(); // The first use reopens it with its views.
             state.is_staged = false;
@@ -108,7 +108,7 @@ impl<H> Drop for StagedDatabase<'_, H> {
 const UNFINISHED_KEY: &[u8] = b"unfinished";
 
 /// Sets or clears the mark of a staged database.
-pub(super) fn note_unfinished(database: &Database, is_unfinished: bool) -> Result<(), Error> {
+pub(super) fn set_unfinished(database: &Database, is_unfinished: bool) -> Result<(), Error> {
     database.transact(|plan| {
         let meta = plan.table(META_TABLE, Scope::Replicated)?;
         if is_unfinished {

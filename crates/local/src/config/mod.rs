@@ -230,7 +230,7 @@ impl StorageConfiguration {
         EngineOptions {
             id_partition: None,
             jobs: Arc::new(Jobs::new(self.workers.worker_count)),
-            key_writer: Arc::new(Jobs::new(1)),
+            kv_flusher: Arc::new(Jobs::new(1)),
             key_value_persistence: self.key_value_persistence.clone(),
             parallelization: self.workers.parallelization.max(1),
             transactions_kept: Retention {

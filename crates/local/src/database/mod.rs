@@ -55,7 +55,7 @@ pub(crate) use routing::Routing;
 /// ```
 #[derive(Clone)]
 pub struct Database {
-    pub(crate) data: Opaque<Arc<OpenDatabase>>,
+    pub(crate) state: Opaque<Arc<OpenDatabase>>,
     pub(crate) storage: Storage,
     pub(crate) routing: Routing,
 }
@@ -81,9 +81,9 @@ impl Database {
         Ok(storage.create_database::<DB>("default", true)?)
     }
 
-    pub(crate) fn new(data: Arc<OpenDatabase>, storage: Storage) -> Self {
+    pub(crate) fn new(state: Arc<OpenDatabase>, storage: Storage) -> Self {
         Self {
-            data: Opaque::new(data),
+            state: Opaque::new(state),
             storage,
             routing: Routing::Default,
         }
@@ -98,7 +98,7 @@ impl Database {
             Routing::Default | Routing::Local => None,
         };
         Access {
-            engine: &self.data.engine,
+            engine: &self.state.engine,
             policy: self,
             token,
         }
@@ -125,7 +125,7 @@ impl Database {
 
     /// Returns the definition of the database's schema.
     pub fn schematic(&self) -> &Schematic {
-        &self.data.schematic
+        &self.state.schematic
     }
 
     /// Returns a handle limited to `effective_permissions`, or `None` if this one already acts
@@ -136,7 +136,7 @@ impl Database {
             .storage
             .with_effective_permissions(effective_permissions)?;
         Some(Self {
-            data: self.data.clone(),
+            state: self.state.clone(),
             storage,
             routing: self.routing.clone(),
         })
@@ -145,7 +145,7 @@ impl Database {
 
 impl DatabaseNonBlocking for Database {
     fn name(&self) -> &str {
-        &self.data.name
+        &self.state.name
     }
 }
 
@@ -172,14 +172,14 @@ impl Policy for Database {
 
 impl HasSchema for Database {
     fn schematic(&self) -> &Schematic {
-        &self.data.schematic
+        &self.state.schematic
     }
 }
 
 impl Debug for Database {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Database")
-            .field("name", &self.data.name)
+            .field("name", &self.state.name)
             .finish_non_exhaustive()
     }
 }

@@ -16,7 +16,7 @@ use bonsaidb_macros::twin;
 
 use crate::Database;
 
-use crate::auth::Acting;
+use crate::auth::Principal;
 
 /// A pub/sub subscriber on one database.
 ///
@@ -27,7 +27,7 @@ pub struct Subscriber {
     inner: circulate::Subscriber,
     receiver: Receiver,
     database: Arc<str>,
-    session: Option<Opaque<Arc<Acting>>>,
+    session: Option<Opaque<Arc<Principal>>>,
 }
 
 impl Subscriber {
@@ -38,7 +38,7 @@ impl Subscriber {
     }
 
     fn check(&self, action: PubSubAction, topic: &[u8]) -> Result<(), Error> {
-        let session = self.session.as_ref().map(|acting| acting.session());
+        let session = self.session.as_ref().map(|principal| principal.session());
         Needs::action(DatabaseAction::PubSub(action), Resource::Topic(topic))
             .check(session, &self.database)
     }
@@ -69,12 +69,12 @@ impl PubSubHandle for Database {
 
     fn subscription(&self) -> Result<Subscriber, Error> {
         self.check(Needs::CREATE_SUBSCRIBER)?;
-        let subscriber = self.data.relay.create_subscriber();
-        let session = self.storage.acting_for(&self.data, subscriber.id());
+        let subscriber = self.state.relay.create_subscriber();
+        let session = self.storage.bind_subscriber(&self.state, subscriber.id());
         Ok(Subscriber {
             receiver: Receiver::of(&subscriber),
             inner: subscriber,
-            database: self.data.name.as_str().into(),
+            database: self.state.name.as_str().into(),
             session: session.map(Opaque::new),
         })
     }

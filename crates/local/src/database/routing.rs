@@ -67,7 +67,7 @@ impl Database {
     #[inline]
     pub(crate) fn cluster_for(&self, scope: Scope) -> Option<Arc<dyn Cluster>> {
         let is_routed = REPLICATION
-            && self.data.store.is_replicated()
+            && self.state.store.is_replicated()
             && !(scope == Scope::Replica && self.is_internal());
         is_routed.then(|| self.storage.cluster())?
     }
@@ -75,8 +75,8 @@ impl Database {
     /// Whether requests may have to pass the sharding or the routing layer.
     #[inline]
     pub(crate) fn is_distributed(&self) -> bool {
-        let data = &*self.data;
-        data.shards.is_some() || REPLICATION && data.store.is_replicated()
+        let state = &*self.state;
+        state.shards.is_some() || REPLICATION && state.store.is_replicated()
     }
 
     /// Whether a local write has failed only because the storage became a node meanwhile, so that it has to be routed.
@@ -86,30 +86,30 @@ impl Database {
 
     /// Returns an internal handle on the current tables. A leader changes those of a replicated database under its handles.
     pub(crate) fn here(&self) -> Result<Self, Error> {
-        if let Some(here) = self.here_if_open() {
+        if let Some(here) = self.try_current_replica() {
             return Ok(here);
         }
-        let mut here = self.storage.named_here(&self.data.name)?;
-        if !Arc::ptr_eq(&here.data.in_use, &self.data.in_use) {
+        let mut here = self.storage.open_local(&self.state.name)?;
+        if !Arc::ptr_eq(&here.state.current, &self.state.current) {
             // That is a later database of the same name.
-            return Err(core::Error::DatabaseNotFound(self.data.name.clone()).into());
+            return Err(core::Error::DatabaseNotFound(self.state.name.clone()).into());
         }
         here.routing = Routing::Local;
         Ok(here)
     }
 
     /// The same, unless the tables have to be opened first.
-    pub(crate) fn here_if_open(&self) -> Option<Self> {
-        let data = self.data.newest();
-        (!data.is_outdated()).then(|| Self {
+    pub(crate) fn try_current_replica(&self) -> Option<Self> {
+        let state = self.state.newest();
+        (!state.is_outdated()).then(|| Self {
             routing: Routing::Local,
-            ..Self::new(data, self.storage.clone())
+            ..Self::new(state, self.storage.clone())
         })
     }
 
     /// Returns the number of shards: 1 if the database is not sharded.
     pub(crate) fn shards(&self) -> u16 {
-        self.data.shards.as_ref().map_or(1, |layout| layout.count)
+        self.state.shards.as_ref().map_or(1, |layout| layout.count)
     }
 
     /// Opens each shard for maintenance, without a session.
@@ -125,10 +125,10 @@ impl Database {
 
     /// Opens a shard, from 1 on. Number 0 is this database.
     pub(crate) fn shard(&self, number: u16) -> Result<Self, Error> {
-        match (self.shard_if_open(number), &self.data.shards) {
+        match (self.shard_if_open(number), &self.state.shards) {
             (None, Some(layout)) => {
                 let open = |name: &str| self.storage.catalog().open(name, None);
-                let shard = layout.open(self.storage.registry(), &self.data.name, number, open)?;
+                let shard = layout.open(self.storage.registry(), &self.state.name, number, open)?;
                 Ok(self.as_shard(shard))
             }
             (shard, _) => shard.ok_or(Error::InternalCommunication),
@@ -139,7 +139,7 @@ impl Database {
         if number == 0 {
             return Some(self.clone());
         }
-        Some(self.as_shard(self.data.shards.as_ref()?.opened(number)?))
+        Some(self.as_shard(self.state.shards.as_ref()?.opened(number)?))
     }
 
     fn as_shard(&self, shard: Arc<super::OpenDatabase>) -> Self {

@@ -22,7 +22,7 @@ struct Closing(PathBuf);
 
 impl Closing {
     fn begin(path: &Path) -> Self {
-        let path = whole(path);
+        let path = canonical(path);
         lock(&CLOSING).push(path.clone());
         Self(path)
     }
@@ -65,12 +65,12 @@ impl Drop for Closer {
 }
 
 /// Returns the canonical path, if it can be resolved.
-fn whole(path: &Path) -> PathBuf {
+fn canonical(path: &Path) -> PathBuf {
     fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
 }
 
 /// Within a runtime, drops `remains` on a new thread once the returned sender is dropped. Otherwise drops it now.
-pub fn drop_where_it_may_block(path: &Path, remains: impl Send + 'static) -> Option<Sender<()>> {
+pub fn drop_in_background(path: &Path, remains: impl Send + 'static) -> Option<Sender<()>> {
     let runtime = Handle::try_current().ok()?;
     let left = (remains, Closing::begin(path));
     let (alive, is_gone) = mpsc::channel();
@@ -92,7 +92,7 @@ pub fn drop_where_it_may_block(path: &Path, remains: impl Send + 'static) -> Opt
 
 /// Waits for a background shutdown of the storage at `path`.
 pub fn wait_until_closed(path: &Path) {
-    let path = whole(path);
+    let path = canonical(path);
     let mut closing = lock(&CLOSING);
     while closing.contains(&path) {
         closing = CLOSED.wait(closing).unwrap_or_else(PoisonError::into_inner);

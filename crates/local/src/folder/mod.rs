@@ -14,28 +14,28 @@ use bonsaidb_store::{DiskFolder, Folder, Lock, MemoryFolder, Options};
 
 use crate::Error;
 use crate::config::StorageConfiguration;
-use crate::protection::Protection;
+use crate::encryption_policy::EncryptionPolicy;
 
 use crate::storage_id::StorageId;
 #[cfg(feature = "encryption")]
 use crate::vault::Vault;
 
 /// A folder that this process has locked.
-pub struct Opening {
+pub struct LockedFolder {
     pub path: PathBuf,
     pub id: StorageId,
     pub folder: Arc<dyn Folder>,
     /// The options of the store, including the lock.
     pub options: Options,
-    pub protection: Protection,
+    pub encryption: EncryptionPolicy,
     #[cfg(feature = "encryption")]
     pub vault: Option<Vault>,
 }
 
-impl Opening {
+impl LockedFolder {
     /// Locks the folder, which is created if need be. A storage in memory touches no file.
     pub fn new(configuration: &mut StorageConfiguration) -> Result<Self, Error> {
-        let protection = protection(configuration)?;
+        let encryption = encryption(configuration)?;
         let path = match configuration.path.take() {
             None => PathBuf::from("db.bonsaidb"),
             // An empty path cannot be opened.
@@ -48,7 +48,7 @@ impl Opening {
             None if configuration.memory_only => Arc::new(MemoryFolder::new()),
             None => Arc::new(DiskFolder::new(&path)),
         };
-        refuse_published(&*folder)?;
+        refuse_v05(&*folder)?;
         let (lock, id) = if configuration.memory_only {
             (
                 None,
@@ -93,7 +93,9 @@ impl Opening {
         };
         #[cfg(feature = "encryption")]
         let options = match &vault {
-            Some(vault) => options.master_keys(vault.keys(), protection == Protection::Everywhere),
+            Some(vault) => {
+                options.master_keys(vault.keys(), encryption == EncryptionPolicy::Always)
+            }
             None => options,
         };
         Ok(Self {
@@ -101,7 +103,7 @@ impl Opening {
             id,
             folder,
             options,
-            protection,
+            encryption,
             #[cfg(feature = "encryption")]
             vault,
         })
@@ -137,25 +139,25 @@ fn lock_folder(
 
 /// Returns the encryption policy.
 #[cfg(feature = "encryption")]
-fn protection(configuration: &StorageConfiguration) -> Result<Protection, Error> {
+fn encryption(configuration: &StorageConfiguration) -> Result<EncryptionPolicy, Error> {
     let key = configuration.default_encryption_key.as_ref();
     let key = key.unwrap_or(&KeyId::None);
     bonsaidb_engine::encryption::check_key(key)?;
     Ok(match key {
-        _ if configuration.memory_only => Protection::Nowhere,
-        KeyId::None => Protection::WhereAsked,
-        _ => Protection::Everywhere,
+        _ if configuration.memory_only => EncryptionPolicy::Never,
+        KeyId::None => EncryptionPolicy::PerSchema,
+        _ => EncryptionPolicy::Always,
     })
 }
 
 #[cfg(not(feature = "encryption"))]
 #[allow(clippy::unnecessary_wraps)] // as with the feature
-fn protection(_: &StorageConfiguration) -> Result<Protection, Error> {
-    Ok(Protection::Nowhere)
+fn encryption(_: &StorageConfiguration) -> Result<EncryptionPolicy, Error> {
+    Ok(EncryptionPolicy::Never)
 }
 
 /// Refuses a folder of BonsaiDb 0.5, which would otherwise look empty.
-fn refuse_published(folder: &dyn Folder) -> Result<(), Error> {
+fn refuse_v05(folder: &dyn Folder) -> Result<(), Error> {
     let path = folder.locate("");
     let at = |error| Error::io_at(&path, &error);
     let is_ours = folder.exists(&format!("{ADMIN_DATABASE_NAME}/data.redb"));

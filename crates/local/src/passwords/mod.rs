@@ -1,6 +1,6 @@
 //! Password hashing and verification, on a small low-priority thread pool so that logins cannot starve requests.
 
-mod attempts;
+mod limiter;
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -12,7 +12,7 @@ use argon2::{Argon2, Params, ParamsBuilder, Version};
 use bonsaidb_core::circulate::flume::{self, Receiver};
 use bonsaidb_core::connection::SensitiveString;
 
-pub(crate) use self::attempts::{Account, LoginLimiter};
+pub(crate) use self::limiter::{Account, LoginLimiter};
 use crate::Error;
 use crate::config::{ArgonConfiguration, ArgonParams, TimedArgonParams};
 use crate::jobs::Jobs;
@@ -50,8 +50,8 @@ pub struct Passwords {
 
 /// The result of verifying a password.
 #[derive(Debug, Default)]
-pub struct Checked {
-    pub is_right: bool,
+pub struct Verification {
+    pub is_correct: bool,
     /// A stronger hash, if the password is correct and its stored hash is weak.
     pub renewed: Option<SensitiveString>,
 }
@@ -95,20 +95,24 @@ impl Passwords {
         password: SensitiveString,
         stored: Option<SensitiveString>,
         is_real: bool,
-    ) -> Receiver<Result<Checked, Error>> {
-        let is_wrong =
-            |checked: &Result<Checked, _>| checked.as_ref().is_ok_and(|checked| !checked.is_right);
+    ) -> Receiver<Result<Verification, Error>> {
+        let is_wrong = |checked: &Result<Verification, _>| {
+            checked.as_ref().is_ok_and(|checked| !checked.is_correct)
+        };
         self.run(due, address, is_wrong, move |passwords| {
             let Some(stored) = stored else {
                 passwords.hashed(&password)?;
-                return Ok(Checked::default());
+                return Ok(Verification::default());
             };
             let stored = PasswordHash::new(&stored).map_err(failed)?;
             let verified = Argon2::default().verify_password(password.as_bytes(), &stored);
-            let is_right = verified.is_ok() && is_real;
-            let is_weak = is_right && passwords.is_weak(&stored);
+            let is_correct = verified.is_ok() && is_real;
+            let is_weak = is_correct && passwords.is_weak(&stored);
             let renewed = is_weak.then(|| passwords.hashed(&password)).transpose()?;
-            Ok(Checked { is_right, renewed })
+            Ok(Verification {
+                is_correct,
+                renewed,
+            })
         })
     }
 
@@ -286,7 +290,7 @@ mod tests {
         Arc::new(Passwords::new(configuration))
     }
 
-    fn check(passwords: &Arc<Passwords>, password: &str, hash: &SensitiveString) -> Checked {
+    fn check(passwords: &Arc<Passwords>, password: &str, hash: &SensitiveString) -> Verification {
         let checked = passwords.check(
             Instant::now(),
             None,
@@ -302,14 +306,14 @@ mod tests {
         let (weak, strong) = (with(1), with(3));
         let hash = weak.hash("secret".into()).unwrap().recv().unwrap().unwrap();
         let checked = check(&weak, "secret", &hash);
-        assert!(checked.is_right && checked.renewed.is_none());
+        assert!(checked.is_correct && checked.renewed.is_none());
         let checked = check(&strong, "wrong", &hash);
-        assert!(!checked.is_right && checked.renewed.is_none());
+        assert!(!checked.is_correct && checked.renewed.is_none());
         let renewed = check(&strong, "secret", &hash).renewed.unwrap();
         assert!(renewed.contains("t=3") && hash.contains("t=1"));
         for passwords in [weak, strong] {
             let checked = check(&passwords, "secret", &renewed);
-            assert!(checked.is_right && checked.renewed.is_none());
+            assert!(checked.is_correct && checked.renewed.is_none());
             passwords.stop();
         }
     }

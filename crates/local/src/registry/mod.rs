@@ -23,7 +23,7 @@ use slots::Slots;
 
 use crate::Error;
 use crate::config::{ProgressListener, StorageConfiguration};
-use crate::protection::Protection;
+use crate::encryption_policy::EncryptionPolicy;
 use crate::shards::{self, refusals};
 use crate::sync::lock;
 
@@ -31,7 +31,7 @@ use crate::sync::lock;
 pub struct Registry {
     pub path: PathBuf,
     pub store: Store,
-    pub protection: Protection,
+    pub encryption: EncryptionPolicy,
     /// The template for the options of each engine.
     pub options: EngineOptions,
     pub slots: Slots,
@@ -51,7 +51,7 @@ impl Registry {
     pub(crate) fn open(
         path: PathBuf,
         store: Store,
-        protection: Protection,
+        encryption: EncryptionPolicy,
         options: EngineOptions,
         configuration: &StorageConfiguration,
         on_admin_change: Arc<dyn Fn() + Send + Sync>,
@@ -61,7 +61,7 @@ impl Registry {
         let registry = Self {
             path,
             store,
-            protection,
+            encryption,
             options,
             slots: Slots::default(),
             relays: Relays::new(configuration.subscriber_bytes),
@@ -119,11 +119,11 @@ impl Registry {
             return Arc::clone(present);
         }
         match self.open_database(Some(present), ADMIN_DATABASE_NAME, &first.schematic) {
-            Ok(data) => {
+            Ok(open) => {
                 self.admin_changes.fetch_add(1, Ordering::Relaxed);
-                *anew = Some(Arc::clone(&data));
+                *anew = Some(Arc::clone(&open));
                 (self.on_admin_change)();
-                data
+                open
             }
             Err(error) => {
                 tracing::debug!(%error, "the administration database stays as it was");
@@ -171,44 +171,44 @@ impl Registry {
             Some(outdated) => outdated.shards.clone(),
             None => self.layout(name, schematic)?,
         };
-        let is_encrypted = self.protection.is_for(schematic);
+        let is_encrypted = self.encryption.applies_to(schematic);
         let update = |store: &_| update_tables(store, schematic);
         let store = self.store.database_or_create(name, is_encrypted, update)?;
-        let relay = outdated.map_or_else(|| self.relays.open(name), |data| Arc::clone(&data.relay));
+        let relay = outdated.map_or_else(|| self.relays.open(name), |open| Arc::clone(&open.relay));
         let engine = Arc::new(Engine::open(
             name,
             Arc::clone(schematic),
             store,
             options,
-            outdated.map(|data| &*data.engine),
+            outdated.map(|open| &*open.engine),
         )?);
-        let data = Arc::new(OpenDatabase {
+        let open = Arc::new(OpenDatabase {
             engine,
             shards,
             relay,
             #[cfg(feature = "async")]
             scheduler: outdated
-                .map(|data| Arc::clone(&data.scheduler))
+                .map(|open| Arc::clone(&open.scheduler))
                 .unwrap_or_default(),
         });
         #[cfg(feature = "async")]
-        let scheduler = Arc::clone(&data.scheduler);
+        let scheduler = Arc::clone(&open.scheduler);
         let on_idle = move || {
             #[cfg(feature = "async")]
             scheduler.note_closed();
         };
         let on_commit = (name == ADMIN_DATABASE_NAME).then(|| Arc::clone(&self.on_admin_change));
-        data.start(on_idle, move || {
+        open.start(on_idle, move || {
             on_commit.iter().for_each(|notify| notify())
         })?;
         // After the replay of the journal, whose records are not encrypted.
-        let store = &data.store;
+        let store = &open.store;
         if is_encrypted && !store.is_encrypted() && !self.options.read_only {
             tracing::info!(db.namespace = name, "encrypting");
             match self
                 .options
                 .compaction
-                .follow(name, |progress| store.encrypt_with(progress))
+                .track(name, |progress| store.encrypt_with(progress))
             {
                 // Damage or a full disk must not block all other databases. The next opening retries.
                 Err(error) if name == ADMIN_DATABASE_NAME => {
@@ -217,9 +217,9 @@ impl Registry {
                 encrypted => encrypted?,
             }
         }
-        data.transaction_log.commits.notify(); // A Raft snapshot may have brought changes.
-        data.housekeeper.start();
-        Ok(data)
+        open.transaction_log.commits.notify(); // A Raft snapshot may have brought changes.
+        open.housekeeper.start();
+        Ok(open)
     }
 
     /// Returns the shard layout of a database. Fails if the database is or has a shard, and its schema forbids that.
@@ -246,7 +246,7 @@ impl Registry {
             database.close();
         }
         for database in &open {
-            database.housekeeper.tidy_at_close();
+            database.housekeeper.compact_at_close();
         }
         let closed = self.store.close();
         for database in &open {
@@ -262,7 +262,7 @@ impl Registry {
             return Vec::new();
         }
         self.options.jobs.stop();
-        self.options.key_writer.stop();
+        self.options.kv_flusher.stop();
         let mut open = self.slots.take_all();
         open.extend(
             lock(&self.reopened_admin)
@@ -286,7 +286,7 @@ impl Drop for Registry {
             database.close();
         }
         for database in open.iter().filter(|_| !std::thread::panicking()) {
-            database.housekeeper.tidy_at_close();
+            database.housekeeper.compact_at_close();
         }
     }
 }

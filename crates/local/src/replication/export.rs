@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::description::Description;
 use crate::documents::{Packing, packed};
-use crate::keyvalue::{Entry, KEYS_TABLE, row_key_of};
+use crate::kv::{Entry, KEYS_TABLE, row_key_of};
 use crate::transactions::{self, TRANSACTIONS_TABLE};
 use crate::{Error, Storage};
 

@@ -6,9 +6,9 @@ mod export;
 mod node;
 
 #[cfg(feature = "replication")]
-pub use bonsaidb_engine::note_entry;
+pub use bonsaidb_engine::apply_remote_entry;
 
-pub use crate::catalog::Listed;
+pub use crate::catalog::CatalogEntry;
 pub use crate::cluster::Cluster;
 pub use crate::database_name::ELSEWHERE_FILE;
 pub use crate::host::Placement;
@@ -29,7 +29,7 @@ impl Storage {
     /// Those of listing databases.
     pub fn databases_elsewhere(&self) -> Result<std::collections::BTreeSet<String>, Error> {
         bonsaidb_core::connection::StorageConnection::list_databases(self)?; // Checks the permission.
-        let names = Listed::all(&self.catalog())?
+        let names = CatalogEntry::all(&self.catalog())?
             .into_iter()
             .map(|(_, listed)| listed.name);
         Ok(names

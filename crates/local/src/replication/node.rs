@@ -12,8 +12,8 @@ impl Storage {
     ///
     /// Those of reading.
     #[doc(hidden)]
-    pub fn listed(&self) -> Result<Vec<(u64, super::Listed)>, Error> {
-        super::Listed::all(&self.catalog())
+    pub fn listed(&self) -> Result<Vec<(u64, super::CatalogEntry)>, Error> {
+        super::CatalogEntry::all(&self.catalog())
     }
 
     /// Attaches the storage to a cluster node, for that node's lifetime.
@@ -43,12 +43,12 @@ impl Storage {
     ///
     /// Those of opening the database, and of writing.
     #[doc(hidden)]
-    pub fn tend(&self, database: &str) -> Result<(), Error> {
-        let data = self.named_here(database)?.data;
-        data.count_writes_of_others();
-        if data.store.takes_writes() {
-            data.prepare()?;
-            data.key_value.tables.remove_expired()?;
+    pub fn maintain_replica(&self, database: &str) -> Result<(), Error> {
+        let open = self.open_local(database)?.state;
+        open.count_remote_writes();
+        if open.store.takes_writes() {
+            open.prepare()?;
+            open.key_value.tables.remove_expired()?;
         }
         Ok(())
     }
@@ -60,8 +60,8 @@ impl Storage {
     /// Those of opening the database. Queries report the failure of a view.
     #[doc(hidden)]
     pub fn build_lazy_views(&self, database: &str) -> Result<(), Error> {
-        let here = self.named_here(database)?.here()?;
-        for view in here.data.views().filter(|view| !view.policy.is_eager()) {
+        let here = self.open_local(database)?.here()?;
+        for view in here.state.views().filter(|view| !view.policy.is_eager()) {
             let query = ViewQuery::new(&view.name, None, AccessPolicy::UpdateBefore);
             let _ = here
                 .access()
@@ -77,8 +77,8 @@ impl Storage {
     /// Those of opening the database.
     #[doc(hidden)]
     pub fn wake_readers(&self, database: &str) -> Result<(), Error> {
-        self.named_here(database)?
-            .data
+        self.open_local(database)?
+            .state
             .transaction_log
             .commits
             .notify();

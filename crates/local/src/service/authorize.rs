@@ -112,7 +112,7 @@ impl AsyncPages for AuthorizedPages<Box<dyn AsyncPages>> {
 fn check(database: &Database, request: &Request) -> Result<(), Error> {
     database.check(request.needs())?;
     let mut operations = request.operations().iter();
-    operations.try_for_each(|operation| validate(&database.data, operation))
+    operations.try_for_each(|operation| validate(&database.state, operation))
 }
 
 /// Returns the collection of a view query. Each document that it returns needs the permission to get it.

@@ -18,7 +18,7 @@ impl Service for Direct<'_> {
         let database = self.0;
         match request {
             Request::Publish(topics, payload) => {
-                let relay = &database.data.relay;
+                let relay = &database.state.relay;
                 relay.publish_raw_to_all(topics, payload.into_vec());
                 Ok(().into())
             }
@@ -36,7 +36,7 @@ impl Service for Direct<'_> {
     }
 
     fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
-        let cursor = Cursor::open(&self.0.data, selection)?;
+        let cursor = Cursor::open(&self.0.state, selection)?;
         Ok(Box::new(ReadAhead::new(self.0, cursor, page_bytes)))
     }
 }

@@ -11,7 +11,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncPages, Page, Selection, ViewQuery};
 use bonsaidb_core::request::{AsyncService, Request, Response, Service};
 use bonsaidb_core::transaction::{Command, Operation, Transaction};
-use bonsaidb_engine::limits::Room;
+use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::write::PendingWrite;
 use bonsaidb_engine::{Access, Cursor, DeletionRetries};
 use tokio::runtime::Handle;
@@ -38,9 +38,9 @@ impl LocalService {
     /// Opens this node's replica of a database for a request of another node, on the current runtime.
     pub async fn open(storage: Storage, name: &str) -> Result<Self, Error> {
         let (runtime, name) = (Handle::current(), name.to_owned());
-        let database = match storage.opened_by_name(&name) {
+        let database = match storage.try_database(&name) {
             Some(database) => database,
-            None => offload(&runtime, move || storage.named_here(&name)).await?,
+            None => offload(&runtime, move || storage.open_local(&name)).await?,
         };
         let runtime = Some(runtime);
         Ok(Self { database, runtime })
@@ -55,7 +55,7 @@ impl LocalService {
 
     /// Returns the service of this node's replica with its current tables.
     pub async fn current(&self) -> Result<Self, Error> {
-        Ok(self.with(match self.here_if_open() {
+        Ok(self.with(match self.try_current_replica() {
             Some(here) => here,
             None => self.run(Database::here).await?,
         }))
@@ -78,7 +78,7 @@ impl LocalService {
         &self,
         work: impl FnOnce(&Database) -> Result<T, E> + Send + 'static,
     ) -> Result<T, E> {
-        if let Some(_timer) = self.data.scheduler.try_inline() {
+        if let Some(_timer) = self.state.scheduler.try_inline() {
             return work(self);
         }
         self.run(work).await
@@ -86,7 +86,7 @@ impl LocalService {
 
     /// Whether planning these operations is short, and calls no `map` function.
     pub fn is_quick_to_plan(&self, operations: &[Operation]) -> bool {
-        let engine = &self.data.engine;
+        let engine = &self.state.engine;
         is_small(operations)
             && !engine.store.submit_would_block()
             && operations
@@ -100,7 +100,7 @@ impl LocalService {
         is_quick: bool,
         submit: impl FnOnce(Access<'_>) -> Result<PendingWrite<T>, Error> + Send + 'static,
     ) -> Result<T, Error> {
-        let scheduler = &self.data.scheduler;
+        let scheduler = &self.state.scheduler;
         let pending = if self.runtime.is_none() {
             return submit(self.access())?.wait();
         } else if is_quick && let Some(_timer) = scheduler.try_inline() {
@@ -168,7 +168,7 @@ impl AsyncService for LocalService {
             Request::DeleteSelected(query) => return self.delete_selected(query).await,
             Request::Publish(..) | Request::CountShards => return Direct(self).call(request),
             Request::Get(..) => true,
-            Request::KeyOperation(_) => !self.data.key_value.may_wait(),
+            Request::KeyOperation(_) => !self.state.key_value.may_wait(),
             _ => false,
         };
         let execute = |database: &Database| Direct(database).call(request);
@@ -188,7 +188,7 @@ impl AsyncService for LocalService {
         let begin = move |database: &Database| {
             read_page(
                 database,
-                Cursor::open(&database.data, selection)?,
+                Cursor::open(&database.state, selection)?,
                 page_bytes,
             )
         };
@@ -238,7 +238,7 @@ fn read_page(
     page_bytes: usize,
 ) -> Result<(Option<Page>, Option<Cursor>), Error> {
     crate::span::enter_operation!("next_page", database);
-    let page = cursor.next(&database.data, Room::of(page_bytes))?;
+    let page = cursor.next(&database.state, PageCapacity::of(page_bytes))?;
     let has_more = page.as_ref().is_some_and(|page| page.has_more);
     Ok((page, has_more.then_some(cursor)))
 }

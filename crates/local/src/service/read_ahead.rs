@@ -8,7 +8,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::{Page, Pages};
 use bonsaidb_core::request::PAGE_BYTES;
 use bonsaidb_engine::Cursor;
-use bonsaidb_engine::limits::Room;
+use bonsaidb_engine::limits::PageCapacity;
 
 use crate::{Database, Error};
 
@@ -43,12 +43,12 @@ impl ReadAhead {
         }
     }
 
-    fn read(&mut self, room: Room) -> Result<Option<Page>, Error> {
+    fn read(&mut self, room: PageCapacity) -> Result<Option<Page>, Error> {
         crate::span::enter_operation!("next_page", self.database);
         if let Some(cursor) = &mut self.cursor {
-            return cursor.next(&self.database.data, room);
+            return cursor.next(&self.database.state, room);
         }
-        self.database.data.store.check_process()?;
+        self.database.state.store.check_process()?;
         match self.reader.as_ref().map(|reader| reader.pages.recv()) {
             Some(Ok(page)) => page.map(Some),
             _ => self.stop().map(|()| None),
@@ -58,13 +58,13 @@ impl ReadAhead {
     /// Passes the cursor to a new thread. If none can be spawned, it stays here.
     fn start(&mut self) {
         let ((pass, passed), (sender, pages)) = (sync_channel::<Cursor>(1), sync_channel(1));
-        let engine = Arc::clone(&self.database.data.engine);
+        let engine = Arc::clone(&self.database.state.engine);
         let read = move || {
             let Ok(mut cursor) = passed.recv() else {
                 return;
             };
             while let Some(page) = cursor
-                .next(&engine, Room::flat(LONG_PAGE_BYTES, true))
+                .next(&engine, PageCapacity::flat(LONG_PAGE_BYTES, true))
                 .transpose()
                 && sender.send(page).is_ok()
             {}
@@ -83,7 +83,7 @@ impl ReadAhead {
             return Ok(());
         };
         // A child of `fork` has no such thread.
-        self.database.data.store.check_process()?;
+        self.database.state.store.check_process()?;
         drop(pages);
         thread.join().map_err(|_| Error::InternalCommunication)
     }
@@ -91,16 +91,19 @@ impl ReadAhead {
 
 impl Pages for ReadAhead {
     fn next_page(&mut self) -> Result<Option<Page>, core::Error> {
-        Ok(self.read(Room::of(self.page_bytes))?)
+        Ok(self.read(PageCapacity::of(self.page_bytes))?)
     }
 
     fn next_flat_page(&mut self) -> Result<Option<Page>, core::Error> {
-        let page = self.read(Room::flat(self.page_bytes, self.count >= SHORT_PAGES))?;
+        let page = self.read(PageCapacity::flat(
+            self.page_bytes,
+            self.count >= SHORT_PAGES,
+        ))?;
         self.count += 1;
         // Several long documents would take too much memory.
         if self.count == SHORT_PAGES
             && page.as_ref().is_some_and(|page| page.flat.count() > 1)
-            && self.database.data.options.parallelization > 1
+            && self.database.state.options.parallelization > 1
         {
             self.start();
         }

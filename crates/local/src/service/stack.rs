@@ -59,7 +59,7 @@ impl AsyncService for Stack<'_> {
         };
         *wait = false;
         loop {
-            let commit = self.0.data.transaction_log.commits.next();
+            let commit = self.0.state.transaction_log.commits.next();
             match self.call_once(request.clone()).await? {
                 Response::Changes(changes) if changes.newest == after => {}
                 response => return Ok(response),
@@ -91,7 +91,7 @@ impl AsyncService for Stack<'_> {
 #[async_trait]
 impl bonsaidb_shard::Shards for LocalService {
     fn name(&self) -> &str {
-        &self.data.name
+        &self.state.name
     }
 
     fn count(&self) -> u16 {
@@ -99,7 +99,7 @@ impl bonsaidb_shard::Shards for LocalService {
     }
 
     fn schematic(&self) -> &std::sync::Arc<bonsaidb_core::schema::Schematic> {
-        &self.data.schematic
+        &self.state.schematic
     }
 
     fn token(&self) -> Option<bonsaidb_core::transaction::WriteToken> {

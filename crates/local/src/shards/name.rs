@@ -69,7 +69,7 @@ pub fn plain(name: &str) -> &str {
 }
 
 /// Converts a name in backups to the name in the catalog.
-pub fn on_list(name: &str) -> &str {
+pub fn catalog_name(name: &str) -> &str {
     if shard(name).is_some() {
         name
     } else {

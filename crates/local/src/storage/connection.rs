@@ -65,7 +65,7 @@ impl StorageHandle for Storage {
     }
 
     fn database_handle<DB: Schema>(&self, name: &str) -> Result<Database, Error> {
-        self.opened(name, &DB::schema_name())
+        self.open_with_schema(name, &DB::schema_name())
     }
 
     fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
@@ -93,7 +93,11 @@ impl Storage {
     }
 
     /// Opens the database `name`, which must have the schema `wanted`.
-    pub(crate) fn opened(&self, name: &str, wanted: &SchemaName) -> Result<Database, Error> {
+    pub(crate) fn open_with_schema(
+        &self,
+        name: &str,
+        wanted: &SchemaName,
+    ) -> Result<Database, Error> {
         refusals::check_not_shard(name)?;
         self.try_lease()?;
         let database = Database::new(self.catalog().open(name, Some(wanted))?, self.clone());
@@ -102,7 +106,7 @@ impl Storage {
         }
         for part in database.each_shard().flatten().chain([database.clone()]) {
             if self.state.configuration.views.check_integrity_on_open {
-                part.data.housekeeper.catch_up_indexes();
+                part.state.housekeeper.catch_up_indexes();
             }
         }
         Ok(database)
@@ -110,20 +114,20 @@ impl Storage {
 
     /// Returns a database of any schema, if it is open already.
     #[cfg(feature = "async")]
-    pub(crate) fn opened_by_name(&self, name: &str) -> Option<Database> {
-        let data = self.registry().slots.try_database(name)?;
-        Some(Database::new(data, self.clone()))
+    pub(crate) fn try_database(&self, name: &str) -> Option<Database> {
+        let open = self.registry().slots.try_database(name)?;
+        Some(Database::new(open, self.clone()))
     }
 
     /// Opens a database of any schema, with its shards.
-    pub(crate) fn named(&self, name: &str) -> Result<Database, crate::Error> {
+    pub(crate) fn open_by_name(&self, name: &str) -> Result<Database, crate::Error> {
         self.try_lease()?;
-        self.named_here(name)
+        self.open_local(name)
             .inspect(|database| database.each_shard().for_each(drop))
     }
 
     /// Opens a database by this node's catalog, without waiting for the lease.
-    pub(crate) fn named_here(&self, name: &str) -> Result<Database, crate::Error> {
+    pub(crate) fn open_local(&self, name: &str) -> Result<Database, crate::Error> {
         Ok(Database::new(
             self.catalog().open(name, None)?,
             self.clone(),
@@ -136,7 +140,7 @@ impl Storage {
         let count_max = self.state.configuration.open_databases_max;
         for entry in self.catalog().entries().iter().flatten().take(count_max) {
             // The first request reports a failure.
-            drop(self.named(&entry.name));
+            drop(self.open_by_name(&entry.name));
             if is_stopping() {
                 return;
             }

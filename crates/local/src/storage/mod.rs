@@ -267,7 +267,7 @@ impl StorageNonBlocking for Storage {
             return Err(core::Error::InvalidCredentials);
         }
         let handle = match session.id {
-            None => SessionHandle::unkept(session),
+            None => SessionHandle::fixed(session),
             Some(id) => {
                 let sessions = &self.state.auth.sessions;
                 let joined = sessions.join(id, &session.permissions)?;

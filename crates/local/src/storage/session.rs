@@ -8,7 +8,7 @@ use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
 
 use crate::Storage;
-use crate::auth::{Accounts, Acting, Proof, SessionHandle};
+use crate::auth::{Accounts, Principal, Proof, SessionHandle};
 use crate::host::Host;
 use crate::registry::OpenDatabase;
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
@@ -39,7 +39,7 @@ impl Storage {
     pub fn is_revoked(&self) -> bool {
         self.session
             .as_ref()
-            .is_some_and(|session| session.acting().is_revoked())
+            .is_some_and(|session| session.principal().is_revoked())
     }
 
     /// Resumes a session from its proof.
@@ -54,7 +54,7 @@ impl Storage {
         proof: Proof,
     ) -> Result<Self, core::Error> {
         self.try_lease()?;
-        if !proof.counts(&self.internal_admin())? {
+        if !proof.is_valid(&self.internal_admin())? {
             return Err(core::Error::InvalidCredentials);
         }
         Ok(self.for_session(self.accounts().assume(identity, proof)?))
@@ -123,7 +123,7 @@ impl Storage {
         if self.session.is_some() {
             return None;
         }
-        Some(self.for_session(SessionHandle::unkept(Session {
+        Some(self.for_session(SessionHandle::fixed(Session {
             id: None,
             authentication: SessionAuthentication::None,
             permissions: effective_permissions,
@@ -140,10 +140,14 @@ impl Storage {
     }
 
     /// Binds a new subscriber to this handle's session, and returns that session.
-    pub(crate) fn acting_for(&self, data: &OpenDatabase, subscriber: u64) -> Option<Arc<Acting>> {
+    pub(crate) fn bind_subscriber(
+        &self,
+        open: &OpenDatabase,
+        subscriber: u64,
+    ) -> Option<Arc<Principal>> {
         let session = self.session.as_ref()?;
-        session.add_subscriber(&self.state.auth.sessions, data, subscriber);
-        Some(Arc::clone(session.acting()))
+        session.add_subscriber(&self.state.auth.sessions, open, subscriber);
+        Some(Arc::clone(session.principal()))
     }
 
     #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]

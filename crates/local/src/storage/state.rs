@@ -11,7 +11,7 @@ use crate::auth::{AccountStore, Auth, Proof, Sessions, Subscriptions};
 use crate::catalog::rebuild;
 use crate::cluster::Cluster;
 use crate::config::StorageConfiguration;
-use crate::folder::Opening;
+use crate::folder::LockedFolder;
 use crate::host::Host;
 use crate::registry::Registry;
 use crate::{Error, Storage, StorageId};
@@ -42,25 +42,25 @@ impl StorageState {
         mut configuration: StorageConfiguration,
         may_lack_catalog: bool,
     ) -> Result<Arc<Self>, Error> {
-        let opening = Opening::new(&mut configuration)?;
-        let store = Store::open(opening.folder, opening.options)?;
+        let locked = LockedFolder::new(&mut configuration)?;
+        let store = Store::open(locked.folder, locked.options)?;
         if !may_lack_catalog {
-            rebuild::refuse_without_list(&store, &opening.path)?;
+            rebuild::check_admin_exists(&store, &locked.path)?;
         }
         let options = configuration.engine_options();
         let subscriptions = Arc::new(Subscriptions::new(Arc::clone(&options.jobs)));
         let notified = Arc::clone(&subscriptions);
         let registry = Registry::open(
-            opening.path,
+            locked.path,
             store,
-            opening.protection,
+            locked.encryption,
             options,
             &configuration,
             Arc::new(move || notified.changed()),
         )?;
         let baseline = configuration.authenticated_permissions.clone();
         Ok(Arc::new_cyclic(|this: &Weak<Self>| Self {
-            id: opening.id,
+            id: locked.id,
             auth: Arc::new(Auth {
                 sessions: Sessions::new(this.clone(), baseline, subscriptions),
                 logins: Mutex::default(),
@@ -70,7 +70,7 @@ impl StorageState {
             registry: Arc::new(registry),
             configuration,
             #[cfg(feature = "encryption")]
-            vault: opening.vault,
+            vault: locked.vault,
             #[cfg(feature = "backup")]
             backup_locks: crate::backup_locks::LocationLocks::default(),
             last_backup_s: AtomicU64::new(0),
@@ -106,7 +106,7 @@ impl Drop for StorageState {
         #[cfg(feature = "async")]
         if !registry.store.is_forked() && registry.options.jobs.check_open().is_ok() {
             let parts = (Arc::clone(auth), Arc::clone(registry));
-            self.alive = crate::folder::closing::drop_where_it_may_block(&registry.path, parts);
+            self.alive = crate::folder::closing::drop_in_background(&registry.path, parts);
         }
     }
 }

@@ -11,7 +11,7 @@ use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId, V
 use super::Check;
 use crate::Error;
 use crate::description::{Description, show_ids};
-use crate::documents::{Packing, contents, packed};
+use crate::documents::{Packing, overflow, packed};
 use crate::user_code;
 
 /// The number of trailing documents that are searched for a valid primary key.
@@ -100,8 +100,8 @@ impl Check<'_> {
                 count = match snapshot.get(documents, id) {
                     Ok(None) => 0,
                     Ok(Some(document)) => {
-                        let length = packed::length_apart(&document, id);
-                        length.map_or(usize::MAX, contents::piece_count)
+                        let length = packed::overflow_length(&document, id);
+                        length.map_or(usize::MAX, overflow::piece_count)
                     }
                     Err(store::Error::Damaged { .. }) => usize::MAX,
                     Err(error) => return Err(error.into()),

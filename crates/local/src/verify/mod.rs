@@ -110,7 +110,7 @@ impl Database {
     pub fn verify(&self) -> Result<Vec<Problem>, Error> {
         check_permission(self, self.name())?;
         self.storage.catalog().check_local(self.name())?;
-        let data = self.here()?.data;
+        let data = self.here()?.state;
         let mut problems = verify(
             self.name(),
             &data.store,
@@ -153,7 +153,7 @@ fn verify(
     let progress =
         |rows, is_complete| VerificationProgress::new(name.to_owned(), rows, is_complete);
     let found = stored.verify_with(&mut |rows| {
-        reporter.tell(progress(rows, false));
+        reporter.report(progress(rows, false));
         reporter.flow()
     })?;
     let snapshot = match stored.snapshot() {
@@ -182,7 +182,7 @@ fn verify(
         check.all()?;
     }
     let (rows, problems) = (check.rows, check.problems);
-    reporter.tell(progress(rows, true));
+    reporter.report(progress(rows, true));
     Ok(problems)
 }
 
@@ -250,7 +250,7 @@ impl Check<'_> {
         let before = self.rows;
         self.rows += rows;
         if before / PROGRESS_ROWS != self.rows / PROGRESS_ROWS {
-            self.reporter.tell(VerificationProgress::new(
+            self.reporter.report(VerificationProgress::new(
                 self.database.to_owned(),
                 self.rows,
                 false,

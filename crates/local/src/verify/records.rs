@@ -6,9 +6,9 @@ use bonsaidb_store::{Scope, Snapshot, TableId};
 use super::Check;
 use crate::Error;
 use crate::documents::changes::{self, ChangePosition};
-use crate::keyvalue::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
+use crate::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use crate::transactions::{self, TRANSACTIONS_TABLE};
-use bonsaidb_engine::write::once::{self, OUTCOMES_TABLE};
+use bonsaidb_engine::write::idempotency::{self, IDEMPOTENCY_TABLE};
 
 type Verify = fn(&Snapshot, TableId) -> Result<(), Error>;
 
@@ -18,13 +18,13 @@ impl Check<'_> {
         let snapshot = self.snapshot;
         let table = |name| snapshot.find_table(name, Scope::Replicated);
         if let (Some(keys), Some(expirations)) = (table(KEYS_TABLE), table(EXPIRATIONS_TABLE)) {
-            let checked = keyvalue::verify(snapshot, keys, expirations, &mut |detail| {
+            let checked = kv::verify(snapshot, keys, expirations, &mut |detail| {
                 self.add(None, None, detail);
             });
             self.note(checked)?;
         }
         for (name, verify) in [
-            (OUTCOMES_TABLE, once::verify as Verify),
+            (IDEMPOTENCY_TABLE, idempotency::verify as Verify),
             (TRANSACTIONS_TABLE, transactions::verify),
         ] {
             if let Some(table) = table(name) {

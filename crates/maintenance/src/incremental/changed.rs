@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::transaction::Changes;
 use bonsaidb_engine::changeset::{KEYS, key_of};
-use bonsaidb_engine::keyvalue::row_key_of;
+use bonsaidb_engine::kv::row_key_of;
 use bonsaidb_engine::transactions;
 use bonsaidb_local::Error;
 use bonsaidb_local::internal::Source;
@@ -83,7 +83,7 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>,
     }
     // Buffered key-value changes are not in the log yet.
     let fits = source
-        .unwritten_keys()
+        .dirty_keys()
         .all(|row| changed.add(key_of(KEYS, row)));
     Ok(fits.then_some(changed))
 }

@@ -8,7 +8,7 @@ use std::fmt::Display;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_engine::changeset::{KEYS, State, key_of, split_key};
-use bonsaidb_engine::limits::Room;
+use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::progress::ProgressReporter;
 use bonsaidb_local::Error;
 use bonsaidb_local::config::BackupProgress;
@@ -105,7 +105,7 @@ impl<'a, 'b> Copier<'a, 'b> {
         } else {
             self.source.documents(collection)?
         };
-        while let Some(page) = pages.next(self.source.data(), Room::of(PAGE_BYTES))? {
+        while let Some(page) = pages.next(self.source.data(), PageCapacity::of(PAGE_BYTES))? {
             let mut damaged = page.damaged.into_iter().peekable();
             for (index, document) in page.documents.iter().enumerate() {
                 while let Some(damaged) = damaged.next_if(|damaged| damaged.after <= index) {
@@ -182,7 +182,7 @@ impl<'a, 'b> Copier<'a, 'b> {
     }
 
     fn report(&mut self, is_complete: bool) {
-        self.reporter.tell(BackupProgress::new(
+        self.reporter.report(BackupProgress::new(
             self.source.name().to_owned(),
             self.copied,
             is_complete,

@@ -66,7 +66,7 @@ pub(super) fn copy(
         Ok(())
     })?;
     // The backup includes buffered key-value changes, which belong to the next transaction.
-    for row in source.unwritten_keys() {
+    for row in source.dirty_keys() {
         let key = key_of(KEYS, row);
         match source.stored_entry(row) {
             Err(error) if error.is_damaged_value() => part.push(key, last + 1, State::Damaged),

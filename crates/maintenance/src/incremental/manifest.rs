@@ -110,7 +110,7 @@ impl Manifest {
 
     /// Whether a database of this backup had been deleted when another node made `newer`.
     pub fn is_deleted_in(&self, newer: &Self, database: &str) -> bool {
-        let name = shard_name::on_list(database);
+        let name = shard_name::catalog_name(database);
         let both = self.ids.as_ref().zip(newer.ids.as_ref());
         both.is_some_and(|(own, newer)| own.get(name) != newer.get(name))
     }

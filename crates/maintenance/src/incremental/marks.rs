@@ -56,7 +56,7 @@ pub(super) fn make(
     last: Option<&StoredDatabase>,
 ) -> Result<String, Error> {
     // The backup includes buffered entries. After a crash without the mark, the next backup reads all entries.
-    data.key_value.write_all()?;
+    data.key_value.flush()?;
     let former = last.and_then(|last| Some((last.mark.clone()?, last.transaction)));
     let mark = match &former {
         Some((mark, transaction)) if *transaction == snapshot.sequence().as_u64() => {

@@ -7,7 +7,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::{Qualified, Schematic};
 use bonsaidb_core::shown;
 use bonsaidb_engine::changeset::{KEYS, State, split_key};
-use bonsaidb_engine::keyvalue::Entry;
+use bonsaidb_engine::kv::Entry;
 use bonsaidb_engine::tables::split_row_key;
 use bonsaidb_local::internal::{
     self, AnyBackupLocation, Omissions, RestoreSource, RestoreWriter, restore_all, shard_name,
@@ -75,7 +75,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
         let mut missing = Omissions::default();
         if options.selects_all() {
             for name in newest.keys() {
-                elsewhere.remove(shard_name::on_list(name));
+                elsewhere.remove(shard_name::catalog_name(name));
             }
             add_lacking(&elsewhere, &mut missing);
         }

@@ -11,15 +11,15 @@ use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_engine::documents::{Packing, contents, packed};
-use bonsaidb_engine::keyvalue::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
+use bonsaidb_engine::documents::{Packing, overflow, packed};
+use bonsaidb_engine::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use bonsaidb_engine::tables::{
     META_TABLE, changes_name, collection_of, contents_name, greatest_id_key, table_name,
 };
 use bonsaidb_engine::transactions::history::HISTORY_TABLE;
 use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE};
 use bonsaidb_engine::views::stored_views;
-use bonsaidb_engine::write::once::OUTCOMES_TABLE;
+use bonsaidb_engine::write::idempotency::IDEMPOTENCY_TABLE;
 use bonsaidb_local::Error;
 use bonsaidb_local::internal::greater_id;
 use bonsaidb_store::{Database, Direction, Read, Salvaged, Scope, Snapshot, TableId, TableKey};
@@ -191,8 +191,8 @@ impl Repair<'_> {
                     return Ok(false);
                 };
                 let document = repaired.get(documents, id)?;
-                let length = document.map(|document| packed::length_apart(&document, id));
-                let count = contents::piece_count(length.transpose()?.unwrap_or(0));
+                let length = document.map(|document| packed::overflow_length(&document, id));
+                let count = overflow::piece_count(length.transpose()?.unwrap_or(0));
                 Ok((u32::from_be_bytes(*number) as usize) < count)
             })?;
         }
@@ -285,7 +285,7 @@ impl Repair<'_> {
             }
         }
         self.change(keys, |row, value, changes| {
-            let expiration = match keyvalue::expiration(row, value) {
+            let expiration = match kv::expiration(row, value) {
                 Err(error) if error.is_damaged_value() => {
                     lost += 1;
                     changes.push(Change::Remove(keys, row.to_vec()));
@@ -317,7 +317,7 @@ impl Repair<'_> {
             })?;
         }
         self.database.transact(|plan| {
-            for table in [TRANSACTIONS_TABLE, OUTCOMES_TABLE, HISTORY_TABLE] {
+            for table in [TRANSACTIONS_TABLE, IDEMPOTENCY_TABLE, HISTORY_TABLE] {
                 if let Some(table) = plan.find_table(table, Scope::Replicated) {
                     plan.drop_table(table)?;
                 }

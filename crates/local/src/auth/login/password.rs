@@ -26,19 +26,19 @@ use bonsaidb_core::permissions::bonsai::{BonsaiAction, bonsaidb_resource_name};
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{NamedCollection, NamedReference};
 
-use crate::passwords::{Account, Checked, PASSWORD_BYTES_MAX, Passwords};
+use crate::passwords::{Account, PASSWORD_BYTES_MAX, Passwords, Verification};
 
 /// The name of the group with all permissions.
 const ADMINISTRATORS: &str = "administrators";
 /// The number of users that are searched for a decoy hash.
-const USERS_LOOKED_AT: u32 = 100;
+const DECOY_USERS_MAX: u32 = 100;
 
 pub struct PasswordLogin {
     user: Option<CollectionDocument<User>>,
     attempt: Attempt,
-    pub checked: Receiver<Result<Checked, Error>>,
+    pub checked: Receiver<Result<Verification, Error>>,
     /// The result, if an async caller has received it already.
-    pub result: Option<Result<Checked, Error>>,
+    pub result: Option<Result<Verification, Error>>,
 }
 
 /// A login attempt in flight. It counts as failed unless it succeeds, even if the caller abandons it.
@@ -101,7 +101,7 @@ pub fn begin(
     // Use another user's hash as a decoy. Without one, a new hash is computed.
     let hash = match own {
         None => {
-            let users = User::all(&admin).limit(USERS_LOOKED_AT).query()?;
+            let users = User::all(&admin).limit(DECOY_USERS_MAX).query()?;
             let mut hashes = users
                 .into_iter()
                 .filter_map(|user| user.contents.argon_hash);
@@ -127,7 +127,7 @@ pub fn finish(
     let before = login
         .user
         .take()
-        .filter(|_| checked.is_right)
+        .filter(|_| checked.is_correct)
         .ok_or_else(denied)?;
     // The user may have been deleted, or changed its password, during the verification.
     let user = User::get(&before.header.id, &accounts.host.internal_admin())?;

@@ -10,14 +10,14 @@ use crate::Error;
 use crate::tables::ABSENT;
 
 /// A snapshot of the key-value store.
-pub struct Moment<T> {
+pub struct KvSnapshot<T> {
     /// The entries that override those in `snapshot`.
     pub(super) dirty: BTreeMap<Key, Option<T>>,
     pub snapshot: Snapshot,
     pub(super) keys: TableId,
 }
 
-impl<T> Moment<T> {
+impl<T> KvSnapshot<T> {
     /// Returns an entry; `decode` reads a stored one.
     pub fn get(
         &self,
@@ -49,7 +49,7 @@ impl<T> Moment<T> {
     }
 
     /// Returns the row keys of the dirty entries.
-    pub fn unwritten_keys(&self) -> impl Iterator<Item = &[u8]> {
+    pub fn dirty_keys(&self) -> impl Iterator<Item = &[u8]> {
         self.dirty.keys().map(|key| &**key)
     }
 

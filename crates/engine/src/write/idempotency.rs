@@ -2,7 +2,7 @@
 //!
 //! Client, 16 bytes ‖ slot, 2 bytes big-endian -> write number, varint ‖ planning time in Unix milliseconds, varint ‖
 //! CRC-32 of the transaction, 4 bytes little-endian ‖ outcome length, varint ‖ outcome. A long outcome uses [overflow
-//! rows](crate::documents::contents) in the same table.
+//! rows](crate::documents::overflow) in the same table.
 //!
 //! The outcome holds only what the request lacks, in operation order: each assigned id (length, varint ‖ id), and the
 //! revision counter of each update or overwrite (varint). The key-value outputs follow, in Pot.
@@ -23,13 +23,13 @@ use bonsaidb_core::transaction::{Command, Operation, OperationResult, WriteToken
 use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId};
 
 use super::checksum::checksum;
-use crate::documents::contents;
+use crate::documents::overflow;
 use crate::tables::{continue_if, scan};
 use crate::transactions::retention;
 use crate::{Error, varint};
 
 /// The table of idempotency records.
-pub const OUTCOMES_TABLE: &str = "outcomes";
+pub const IDEMPOTENCY_TABLE: &str = "outcomes";
 
 /// The length of a client and a slot.
 const KEY_BYTES: usize = 16 + 2;
@@ -40,7 +40,7 @@ const CONDITION_FAILED: &[u8] =
 
 /// A transaction with an idempotency token.
 pub(super) struct IdempotentWrite<'t> {
-    outcomes: TableId,
+    idempotency_table: TableId,
     key: [u8; KEY_BYTES],
     token: &'t WriteToken,
     operations: &'t [Operation],
@@ -52,7 +52,7 @@ pub(super) struct IdempotentWrite<'t> {
 
 impl<'t> IdempotentWrite<'t> {
     pub fn new(
-        outcomes: TableId,
+        idempotency_table: TableId,
         token: &'t WriteToken,
         operations: &'t [Operation],
         keys: Option<&'t KeyTransaction>,
@@ -61,7 +61,7 @@ impl<'t> IdempotentWrite<'t> {
         key[..16].copy_from_slice(&token.client);
         key[16..].copy_from_slice(&token.slot.to_be_bytes());
         Self {
-            outcomes,
+            idempotency_table,
             key,
             token,
             operations,
@@ -75,11 +75,11 @@ impl<'t> IdempotentWrite<'t> {
     pub fn find(&mut self, plan: &mut Plan<'_>) -> Result<Option<AppliedWithKeys>, Error> {
         let WriteToken { slot, number, .. } = *self.token;
         self.previous_overflow = 0;
-        let Some(row) = plan.get_guarded(self.outcomes, &self.key)? else {
+        let Some(row) = plan.get_guarded(self.idempotency_table, &self.key)? else {
             return Ok(None);
         };
         let last = SlotRecord::decode(&row)?;
-        self.previous_overflow = last.length_apart();
+        self.previous_overflow = last.overflow_length();
         match number.cmp(&last.number) {
             Ordering::Greater => return Ok(None),
             Ordering::Less => {
@@ -93,7 +93,9 @@ impl<'t> IdempotentWrite<'t> {
         }
         let outcome = match self.previous_overflow {
             0 => Some(Cow::Borrowed(last.inline)),
-            length => contents::read(plan, self.outcomes, &self.key, length)?.map(Cow::Owned),
+            length => {
+                overflow::read(plan, self.idempotency_table, &self.key, length)?.map(Cow::Owned)
+            }
         };
         let outcome = outcome.ok_or_else(damaged)?;
         if last.checksum != self.checksum {
@@ -142,7 +144,7 @@ impl<'t> IdempotentWrite<'t> {
     }
 
     fn put(&self, plan: &mut Plan<'_>, checksum: u32, outcome: &[u8]) {
-        let (inline, overflow) = if outcome.len() > contents::INLINE_BYTES_MAX {
+        let (inline, overflow) = if outcome.len() > overflow::INLINE_BYTES_MAX {
             (&[][..], outcome)
         } else {
             (outcome, &[][..])
@@ -154,11 +156,11 @@ impl<'t> IdempotentWrite<'t> {
             length: outcome.len(),
             inline,
         };
-        plan.put(self.outcomes, self.key.to_vec(), last.encode());
-        let pieces = contents::split(overflow);
-        contents::replace(
+        plan.put(self.idempotency_table, self.key.to_vec(), last.encode());
+        let pieces = overflow::split(overflow);
+        overflow::replace(
             plan,
-            self.outcomes,
+            self.idempotency_table,
             &self.key,
             self.previous_overflow,
             pieces,
@@ -206,8 +208,8 @@ impl<'r> SlotRecord<'r> {
         })
     }
 
-    fn length_apart(&self) -> usize {
-        if self.length > contents::INLINE_BYTES_MAX {
+    fn overflow_length(&self) -> usize {
+        if self.length > overflow::INLINE_BYTES_MAX {
             self.length
         } else {
             0
@@ -224,14 +226,14 @@ impl<'r> SlotRecord<'r> {
 /// Returns the keys of up to `count` expired records after `after`.
 pub fn expired(
     snapshot: &Snapshot,
-    outcomes: TableId,
+    idempotency_table: TableId,
     after: &[u8],
     now_ms: u64,
     count: usize,
 ) -> Result<Vec<Vec<u8>>, Error> {
     let range = (Bound::Excluded(after), Bound::Unbounded);
     let mut keys = Vec::new();
-    let mut rows = snapshot.range(outcomes, range, Direction::Ascending)?;
+    let mut rows = snapshot.range(idempotency_table, range, Direction::Ascending)?;
     rows.visit(|key, row| {
         // Longer keys are overflow rows.
         if key.len() == KEY_BYTES && SlotRecord::decode(row)?.is_expired(now_ms) {
@@ -245,30 +247,36 @@ pub fn expired(
 /// Removes the last write of a slot, unless the client has used the slot again.
 pub fn remove_expired(
     plan: &mut Plan<'_>,
-    outcomes: TableId,
+    idempotency_table: TableId,
     key: &[u8],
     now_ms: u64,
 ) -> Result<(), Error> {
-    let Some(row) = plan.get_guarded(outcomes, key)? else {
+    let Some(row) = plan.get_guarded(idempotency_table, key)? else {
         return Ok(());
     };
     let last = SlotRecord::decode(&row)?;
     if last.is_expired(now_ms) {
-        plan.delete(outcomes, key.to_vec());
-        contents::replace(plan, outcomes, key, last.length_apart(), Vec::new());
+        plan.delete(idempotency_table, key.to_vec());
+        overflow::replace(
+            plan,
+            idempotency_table,
+            key,
+            last.overflow_length(),
+            Vec::new(),
+        );
     }
     Ok(())
 }
 
 /// Fails if a record is damaged or incomplete.
-pub fn verify(snapshot: &Snapshot, outcomes: TableId) -> Result<(), Error> {
-    let mut rows = scan(snapshot, outcomes)?;
+pub fn verify(snapshot: &Snapshot, idempotency_table: TableId) -> Result<(), Error> {
+    let mut rows = scan(snapshot, idempotency_table)?;
     rows.visit_all(|key, row| {
         if key.len() == KEY_BYTES
             && let Ok(row) = row
         {
-            let length = SlotRecord::decode(row)?.length_apart();
-            if length > 0 && !contents::is_whole(snapshot, outcomes, key, length)? {
+            let length = SlotRecord::decode(row)?.overflow_length();
+            if length > 0 && !overflow::is_whole(snapshot, idempotency_table, key, length)? {
                 return Err(damaged());
             }
         }

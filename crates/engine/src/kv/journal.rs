@@ -10,7 +10,7 @@ use bonsaidb_store as store;
 
 use crate::Error;
 use crate::changeset;
-use crate::keyvalue::entry::Entry;
+use crate::kv::entry::Entry;
 
 /// The row of the meta table with the number of the last record that is committed: 8 bytes, little-endian.
 pub(super) const COMMITTED_KEY: &[u8] = b"key-journal";

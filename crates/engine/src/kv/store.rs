@@ -12,7 +12,7 @@ use bonsaidb_store::{self as store, Snapshot};
 use super::cache::{Cache, Key, Presence, STEP, Slot};
 use super::command::{self, Change};
 use super::entry::{Entry, SHORT_KEY_BYTES, row_key, row_key_of, short_row_key};
-use super::snapshot::Moment;
+use super::snapshot::KvSnapshot;
 use super::tables::{EXPIRATIONS_TABLE, KEYS_TABLE, KvTables};
 use crate::Error;
 use crate::context::Context;
@@ -82,7 +82,7 @@ impl KeyValueStore {
     }
 
     /// Replays the journal, and schedules the deletion of expired entries.
-    pub fn begin(self: &Arc<Self>) -> Result<(), Error> {
+    pub fn start(self: &Arc<Self>) -> Result<(), Error> {
         self.recover()?;
         if self.tables.expirations == ABSENT || self.context.options.read_only {
             return Ok(());
@@ -171,7 +171,7 @@ impl KeyValueStore {
             return Err(store::Error::NotLeading { database }.into());
         }
         if self.cache.lock().needs_flush() {
-            self.write_all()?;
+            self.flush()?;
         }
         Ok(())
     }
@@ -213,7 +213,7 @@ impl KeyValueStore {
             return;
         }
         let weak = Arc::downgrade(self);
-        self.context.options.key_writer.spawn_at(at, move || {
+        self.context.options.kv_flusher.spawn_at(at, move || {
             // A closed store has flushed everything.
             if let Some(store) = weak.upgrade() {
                 store.cache.lock().unschedule(at);
@@ -286,7 +286,7 @@ impl KeyValueStore {
 
     /// Returns the committed entry for the key of `operation`, even if it has expired.
     pub fn committed(self: &Arc<Self>, operation: &KeyOperation) -> Result<Option<Entry>, Error> {
-        self.write_all()?; // A no-op, except just after replication was enabled.
+        self.flush()?; // A no-op, except just after replication was enabled.
         self.tables.read(&row_key(operation)?)
     }
 
@@ -309,7 +309,7 @@ impl KeyValueStore {
             return Ok(keys);
         }
         let is_present = |entry: &Entry| (!entry.has_expired(now)).then_some(());
-        let moment = self.moment(is_listed, is_present)?;
+        let snapshot = self.snapshot(is_listed, is_present)?;
         let is_stored = |_: &[u8], value: &[u8]| {
             let has_expired = Entry::is_expired(value, now).ok_or_else(damaged)?;
             Ok((!has_expired).then_some(()))
@@ -318,7 +318,7 @@ impl KeyValueStore {
             Some(after) => Bound::Excluded(&after[..]),
             None => Bound::Included(&prefix[..]),
         };
-        moment.visit(start, is_stored, |key, entry| {
+        snapshot.visit(start, is_stored, |key, entry| {
             if !key.starts_with(&prefix) {
                 return Ok(ControlFlow::Break(()));
             }
@@ -332,17 +332,17 @@ impl KeyValueStore {
 
     /// Takes a snapshot. It includes the dirty entries that pass `is_wanted`, converted by `take`, for which `None`
     /// means absent.
-    pub fn moment<T>(
+    pub fn snapshot<T>(
         &self,
         is_wanted: impl Fn(&[u8]) -> bool,
         take: impl Fn(&Entry) -> Option<T>,
-    ) -> Result<Moment<T>, Error> {
+    ) -> Result<KvSnapshot<T>, Error> {
         // This opens the file, so that the snapshot under the latch does no I/O.
         let _open = self.context.store.snapshot()?;
         let cache = self.cache.lock();
         let dirty = cache.dirty().filter(|(key, _)| is_wanted(key));
         let dirty = dirty.map(|(key, entry)| (Arc::clone(key), entry.and_then(&take)));
-        Ok(Moment {
+        Ok(KvSnapshot {
             dirty: dirty.collect(),
             // With the latch held, so that nothing is written between the two.
             snapshot: self.context.store.snapshot()?,
@@ -351,7 +351,7 @@ impl KeyValueStore {
     }
 
     /// Takes a snapshot of all entries that is consistent with its documents.
-    pub fn whole_moment(&self) -> Result<Moment<Entry>, Error> {
+    pub fn full_snapshot(&self) -> Result<KvSnapshot<Entry>, Error> {
         // A transaction on documents and keys is visible before it updates the cache. Wait for that, and block new
         // ones.
         let _planning = lock(&self.planning);
@@ -360,7 +360,7 @@ impl KeyValueStore {
             cache = cache.wait(&self.released);
         }
         drop(cache);
-        self.moment(|_| true, |entry| Some(entry.clone()))
+        self.snapshot(|_| true, |entry| Some(entry.clone()))
     }
 
     /// Evicts all clean entries, and closes the journal.

@@ -11,7 +11,7 @@
 //! 6. Only a `Clean` or `Loading` entry loses its slot.
 //! 7. No batch starts until an earlier failed one is requeued, because it may depend on that one's entries.
 
-use crate::keyvalue::journal::Journal;
+use crate::kv::journal::Journal;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;

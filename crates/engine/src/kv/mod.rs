@@ -16,7 +16,7 @@ mod transaction;
 mod verify;
 
 pub use entry::{Entry, row_key_of};
-pub use snapshot::Moment;
+pub use snapshot::KvSnapshot;
 pub use store::KeyValueStore;
 pub use tables::{EXPIRATIONS_TABLE, KEYS_TABLE};
 pub use verify::{expiration, verify};

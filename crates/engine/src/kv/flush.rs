@@ -12,7 +12,7 @@ use super::store::{KeyValueStore, damaged, now};
 use super::tables::{EXPIRED_ROWS, Row};
 use crate::Error;
 use crate::changeset;
-use crate::keyvalue::journal::{COMMITTED_KEY, Journal};
+use crate::kv::journal::{COMMITTED_KEY, Journal};
 use crate::sync::lock;
 use crate::tables::ABSENT;
 
@@ -45,7 +45,7 @@ impl Drop for PlannedBatch<'_> {
 
 impl KeyValueStore {
     /// Flushes all dirty entries, and waits until they are durable.
-    pub fn write_all(self: &Arc<Self>) -> Result<(), Error> {
+    pub fn flush(self: &Arc<Self>) -> Result<(), Error> {
         self.context.store.check_process()?;
         let _writing = lock(&self.flushing);
         // One batch suffices. Waiting for later changes too might never end.
@@ -57,16 +57,16 @@ impl KeyValueStore {
 
     /// Refuses further operations, and flushes.
     pub fn close(self: &Arc<Self>) -> Result<(), Error> {
-        self.end();
+        self.abandon();
         if self.context.options.read_only {
             return Ok(()); // Replayed changes stay in the journal.
         }
-        self.write_all()?;
+        self.flush()?;
         self.remove_journal()
     }
 
     /// Refuses further operations, without flushing.
-    pub fn end(&self) {
+    pub fn abandon(&self) {
         self.cache.lock().is_closed = true;
         self.changes.notify();
     }
@@ -104,7 +104,7 @@ impl KeyValueStore {
         if !replayed.is_empty() && !self.context.options.read_only {
             // Writes wait until these entries are flushed. Reads work even if the disk is full.
             self.cache.lock().is_failing = true;
-            if let Err(error) = self.write_all() {
+            if let Err(error) = self.flush() {
                 tracing::warn!(db.namespace = %self.context.name, %error, "flushing the replayed key-value journal failed");
             }
         }
@@ -239,7 +239,7 @@ impl KeyValueStore {
         let now = Instant::now();
         let due = self.next_flush(&self.cache.lock());
         let written = match due {
-            Some(due) if due <= now => self.write_all(),
+            Some(due) if due <= now => self.flush(),
             _ => Ok(()),
         };
         // Expiry runs even if the flush failed.
@@ -285,7 +285,7 @@ impl KeyValueStore {
             if is_last {
                 return Ok(next.and_then(due_at));
             }
-            self.write_all()?;
+            self.flush()?;
         }
     }
 }
