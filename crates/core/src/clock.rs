@@ -1,4 +1,4 @@
-//! What time it is. In browsers, the standard library has no clock.
+//! The wall clock, also for browsers, where the standard library has none.
 
 use std::time::SystemTime;
 

@@ -1,7 +1,7 @@
-//! What the derives need to warn of something that was forgotten. See `forgotten.rs` of the macros.
+//! Support traits for the derives' warnings: a missing serde derive, or a view that its collection does not list.
 //!
-//! The method `check` of a `&&&Probe<T>` is that of the first trait of these which `T` allows: the expected one, the
-//! deprecated one beside the type, and [`Unasked`].
+//! This is autoref specialization. `check` on a `&&&Probe<T>` resolves to the first trait that applies to `T`: the
+//! expected one, a deprecated one that the derive generates, or [`Unasked`].
 
 use std::marker::PhantomData;
 
@@ -16,7 +16,7 @@ pub struct Probe<T>(PhantomData<T>);
 
 /// Expected of collections that are serialized by default.
 pub trait IsSerialized {
-    /// Nothing was forgotten.
+    /// Passes without a warning.
     fn check(&self) {}
 }
 
@@ -30,15 +30,15 @@ pub trait ListsView<V> {}
 
 /// Expected of views.
 pub trait IsListed {
-    /// Nothing was forgotten.
+    /// Passes without a warning.
     fn check(&self) {}
 }
 
 impl<T: View<Collection: ListsView<T>>> IsListed for &&Probe<T> {}
 
-/// For all others.
+/// The fallback for all other types.
 pub trait Unasked {
-    /// There is nothing to expect.
+    /// Passes without a warning.
     fn check(&self) {}
 }
 

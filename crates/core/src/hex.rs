@@ -1,4 +1,4 @@
-//! Bytes as hexadecimal digits, two for each. It is for the crates of BonsaiDb, and no part of the API.
+//! Hexadecimal encoding, for BonsaiDb's own crates. It is not part of the API.
 
 use std::fmt::{self, Write};
 
@@ -6,7 +6,7 @@ use std::fmt::{self, Write};
 ///
 /// # Errors
 ///
-/// Those of `to`.
+/// The errors of `to`.
 pub fn write(to: &mut impl Write, bytes: &[u8]) -> fmt::Result {
     bytes.iter().try_for_each(|byte| write!(to, "{byte:02x}"))
 }
@@ -43,7 +43,7 @@ mod tests {
         assert!(decode("").unwrap().is_empty());
     }
 
-    /// Names in backups were read as numbers are, so `+f` passed for `0f`.
+    /// Regression: names in backups were parsed as numbers, so `+f` was accepted for `0f`.
     #[test]
     fn only_pairs_of_digits_are_read() {
         for text in ["+f", "-1", "f", "0g", " 1", "é"] {

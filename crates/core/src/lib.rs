@@ -1,9 +1,7 @@
-//! The vocabulary of BonsaiDb: keys, documents, schemas, views, transactions, permissions and the
-//! connection traits.
+//! The core types of BonsaiDb: keys, documents, schemas, views, transactions, permissions and the connection traits.
 //!
-//! Nothing here does I/O or needs a runtime; a crate with collections, views or key types needs
-//! this crate alone. Where the data lives is decided by the crate that implements
-//! [`connection::Connection`] or [`connection::AsyncConnection`].
+//! This crate does no I/O and needs no runtime. A library that defines collections, views or key types needs no other.
+//! Backends implement [`connection::Connection`] or [`connection::AsyncConnection`].
 
 // The derive macros name this crate by its own name, also inside of it.
 extern crate self as bonsaidb_core;

@@ -1,4 +1,4 @@
-//! What clients see when a transport fails.
+//! The protocol version, and transport errors.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,13 +8,13 @@ pub const CURRENT_PROTOCOL_VERSION: &str = "bonsaidb.2";
 /// A transport-level failure.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Error {
-    /// The answer does not belong to the request.
+    /// The response does not match the request.
     #[error("the server answered something else than was asked: {0}")]
     UnexpectedResponse(String),
     /// The server did not accept the connection in time.
     #[error("the server could not be reached in time: is it running, at this address?")]
     ConnectTimeout,
-    /// The server did not answer in time.
+    /// The server did not respond in time. It may still execute the request.
     #[error("the server did not answer in time; whether it has done what was asked is not known")]
     RequestTimeout,
     /// The connection was closed.

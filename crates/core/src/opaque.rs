@@ -1,14 +1,15 @@
-//! A shared pointer that the compiler does not look through.
+//! A type-erased `Arc` that shortens compile times.
 //!
-//! For each async method of a trait, rustc proves anew that its handle is `Send` and `Sync`, through every type that the handle can reach. For a
-//! storage or a server those are thousands, and took most of the time to compile, also in programs. Here it is proven once.
+//! For each async trait method, rustc proves again that its handle is `Send` and `Sync`, through every reachable type.
+//! A storage or server reaches thousands, which dominated the compile time, also of user programs. Behind this pointer,
+//! it is proven once.
 
 use std::borrow::Borrow;
 use std::fmt::{self, Debug};
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// A shared `T`. Reaching it costs a virtual call.
+/// A shared `T`. Dereferencing costs a virtual call.
 pub struct Opaque<T>(Arc<dyn Borrow<T> + Send + Sync>);
 
 impl<T: Send + Sync + 'static> Opaque<T> {

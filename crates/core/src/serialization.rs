@@ -1,4 +1,5 @@
-//! The default format of documents, views' values, keys' values, messages and custom APIs: [Pot](https://docs.rs/pot).
+//! The default serialization format of documents, view values, key-value entries, pub/sub messages and custom APIs:
+//! [Pot](https://docs.rs/pot).
 //!
 //! Whatever `serde_json` can round-trip reads back equal. Reading as another type gives the same value, or an error that names the field.
 //!

@@ -1,4 +1,4 @@
-//! Composite keys: limits, the null handlings, and what fields borrow.
+//! Tests of composite keys: limits, null handling and borrowed fields.
 
 use std::borrow::Cow;
 use std::error::Error;

@@ -1,5 +1,4 @@
-//! One `use` brings the trait of keys and its derive, which writes what the composite encoder writes.
-//! What else it accepts, and how it fails, is tested where it is made.
+//! Tests that one `use` imports the `Key` trait and its derive, and that the derive matches the composite encoder.
 
 use bonsaidb_core::key::{ByteSource, Key, KeyEncoding};
 

@@ -1,4 +1,4 @@
-//! What key types report about themselves. Descriptions are stored, so they must not change.
+//! Golden descriptions of key types. They are stored, so they must not change.
 
 use std::borrow::Cow;
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! Keys are read without their types, by their layouts.
+//! Tests of decoding and encoding keys by their layouts, without their types.
 
 use std::fmt::Debug;
 use std::time::{Duration, SystemTime};

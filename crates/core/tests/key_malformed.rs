@@ -1,6 +1,5 @@
-//! Whatever the bytes, decoding a key returns: a value or an error, never a panic. And a key that
-//! decodes without error encodes to the same bytes again, or else two entries of a database could
-//! claim to have the same key.
+//! Tests of decoding malformed keys. Decoding never panics, and accepted bytes are canonical: otherwise two entries
+//! could decode to the same key.
 
 #![allow(deprecated)]
 

@@ -1,5 +1,5 @@
-//! The two promises of a key: its bytes sort as the values do, and they decode to the value, from
-//! each of the three sources. Checked for every type, with generated pairs of values.
+//! Property tests of every key type: its bytes sort as its values do,
+//! and they round-trip from each kind of `ByteSource`.
 //!
 //! Strategy: two unrelated random values differ in the first byte and prove nothing. So values
 //! are drawn from small sets that contain what encodings trip over: the bytes `00` (ends fields),

@@ -1,4 +1,4 @@
-//! The range for a prefix contains exactly what starts with the prefix.
+//! Tests that a prefix range contains exactly the keys with that prefix.
 
 use std::borrow::{Borrow, Cow};
 use std::fmt::Debug;

@@ -1,4 +1,4 @@
-//! What callers of the query builders may write as a range, and what they may leave to inference.
+//! Compile tests of the range arguments that query builders accept and infer.
 //! The functions here have the bounds of the builders' methods; that the calls compile is the test.
 
 use std::borrow::{Borrow, Cow};

@@ -1,5 +1,5 @@
-//! Limited times: rounding, text, arithmetic, and what happens at the limits. Their bytes are in
-//! `key_vectors.rs`, their order in `key_order.rs`.
+//! Tests of limited-resolution times: rounding, formatting, arithmetic and overflow. `key_vectors.rs` has their bytes,
+//! and `key_order.rs` their order.
 
 #![allow(clippy::needless_pass_by_value)] // assertions read better
 

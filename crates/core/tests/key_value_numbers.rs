@@ -1,5 +1,4 @@
-//! Numbers of the key-value store: which conversions give the same number, which give another one, and what is left after
-//! increments and decrements.
+//! Tests of key-value numbers: exact and lossy conversions, increments and decrements.
 
 // Conversions and equality to the bit are what is tested.
 #![allow(clippy::cast_possible_truncation, clippy::cast_precision_loss)]

@@ -1,4 +1,4 @@
-//! The bytes of keys, value by value. They are stored on disk, so they must never change.
+//! Golden vectors of the key encoding. Keys are stored on disk, so these must never change.
 
 #![allow(deprecated)]
 

@@ -1,4 +1,4 @@
-//! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
+//! The integration tests of this crate, one module per behaviour. One executable compiles much faster than many.
 
 mod derives;
 mod key_composite;

@@ -1,4 +1,4 @@
-//! What is serialized for programs can be read without their types.
+//! Self-description of Pot values: they can be read without their Rust types.
 //!
 //! Pot's default mode writes a variant without fields like one with fields. A reader that does not know
 //! the type took what followed for the field: the name of the next field, or the next element.

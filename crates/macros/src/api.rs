@@ -1,4 +1,4 @@
-//! `#[derive(Api)]`: a request that a server answers, with its response and its error.
+//! `#[derive(Api)]`: the name, response type and error type of a custom API.
 
 use proc_macro2::TokenStream;
 use quote::quote;

@@ -1,7 +1,7 @@
-//! The arguments of helper attributes such as `#[collection(name = "shapes", views = [ByArea])]`, for all derives.
+//! The parser of helper attributes such as `#[collection(name = "shapes", views = [ByArea])]`, for all derives.
 //!
-//! A derive makes one slot per argument, by [`arguments!`], and has [`read`] fill them from every attribute of that name. The slot's type says
-//! what the value looks like; the order of the slots is the order in which messages list what is accepted.
+//! A derive declares one slot per argument with [`arguments!`], and [`read`] fills them from every attribute of that
+//! name. A slot's type defines its syntax. Error messages list the accepted arguments in slot order.
 //!
 //! | slot | written as |
 //! |---|---|
@@ -18,7 +18,7 @@ use syn::{
     Result, Token, Type, TypePath, bracketed, parenthesized, token,
 };
 
-/// Declares `Arguments`: what the attribute of that name accepts, in the order in which messages list it.
+/// Declares the struct `Arguments` for an attribute.
 macro_rules! arguments {
     ($attribute:literal: $($name:ident: $slot:ty),* $(,)?) => {
         #[derive(Default)]
@@ -101,16 +101,16 @@ fn read_list(
     Ok(())
 }
 
-/// What the value of an argument can be.
+/// A type of argument values.
 pub trait Value: Sized {
-    /// For messages: expected what.
+    /// The expected syntax, for error messages.
     const EXPECTED: &'static str;
 
     /// Parses the value. Failures are reported as [`Value::EXPECTED`].
     fn parse_value(input: ParseStream) -> Result<Self>;
 }
 
-/// The value here, or a mistake at its first token.
+/// Parses a value, or fails at its first token.
 fn value<T: Value>(name: &Ident, input: ParseStream) -> Result<T> {
     let at = if input.is_empty() {
         name.span()
@@ -204,7 +204,7 @@ impl<T> Once<T> {
         self.given.as_ref().map(|(_, value)| value)
     }
 
-    /// The value, or a mistake that ends with `example` as help.
+    /// Returns the value, or an error with `example` as help.
     pub fn required(&self, name: &str, example: &str) -> Result<&T> {
         self.get().ok_or_else(|| {
             Error::new(
@@ -237,7 +237,7 @@ impl<T: Value> Slot for Once<T> {
     }
 }
 
-/// Both places where an argument was given that may be given once.
+/// Returns an error that points at both occurrences of a repeated argument.
 fn repeated(first: &Ident, second: &Ident) -> Error {
     let message = format!("the argument `{first}` is given twice");
     let mut mistake = Error::new(first.span(), &message);
@@ -245,7 +245,7 @@ fn repeated(first: &Ident, second: &Ident) -> Error {
     mistake
 }
 
-/// A word that says yes by being there.
+/// A boolean argument that is true if present.
 #[derive(Default)]
 pub struct Flag(Once<bool>);
 
@@ -348,7 +348,7 @@ impl Value for Unit {
 }
 
 impl Unit {
-    /// The type, if it is written as one: a path whose last word alone is not that of a module, and not that of a constant.
+    /// Returns the value as a type, if it is a path whose capitalization suggests one.
     pub fn as_type(&self) -> Option<Type> {
         let Expr::Path(path) = &self.0 else {
             return None;
@@ -390,7 +390,7 @@ impl ToTokens for Unit {
     }
 }
 
-/// Joins what any number of results have to complain about.
+/// Collects results, and combines all their errors.
 pub fn all<T>(results: impl IntoIterator<Item = Result<T>>) -> Result<Vec<T>> {
     let mut values = Vec::new();
     let mut mistakes: Option<Error> = None;
@@ -404,7 +404,7 @@ pub fn all<T>(results: impl IntoIterator<Item = Result<T>>) -> Result<Vec<T>> {
     mistakes.map_or(Ok(values), Err)
 }
 
-/// Joins what two results have to complain about.
+/// Pairs two results, and combines their errors.
 pub fn both<A, B>(first: Result<A>, second: Result<B>) -> Result<(A, B)> {
     match (first, second) {
         (Ok(first), Ok(second)) => Ok((first, second)),
@@ -464,7 +464,7 @@ mod tests {
         list.iter().map(|value| text(Some(value))).collect()
     }
 
-    /// Their places are pinned by the tests in `tests/ui`.
+    /// The tests in `tests/ui` check the spans.
     #[track_caller]
     fn mistakes(attributes: &str, expected: &[&str]) {
         let told: Vec<_> = match arguments(attributes) {

@@ -1,4 +1,4 @@
-//! The names of types that are made from the names of functions and fields.
+//! Case conversion from function and field names to type names.
 
 /// `by_status` as `ByStatus`.
 pub fn camel_case(name: &str) -> String {

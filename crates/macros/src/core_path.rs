@@ -41,7 +41,7 @@ pub fn files_path(given: &Once<Path>) -> Result<Path> {
     }
 }
 
-/// The path of the core crate where nothing else was said.
+/// The default path of the core crate.
 fn default_core_path() -> Path {
     choose(&compiled(), lookup())
 }
@@ -74,7 +74,7 @@ fn choose_files(compiled: &str, dependency: impl Fn(&str) -> Option<String>) -> 
     }
 }
 
-/// `dependency` answers under which name a crate is known, if it is.
+/// `dependency` returns a package's name in this crate, if it is a dependency.
 fn choose(compiled: &str, dependency: impl Fn(&str) -> Option<String>) -> Path {
     let known = if let Some(own) = CRATES.into_iter().find(|name| *name == compiled) {
         Some((own, own.replace('-', "_")))

@@ -1,4 +1,4 @@
-//! What the derives for collections and schemas have in common.
+//! Code fragments shared by the derives of collections, schemas and APIs.
 
 use proc_macro2::TokenStream;
 use quote::quote;

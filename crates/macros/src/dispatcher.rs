@@ -74,7 +74,7 @@ fn implementation(
     last.ident = format_ident!("{}Dispatcher", last.ident.unraw(), span = last.ident.span());
     let ident = &input.ident;
     let (generics, arguments, bounds) = input.generics.split_for_impl();
-    // A handler that is missing is told of at the name of the request.
+    // A missing handler is reported at the name of the request.
     let hand_on = quote_spanned! {request.span()=>
         <Self as #dispatcher>::dispatch_to_handlers
     };

@@ -1,7 +1,7 @@
-//! Warnings about what was forgotten: at the type, not at its uses.
+//! Lints of the derives: warnings for a missing serde derive, and for a view that its collection does not list.
 //!
-//! A derive cannot ask whether a type implements a trait; the compiler can, when it looks for a method. It takes that of
-//! the trait which the type has, and else another one that is deprecated, whose note is the warning.
+//! A derive cannot test whether a type implements a trait, but method resolution can (autoref specialization). Without
+//! the trait, it selects a deprecated method, whose note is the warning.
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
@@ -26,7 +26,7 @@ pub fn listing(input: &DeriveInput, core: &Path) -> Option<TokenStream> {
     warning(input, core, &quote!(IsListed), &only, &note)
 }
 
-/// `expected` is what the type should have, `only` which types are warned about.
+/// `expected` is the trait to check for, and `only` restricts the types that get the warning.
 fn warning(
     input: &DeriveInput,
     core: &Path,
@@ -38,7 +38,7 @@ fn warning(
         return None; // It depends on the parameters.
     }
     let ident = &input.ident;
-    // As if the warning were about the type itself.
+    // Honor the lint attributes of the type itself.
     let allowed = input
         .attrs
         .iter()

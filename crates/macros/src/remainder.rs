@@ -1,12 +1,12 @@
-//! What a derive emits beside the messages about its arguments: the implementation without those at fault. Without
-//! it, every use of the type would be another error, which hides the one to mend.
+//! Error recovery for derives: an expansion without the invalid arguments. Otherwise every use of the type would be
+//! another error, and hide the real one.
 
 use proc_macro2::{Spacing, TokenStream, TokenTree};
 use quote::quote;
 use syn::{Attribute, DeriveInput, Ident, Meta, Result, parse_quote};
 
-/// Expands `input` with as many of its arguments as can be used, and with `defaults` for those that are required.
-/// Nothing, if the mistake is elsewhere, or if one is missing whose default is `_`.
+/// Expands `input` with its usable arguments, and with `defaults` for required ones. Emits nothing if the error is
+/// elsewhere, or if a missing argument's default is `_`.
 pub fn expand(
     input: &DeriveInput,
     attribute: &str,
@@ -29,7 +29,7 @@ pub fn expand(
     let mut used = defaults.to_vec();
     let mut emitted = with(&used);
     for argument in given {
-        // In the place of its default, or beside the others.
+        // Replace its default, or append it.
         let position = used.iter().position(|used| starts_alike(used, &argument));
         let mut tried = used.clone();
         match position {
@@ -53,7 +53,7 @@ fn starts_alike(a: &TokenStream, b: &TokenStream) -> bool {
     first(a) == first(b)
 }
 
-/// The arguments of a list: what is between commas that are not those of a type's parameters.
+/// Splits arguments at the commas outside of generic parameters.
 fn split(tokens: TokenStream) -> Vec<TokenStream> {
     let mut arguments = vec![TokenStream::new()];
     let mut depth = 0_usize;

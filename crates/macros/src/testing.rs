@@ -1,11 +1,11 @@
-//! Comparing what a derive emits, for unit tests.
+//! Test helpers that compare the expansions of derives.
 
 use proc_macro2::TokenStream;
 use syn::{DeriveInput, Result};
 
 type Derive = fn(&DeriveInput) -> Result<TokenStream>;
 
-/// Asserts what `derive` makes of `input`, but for whitespace.
+/// Asserts the expansion of `input`, ignoring whitespace.
 #[track_caller]
 pub fn expansion(derive: Derive, input: &str, expected: &str) {
     let input = syn::parse_str(input).expect("an item");
@@ -22,7 +22,7 @@ fn normal(tokens: &TokenStream) -> String {
     text
 }
 
-/// Asserts that `derive` makes something of `input` that contains `expected`, but for whitespace.
+/// Asserts that the expansion of `input` contains `expected`, ignoring whitespace.
 #[track_caller]
 pub fn contains(derive: Derive, input: &str, expected: &str) {
     let input = syn::parse_str(input).expect("an item");

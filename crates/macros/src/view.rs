@@ -1,4 +1,4 @@
-//! `#[derive(View)]`: `View`, and one way to serialize its values.
+//! `#[derive(View)]`: the implementations of `View` and of its values' serialization.
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
@@ -55,7 +55,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     })
 }
 
-/// Has the values of a view reduced by themselves.
+/// Implements `reduce_values` for values that are a `Reduction`.
 pub fn reduce_values(core: &Path) -> TokenStream {
     quote! {
         fn reduce_values<'a>(

@@ -1,4 +1,4 @@
-//! `#[derive(ViewSchema)]`: what a view's index depends on, but for its map and reduce functions.
+//! `#[derive(ViewSchema)]`: the index settings of a view, such as version and update policy.
 
 use proc_macro2::TokenStream;
 use quote::quote;

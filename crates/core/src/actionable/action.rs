@@ -1,4 +1,4 @@
-//! What can be done: actions, which are named by a path such as `Database.Document.Get`.
+//! Actions: the operations that permissions allow, named by a path such as `Database.Document.Get`.
 
 use std::borrow::Cow;
 use std::fmt::{self, Display, Write};
@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 
 use serde::{Deserialize, Serialize};
 
-/// Something that permissions can allow.
+/// An operation that permissions can allow.
 ///
 /// An action is known by its [name](ActionName) alone. A statement that allows `Database.Document` allows every
 /// action whose name begins with these segments, `Database.Document.Get` among them.
@@ -14,16 +14,16 @@ pub trait Action: Send + Sync {
     /// Returns the full name of this action.
     fn name(&self) -> ActionName;
 
-    /// Hands the segments of [`name`](Self::name) to `each`, first to last, until it breaks.
+    /// Calls `each` with the segments of [`name`](Self::name), in order, until it breaks.
     ///
-    /// A permission check calls this instead of `name`. The provided body goes through `name`; implementors that
-    /// know their segments can save its allocation, and must hand out the same segments.
+    /// A permission check calls this instead of `name`. Override it to avoid the allocation of `name`; it must yield
+    /// the same segments.
     fn each_segment(&self, each: &mut dyn FnMut(&str) -> ControlFlow<()>) -> ControlFlow<()> {
         self.name().each_segment(each)
     }
 }
 
-/// The action without a name: no named action covers it, and allowing it is to allow every action.
+/// The action with the empty name. No named action covers it, and allowing it allows every action.
 impl Action for () {
     fn name(&self) -> ActionName {
         ActionName::default()

@@ -1,4 +1,4 @@
-//! The refusal that a permission check answers with.
+//! The error of a failed permission check.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,8 +10,8 @@ use super::{ActionName, ResourceName};
     "`{action}` on `{resource}` is not allowed to this user: log in as another one, or have a group or role allow it"
 )]
 pub struct PermissionDenied {
-    /// What was to be acted upon.
+    /// The target of the action.
     pub resource: ResourceName<'static>,
-    /// What was to be done.
+    /// The denied action.
     pub action: ActionName,
 }

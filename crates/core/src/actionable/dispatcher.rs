@@ -1,18 +1,18 @@
-//! Handing a request to whatever answers it, with the permissions of the caller.
+//! The `Dispatcher` trait: routing a request to its handler, with the caller's permissions.
 
 use async_trait::async_trait;
 
 use super::Permissions;
 
-/// Answers requests of type `T`.
+/// Handles requests of type `T`.
 ///
-/// The derives [`Actionable`](derive@super::Actionable), for an enum of requests, and `Dispatcher` hand each request to its
-/// handler, once it has been found to be allowed.
+/// The derives [`Actionable`](derive@super::Actionable), for an enum of requests, and `Dispatcher` check the
+/// permissions and then call the request's handler.
 #[async_trait]
 pub trait Dispatcher<T>: Send + Sync {
-    /// What a request is answered with.
+    /// The response type.
     type Result;
 
-    /// Answers `request`, whose sender has these `permissions`.
+    /// Handles `request` for a caller with these `permissions`.
     async fn dispatch(&self, permissions: &Permissions, request: T) -> Self::Result;
 }

@@ -1,4 +1,4 @@
-//! One segment of a resource's name.
+//! `Identifier`: one segment of a resource name in a permission statement.
 //!
 //! Two identifiers are equal when their bytes are, whichever variant they are: `"a"` equals `b"a"`, and an integer
 //! is its eight big-endian bytes. [`Identifier::Any`] has no bytes and equals itself alone. Statements are matched
@@ -17,7 +17,7 @@ use crate::hex;
 /// One segment of a [`ResourceName`](super::ResourceName).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Identifier<'a> {
-    /// In a statement: whatever stands at this place.
+    /// A wildcard: in a statement, it matches any one segment.
     Any,
     /// A number.
     Integer(u64),

@@ -1,10 +1,10 @@
-//! Actions, the names of what they act upon, and who may do what.
+//! Generic access control: actions, resource names, statements and permissions.
 //!
-//! A [`Statement`] says which actions are allowed on which resources, [`Permissions`] is the compiled form of
-//! many of them and answers [`Permissions::check`]. Nothing in here knows what a database is: the resources and
-//! actions of BonsaiDb are in [`permissions::bonsai`](crate::permissions::bonsai), and programs bring their own.
+//! A [`Statement`] allows actions on resources. [`Permissions`] compiles many statements for [`Permissions::check`].
+//! This module is independent of databases: BonsaiDb's resources and actions are in
+//! [`permissions::bonsai`](crate::permissions::bonsai), and programs can define their own.
 //!
-//! The module stands in for the crate of the same name that BonsaiDb programs are used to.
+//! It replaces the crate `actionable`, which BonsaiDb 0.5 re-exported.
 
 mod action;
 mod configuration;

@@ -1,4 +1,4 @@
-//! One sentence of an access policy, as an administrator would write it.
+//! `Statement`: one rule of an access policy.
 
 use std::collections::HashMap;
 use std::fmt::{self, Display};
@@ -9,8 +9,8 @@ use super::{Action, ActionNameList, Configuration, ResourceName};
 
 /// Allows actions on resources, and may attach configured values to them.
 ///
-/// A statement speaks of its resources and of everything below them. Statements only ever add: none takes away
-/// what another one allows.
+/// A statement applies to its resources and everything below them. Statements are additive: none revokes what another
+/// allows.
 ///
 /// ```rust
 /// use bonsaidb_core::actionable::{Permissions, ResourceName, Statement};
@@ -28,7 +28,7 @@ use super::{Action, ActionNameList, Configuration, ResourceName};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[must_use]
 pub struct Statement {
-    /// The resources this statement speaks of.
+    /// The resources that the statement applies to.
     pub resources: Vec<ResourceName<'static>>,
     /// The actions allowed on them, if any.
     pub actions: Option<ActionNameList>,
@@ -105,7 +105,7 @@ impl Statement {
     }
 }
 
-/// What it allows, for people: `Database.Document.Get, Database.Document.List on bonsaidb.shop`.
+/// A readable form, such as `Database.Document.Get, Database.Document.List on bonsaidb.shop`.
 impl Display for Statement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.actions {

@@ -1,4 +1,4 @@
-//! Tokens that programs prove an identity with.
+//! Authentication tokens: the collection, and the challenge-response login.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::key::time::TimestampAsNanoseconds;
 use crate::schema::{Collection, SerializedCollection};
 use crate::serialization::DefaultFormat;
 
-/// A token that proves an identity, for programs instead of people.
+/// A credential with which a program authenticates as a user or role.
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "authentication-tokens", authority = "bonsaidb", serialization = None, core = crate)]
 pub struct AuthenticationToken {
@@ -20,7 +20,7 @@ pub struct AuthenticationToken {
     pub identity: IdentityId,
     /// The secret, in a token that was just created. A stored token has a verifier here, which cannot be used to log in.
     pub token: SensitiveString,
-    /// When the token was made.
+    /// The creation time.
     pub created_at: TimestampAsNanoseconds,
 }
 
@@ -77,12 +77,12 @@ mod challenge {
     use crate::document::CollectionDocument;
     use crate::schema::SerializedCollection;
 
-    /// What the secret of a token is made of: 64 characters, so that each has six random bits.
+    /// The alphabet of secrets: 64 characters, for six random bits each.
     const CHARACTERS: &[u8; 64] =
         b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
 
     impl AuthenticationToken {
-        /// Fails unless `hash` proves that the one who has made it knows the token.
+        /// Fails unless `hash` proves knowledge of the token's secret.
         ///
         /// # Errors
         ///
@@ -128,17 +128,17 @@ mod challenge {
         }
     }
 
-    /// What the text of a token begins with, so that it is known for one where it does not belong.
+    /// The prefix of a token's text, by which a leaked token can be recognized.
     const TEXT_PREFIX: &str = "bdb_";
 
     impl AuthenticationToken {
-        /// Returns the text that stands for the token where programs are configured: `bdb_`, its id, and the secret.
+        /// Returns the token as text for configuration files: `bdb_`, the id, `_`, and the secret.
         #[must_use]
         pub fn to_text(id: u64, secret: &SensitiveString) -> SensitiveString {
             SensitiveString(format!("{TEXT_PREFIX}{id}_{}", secret.as_str()))
         }
 
-        /// Returns the id and the secret that a [text](Self::to_text) stands for.
+        /// Parses the result of [`to_text`](Self::to_text) into id and secret.
         #[must_use]
         pub fn from_text(text: &str) -> Option<(u64, SensitiveString)> {
             let (id, secret) = text.strip_prefix(TEXT_PREFIX)?.split_once('_')?;
@@ -163,7 +163,7 @@ mod challenge {
         ///
         /// # Errors
         ///
-        /// Those of [`create`](Self::create).
+        /// The errors of [`create`](Self::create).
         pub async fn create_async<C: AsyncConnection>(
             identity: IdentityReference<'_>,
             database: &C,
@@ -178,7 +178,7 @@ mod challenge {
         ///
         /// # Errors
         ///
-        /// Those of [`create`](Self::create).
+        /// The errors of [`create`](Self::create).
         pub async fn create_expiring_async<C: AsyncConnection>(
             identity: &IdentityReference<'_>,
             lifetime: Option<Duration>,
@@ -241,14 +241,14 @@ mod challenge {
         matches!(error, Error::DocumentConflict(..))
     }
 
-    /// Proves that a request was made at some time by the one who knows the token.
+    /// Returns a hash that binds the request time to the token.
     pub fn request_hash(now: TimestampAsNanoseconds, token: &SensitiveString) -> blake3::Hash {
         let context = format!("bonsaidb {now} token-authentication");
         let key = blake3::derive_key(&context, &verifier::stored_key(token));
         blake3::keyed_hash(&key, &now.representation().to_be_bytes())
     }
 
-    /// Takes the same time wherever they differ.
+    /// Compares in constant time.
     fn is_equal(expected: blake3::Hash, hash: &[u8]) -> Result<(), Error> {
         let hash = <[u8; 32]>::try_from(hash).map_err(|_| Error::InvalidCredentials)?;
         if expected == hash {

@@ -1,4 +1,4 @@
-//! The databases of a storage.
+//! The admin collection that lists the databases of a storage.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Why a user may do something.
+//! Grants: the statements, groups and roles from which a user has a permission.
 
 use bonsaidb_macros::twin;
 
@@ -10,13 +10,13 @@ use crate::connection::Connection;
 use crate::permissions::{ActionName, Permissions, ResourceName, Statement};
 use crate::schema::SerializedCollection;
 
-/// A statement that allows a user something.
+/// A statement that grants a user a permission, and its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Grant {
     /// The name of the group that has it.
     pub group: String,
-    /// The name of the role that is in the group, unless the user is in it itself.
+    /// The role through which the user is in the group, or `None` for a direct member.
     pub role: Option<String>,
     /// The statement.
     pub statement: Statement,
@@ -26,11 +26,11 @@ pub struct Grant {
 impl User {
     /// Returns the statements of the user's groups, and of its roles' groups, that allow `action` on `resource`.
     ///
-    /// What a storage allows all users is not among them.
+    /// The permissions that the storage's configuration gives all users are not included.
     ///
     /// # Errors
     ///
-    /// Those of reading the administration database.
+    /// The errors of reading the administration database.
     pub async fn grants_async<C: AsyncConnection>(
         &self,
         resource: &ResourceName<'_>,

@@ -1,4 +1,4 @@
-//! Groups of permissions that users and roles are members of.
+//! The admin collection of permission groups, whose members are users and roles.
 
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,7 @@ use crate::schema::{Collection, NamedCollection, SerializedCollection};
 pub struct PermissionGroup {
     /// The name of the group.
     pub name: String,
-    /// What its members may do.
+    /// The permissions of its members.
     pub statements: Vec<Statement>,
 }
 
@@ -39,7 +39,7 @@ impl PermissionGroup {
     }
 }
 
-/// Returns what the groups `ids` may do together, and what `inherited` may.
+/// Returns the union of `inherited` and the permissions of the groups `ids`.
 #[twin(optional)]
 pub(crate) async fn merged_permissions_async<C: AsyncConnection>(
     mut ids: Vec<u64>,

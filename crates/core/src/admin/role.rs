@@ -1,4 +1,4 @@
-//! Roles that users have.
+//! The admin collection of roles: named sets of permission groups.
 
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
@@ -69,11 +69,11 @@ impl Role {
         storage.assume_identity(IdentityReference::role(name_or_id)?)
     }
 
-    /// Returns what the role's groups may do together, and what `inherit_permissions` may.
+    /// Returns the union of `inherit_permissions` and the permissions of the role's groups.
     ///
     /// # Errors
     ///
-    /// Those of reading the administration database.
+    /// The errors of reading the administration database.
     pub async fn effective_permissions_async<C: AsyncConnection>(
         &self,
         admin: &C,

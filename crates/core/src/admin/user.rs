@@ -1,4 +1,4 @@
-//! Users.
+//! The admin collection of user accounts.
 
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
@@ -68,12 +68,11 @@ impl User {
         storage.assume_identity(IdentityReference::user(name_or_id)?)
     }
 
-    /// Returns what the user's groups and its roles' groups may do together, and what
-    /// `inherit_permissions` may.
+    /// Returns the union of `inherit_permissions` and the permissions of the user's groups and roles.
     ///
     /// # Errors
     ///
-    /// Those of reading the administration database.
+    /// The errors of reading the administration database.
     pub async fn effective_permissions_async<C: AsyncConnection>(
         &self,
         admin: &C,

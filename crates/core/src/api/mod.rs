@@ -1,4 +1,4 @@
-//! Requests of your own that a server answers.
+//! Custom APIs: application-defined RPCs that a server handles.
 //!
 //! ```
 //! use bonsaidb_core::api::Api;
@@ -23,18 +23,18 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::schema::names::ApiName;
 
-/// A request that a server answers.
+/// The request type of a custom API.
 pub trait Api: Serialize + for<'de> Deserialize<'de> + Send + Sync + Debug + 'static {
-    /// What it is answered with.
+    /// The response type.
     type Response: Clone + Serialize + for<'de> Deserialize<'de> + Send + Sync + Debug;
-    /// Why it may fail, beside the errors of every request.
+    /// The API's own error type, in addition to the errors of every request.
     type Error: ApiError;
 
-    /// Returns the name, which no other API of the server has.
+    /// Returns the name, which must be unique within the server.
     fn name() -> ApiName;
 }
 
-/// What can be the error of an [`Api`].
+/// The bounds on the error type of an [`Api`].
 pub trait ApiError:
     Display + Clone + Serialize + for<'de> Deserialize<'de> + Send + Sync + Debug
 {
@@ -49,5 +49,5 @@ impl<T> ApiError for T where
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Infallible {}
 
-/// How a request is answered.
+/// The result of a request to an [`Api`].
 pub type ApiResult<Api> = Result<<Api as self::Api>::Response, <Api as self::Api>::Error>;

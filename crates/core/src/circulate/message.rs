@@ -1,4 +1,4 @@
-//! A published message: its topic and its payload.
+//! A pub/sub message: topic and payload.
 
 use arc_bytes::OwnedBytes;
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,7 @@ pub(super) fn payload_bytes<Payload: Serialize + ?Sized>(
 pub struct Message {
     /// The topic, serialized.
     pub topic: OwnedBytes,
-    /// What it says, serialized.
+    /// The payload, serialized.
     pub payload: OwnedBytes,
 }
 
@@ -81,7 +81,7 @@ impl Message {
         converted(serialization::from_slice(&self.payload))
     }
 
-    /// About how much memory it takes.
+    /// Returns the approximate memory use in bytes.
     pub(super) fn bytes(&self) -> usize {
         128 + self.topic.len() + self.payload.len()
     }

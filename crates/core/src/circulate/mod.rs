@@ -1,7 +1,7 @@
-//! Messages between the parts of one process, by topic.
+//! In-process pub/sub.
 //!
-//! A [`Relay`] hands each message to the subscribers of its topic. Databases have one each, which programs use through
-//! [`pubsub`](crate::pubsub); one of a program's own needs no database.
+//! A [`Relay`] delivers each message to the subscribers of its topic. Each database has one, which programs use through
+//! [`pubsub`](crate::pubsub). A program can also create a relay without a database.
 
 mod message;
 mod queue;

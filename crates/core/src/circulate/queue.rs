@@ -1,11 +1,11 @@
-//! The messages that wait for one subscriber.
+//! The bounded message queue of one pub/sub subscriber.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use super::Message;
 
-/// Both ends of a subscriber's queue. When the messages take too much memory, the oldest ones go.
+/// Both ends of a subscriber's queue. Over its memory limit, it drops the oldest messages.
 #[doc(hidden)] // for clients, whose messages come over a network
 #[derive(Debug)]
 pub struct Queue {
@@ -14,7 +14,7 @@ pub struct Queue {
     pub(crate) backlog: Backlog,
 }
 
-/// How much waits in a queue, and how much was lost. Clones are about the same queue.
+/// The counters of a queue: queued bytes and lost messages. Clones share them.
 #[derive(Clone, Debug)]
 pub struct Backlog(Arc<Counters>);
 
@@ -23,18 +23,18 @@ struct Counters {
     bytes: AtomicUsize,
     bytes_max: usize,
     lost: AtomicU64,
-    /// Those that all subscribers have lost together.
+    /// The messages lost by all subscribers.
     all_lost: Arc<AtomicU64>,
 }
 
 impl Queue {
-    /// Returns a queue for messages that take at most so many bytes.
+    /// Returns a queue that holds at most `bytes_max` bytes.
     #[must_use]
     pub fn new(bytes_max: usize) -> Self {
         Self::counting_in(bytes_max, &Arc::default())
     }
 
-    /// The same, which adds messages that it drops to `all_lost` as well.
+    /// Returns a queue that also counts dropped messages in `all_lost`.
     pub(crate) fn counting_in(bytes_max: usize, all_lost: &Arc<AtomicU64>) -> Self {
         let (sender, receiver) = flume::unbounded();
         let backlog = Backlog(Arc::new(Counters {
@@ -50,7 +50,7 @@ impl Queue {
         }
     }
 
-    /// Takes note that so many messages were lost before they came here.
+    /// Records that `count` messages were lost upstream.
     pub fn add_lost(&self, count: u64) {
         self.backlog.0.lost.fetch_add(count, Ordering::Relaxed);
     }
@@ -68,18 +68,18 @@ impl Queue {
             let bytes = oldest.bytes();
             waiting = counters.bytes.fetch_sub(bytes, Ordering::Relaxed) - bytes;
         }
-        // There is a receiver: that of the queue.
+        // Cannot fail: the queue itself holds a receiver.
         let _ = self.sender.send(message);
     }
 }
 
 impl Backlog {
-    /// Takes note that a message was taken from the queue.
+    /// Records that a message was dequeued.
     pub(crate) fn received(&self, message: &Message) {
         self.0.bytes.fetch_sub(message.bytes(), Ordering::Relaxed);
     }
 
-    /// How many messages were dropped because too much waited.
+    /// Returns the number of lost messages.
     pub(crate) fn lost(&self) -> u64 {
         self.0.lost.load(Ordering::Relaxed)
     }

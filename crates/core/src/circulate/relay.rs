@@ -1,4 +1,4 @@
-//! Topics and their subscribers.
+//! The in-process pub/sub broker: topics and their subscribers.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::atomic::AtomicU64;
@@ -11,7 +11,7 @@ use super::message::{SerializationError, payload_bytes, topic_bytes};
 use super::queue::{Backlog, Queue};
 use super::{Message, flume};
 
-/// Hands messages to the subscribers of their topics. A clone is the same relay.
+/// Delivers messages to the subscribers of their topics. Clones share one relay.
 ///
 /// ```
 /// use bonsaidb_core::circulate::Relay;
@@ -31,9 +31,9 @@ pub struct Relay(Arc<Shared>);
 #[derive(Debug, Default)]
 struct Shared {
     subscribers: RwLock<Subscribers>,
-    /// How much memory the messages of one subscriber may take, if there is a limit.
+    /// The memory limit of each subscriber's queue, if any.
     queue_bytes_max: Option<usize>,
-    /// How many messages were dropped because subscribers did not take them.
+    /// The number of messages dropped from full queues.
     lost: Arc<AtomicU64>,
 }
 
@@ -48,8 +48,8 @@ struct Subscribers {
     is_closed: bool,
 }
 
-/// Receives the messages of the topics it subscribes to. A clone is the same subscriber; when the last one is dropped, it
-/// is subscribed to nothing any more.
+/// Receives the messages of its topics. Clones share one subscriber; dropping the last one unsubscribes from all
+/// topics.
 #[derive(Clone, Debug)]
 pub struct Subscriber(Arc<Subscription>);
 
@@ -62,10 +62,10 @@ struct Subscription {
 }
 
 impl Relay {
-    /// For databases, whose receivers count what they take.
+    /// For databases, whose receivers report dequeued messages to the backlog.
     ///
-    /// Returns a relay that drops the oldest messages of a subscriber when they take more than so many bytes. One by
-    /// [`default`](Self::default) keeps them all. What is dropped is counted in `lost`, which other relays may share.
+    /// Returns a relay that drops a subscriber's oldest messages once they exceed `bytes`, and counts them in `lost`,
+    /// which relays may share. The [`default`](Self::default) relay has no limit.
     #[doc(hidden)]
     #[must_use]
     pub fn with_queue_bytes_max(bytes: usize, lost: Arc<AtomicU64>) -> Self {
@@ -120,7 +120,7 @@ impl Relay {
         self.publish_message(&Message::raw(topic, payload));
     }
 
-    /// Publishes `payload` to the subscribers of each topic. Those of two topics get two messages.
+    /// Publishes `payload` to each topic. A subscriber of two of them gets two messages.
     ///
     /// # Errors
     ///
@@ -157,7 +157,7 @@ impl Relay {
         }
     }
 
-    /// Tells the subscribers of a topic, or all subscribers, that messages were lost on their way here.
+    /// Records messages lost upstream, for the subscribers of `topic` or for all.
     #[doc(hidden)]
     pub fn add_lost(&self, topic: Option<&[u8]>, count: u64) {
         for (queue, topics) in self.read().connected.values() {
@@ -167,7 +167,7 @@ impl Relay {
         }
     }
 
-    /// Disconnects a subscriber: its receivers get what was published until now, and then hear that nothing more comes.
+    /// Disconnects a subscriber. Its receivers drain the queue, and then report the disconnection.
     pub fn disconnect(&self, id: u64) {
         let mut subscribers = self.write();
         if let Some((_, topics)) = subscribers.connected.remove(&id) {
@@ -185,7 +185,7 @@ impl Relay {
         subscribers.connected.clear();
     }
 
-    /// Unsubscribes a subscriber from the topics that `keep` does not want.
+    /// Unsubscribes a subscriber from the topics for which `keep` returns false.
     #[doc(hidden)]
     pub fn retain_topics(&self, id: u64, mut keep: impl FnMut(&[u8]) -> bool) {
         let topics = {
@@ -222,7 +222,7 @@ impl Relay {
 }
 
 impl Subscriber {
-    /// Returns the number of the subscriber, which no other one of its relay has.
+    /// Returns the subscriber's id, which is unique within its relay.
     #[must_use]
     pub fn id(&self) -> u64 {
         self.0.id
@@ -281,7 +281,7 @@ impl Subscriber {
         }
     }
 
-    /// Returns the end of the queue where messages come out.
+    /// Returns the receiving end of the queue.
     #[must_use]
     pub fn receiver(&self) -> &flume::Receiver<Message> {
         &self.0.messages

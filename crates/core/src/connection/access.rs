@@ -1,8 +1,8 @@
-//! How a query is answered: in which order, and how current.
+//! Query options: sort order, and the staleness allowed for a lazy view.
 
 use serde::{Deserialize, Serialize};
 
-/// The order of answers, by encoded key.
+/// The order of results, by encoded key.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Sort {
     /// Smallest first.
@@ -11,11 +11,10 @@ pub enum Sort {
     Descending,
 }
 
-/// How current a view has to be when it answers. Eager and unique views always are.
+/// The staleness that a query allows for a lazy view. Eager and unique views are always current.
 ///
-/// Whatever the policy, mappings and documents that are answered together belong together: a
-/// document is the one that the mapping was made of. Where the index is behind, that is the document
-/// as it was then.
+/// With every policy, mappings and documents in one result are consistent: each document is the revision that emitted
+/// its mapping. If the index is stale, so is the document.
 ///
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -47,19 +46,17 @@ pub enum Sort {
 /// ```
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum AccessPolicy {
-    /// Indexes all changes first, then answers.
+    /// Updates the index, then reads it.
     UpdateBefore,
-    /// Answers from the index as it is, then indexes in the background.
+    /// Reads the index as it is, then updates it in the background.
     ///
-    /// A query with documents that finds the index behind answers from the last pair of documents
-    /// and index that belonged together. If the database does not hold one, because nothing was
-    /// indexed since it was opened or because more than some 10,000 documents have changed since,
-    /// it indexes first.
+    /// If the index is stale, a query with documents reads the last snapshot in which index and documents were
+    /// consistent. It updates the index first if there is no such snapshot: nothing was indexed since the database was
+    /// opened, or more than about 10,000 documents have changed since.
     UpdateAfter,
-    /// Answers from the index as it is, and never indexes.
+    /// Reads the index as it is, and never updates it.
     ///
-    /// A query with documents that finds the index behind answers from the last pair, as with
-    /// [`UpdateAfter`](Self::UpdateAfter). Without one, documents that have changed since they were
-    /// indexed are left out.
+    /// If the index is stale, a query with documents reads the last consistent snapshot, as with
+    /// [`UpdateAfter`](Self::UpdateAfter). Without one, it omits documents that have changed since they were indexed.
     NoUpdate,
 }

@@ -1,10 +1,10 @@
-//! Ways to prove an identity.
+//! Authentication methods and credentials: passwords and tokens.
 
 use serde::{Deserialize, Serialize};
 
 use crate::permissions::Action;
 
-/// How an identity is proven.
+/// A method of authentication.
 #[derive(Action, Clone, Copy, Debug, Serialize, Deserialize)]
 #[action(actionable = crate::actionable)]
 pub enum AuthenticationMethod {
@@ -30,23 +30,23 @@ mod proof {
     #[cfg(feature = "token-authentication")]
     use arc_bytes::serde::Bytes;
 
-    /// A proof of an identity, or a step of one.
+    /// Credentials, or one step of a challenge-response login.
     #[derive(Clone, Debug, Serialize, Deserialize)]
     #[must_use]
     pub enum Authentication {
-        /// Begins to prove the identity of a token. The answer is a session that holds a challenge.
+        /// Starts a token login. The response is a session that holds a challenge.
         #[cfg(feature = "token-authentication")]
         Token {
             /// The id of the token.
             id: u64,
             /// The time of this request.
             now: TimestampAsNanoseconds,
-            /// Proves that the one who knows the token has made the request at that time.
+            /// A hash of `now`, keyed by the token.
             now_hash: Bytes,
-            /// How it was computed.
+            /// The algorithm of `now_hash`.
             algorithm: TokenChallengeAlgorithm,
         },
-        /// Answers the challenge.
+        /// The response to the challenge.
         #[cfg(feature = "token-authentication")]
         TokenChallengeResponse(Bytes),
         /// A name and its password.
@@ -60,11 +60,11 @@ mod proof {
     }
 
     impl Authentication {
-        /// Proves a user's identity by its password.
+        /// Returns the credentials for a password login.
         ///
         /// # Errors
         ///
-        /// Those of [`Nameable::name`].
+        /// The errors of [`Nameable::name`].
         #[cfg(feature = "password-hashing")]
         pub fn password<'user, UsernameOrId: Nameable<'user, u64>>(
             user: UsernameOrId,
@@ -74,7 +74,7 @@ mod proof {
             Ok(Self::Password { user, password })
         }
 
-        /// Begins to prove the identity of a token.
+        /// Returns the first step of a token login.
         ///
         /// # Errors
         ///
@@ -91,7 +91,7 @@ mod proof {
         }
     }
 
-    /// How the secret of a token is proven without sending it.
+    /// The challenge-response algorithm that proves a token's secret without sending it.
     #[cfg(feature = "token-authentication")]
     #[derive(Hash, Eq, PartialEq, Clone, Copy, Debug, Serialize, Deserialize)]
     #[non_exhaustive]

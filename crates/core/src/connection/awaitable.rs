@@ -1,5 +1,4 @@
-//! Builders that are futures: nothing runs before the first poll, then the builder's `query` runs
-//! in a box.
+//! The macro that makes a builder awaitable: the first poll boxes and starts the builder's async method.
 
 use std::future::Future;
 use std::pin::Pin;

@@ -1,4 +1,4 @@
-//! Following what is changed in a database.
+//! The change feed: a resumable sequence of a database's committed transactions.
 
 use std::collections::VecDeque;
 
@@ -12,16 +12,16 @@ use crate::connection::Connection;
 use crate::schema::{Collection, CollectionName};
 use crate::transaction::Executed;
 
-/// The executed transactions after some id, as data.
+/// One batch of the change feed: the executed transactions after a given id.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TransactionsAfter {
-    /// The transactions, by ascending id. When those of one collection were asked for, the others are left out.
+    /// The transactions, by ascending id. With a collection filter, only those that changed the collection.
     pub executed: Vec<Executed>,
-    /// The last id that was looked at, where the next question begins.
+    /// The last id scanned. The next request starts after it.
     pub last_id: u64,
-    /// The id of the oldest transaction that is kept.
+    /// The id of the oldest retained transaction.
     pub oldest_kept: u64,
-    /// The id of the newest transaction. There was nothing to be answered if it is the one that was given.
+    /// The id of the newest transaction. If it equals the requested id, there is nothing new.
     pub newest: u64,
     /// The time at which the database was created, by a restore or otherwise, in microseconds since 1970. Its transaction ids count
     /// on from there, so no two histories share an id. It is 0 for a database of an earlier format.
@@ -53,30 +53,29 @@ impl TransactionsAfter {
     }
 }
 
-/// Why changes cannot be followed.
+/// An error of the change feed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ChangesError {
-    /// The transactions from there on are not kept any more. What was made of the changes until now is outdated:
-    /// read the documents anew, and follow the changes from now on.
+    /// The next transactions are no longer retained. Read the documents again, and follow the changes from now on.
     #[error(
         "the transactions after {after} are not all kept any more: the oldest one that is has the id {oldest_kept}"
     )]
     Trimmed {
         /// The last id that was seen.
         after: u64,
-        /// The oldest one there is.
+        /// The oldest retained id.
         oldest_kept: u64,
     },
-    /// The database has not come so far. It was replaced by an older state, perhaps from a backup.
+    /// The id is ahead of the database, which was replaced by an older state, perhaps from a backup.
     #[error("the database has no transaction {after} yet: its newest one has the id {newest}")]
     Ahead {
         /// The last id that was seen.
         after: u64,
-        /// The newest one there is.
+        /// The newest id.
         newest: u64,
     },
-    /// The id is of another database, or of this one before it was restored or created again. Read the documents anew, and follow
-    /// the changes from now on.
+    /// The id belongs to another database, or to this one before it was restored or recreated. Read the documents
+    /// again, and follow the changes from now on.
     #[error(
         "transaction {after} is of another database, or of this one before it was restored or created again"
     )]
@@ -84,7 +83,7 @@ pub enum ChangesError {
         /// The last id that was seen.
         after: u64,
     },
-    /// The connection failed. Trying again goes on where it was.
+    /// The connection failed. A retry resumes at the same position.
     #[error(transparent)]
     Connection(#[from] Error),
 }
@@ -98,13 +97,13 @@ impl From<ChangesError> for Error {
     }
 }
 
-/// The changes of a database, one transaction after the other: none is left out and none comes twice.
+/// The change feed of a database: its transactions in commit order, without gaps or duplicates.
 ///
 /// @async From [`AsyncConnection::changes`] and [`AsyncConnection::changes_after`].
 /// @blocking From [`Connection::changes`] and [`Connection::changes_after`]. It is an iterator, which waits for the next
 /// @blocking transaction and does not end.
 ///
-/// A program that keeps the id of the last one it has seen can go on from there after it was restarted.
+/// A program that stores the last id can resume from it after a restart.
 ///
 /// @blocking ```
 /// @blocking # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -138,10 +137,10 @@ impl From<ChangesError> for Error {
 pub struct AsyncChanges<'a, Cn> {
     connection: &'a Cn,
     collection: Option<CollectionName>,
-    /// The last id that was answered, or is known not to matter.
+    /// The last id that was returned or filtered out.
     last_id: u64,
     ready: VecDeque<Executed>,
-    /// The last id that was looked at when `ready` was filled.
+    /// The last id scanned when `ready` was filled.
     reached: u64,
 }
 
@@ -157,13 +156,13 @@ impl<'a, Cn: AsyncConnection> AsyncChanges<'a, Cn> {
         }
     }
 
-    /// Leaves out transactions that have changed nothing of the collection `C`.
+    /// Keeps only the transactions that changed the collection `C`.
     pub fn of<C: Collection>(mut self) -> Self {
         self.collection = Some(C::collection_name());
         self
     }
 
-    /// Returns the id to go on from, now or after a restart: nothing up to there comes again.
+    /// Returns the id to resume after, now or after a restart.
     pub const fn last_id(&self) -> u64 {
         self.last_id
     }
@@ -172,7 +171,7 @@ impl<'a, Cn: AsyncConnection> AsyncChanges<'a, Cn> {
     ///
     /// # Errors
     ///
-    /// [`ChangesError`]. None is lost by an error of the connection: the next call begins where this one did.
+    /// [`ChangesError`]. A connection error loses nothing: the next call retries from the same position.
     pub async fn next_change(&mut self) -> Result<Executed, ChangesError> {
         loop {
             if let Some(executed) = self.ready.pop_front() {

@@ -127,7 +127,7 @@ where
         self.connection.update::<Cl, D>(doc).await
     }
 
-    /// Stores `doc` whatever was there. On success it has the new header.
+    /// Stores `doc` without checking the stored revision. On success `doc` has the new header.
     ///
     /// # Errors
     ///

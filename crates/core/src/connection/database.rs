@@ -1,4 +1,4 @@
-//! A database as storages list it.
+//! An entry in a storage's list of databases.
 
 use serde::{Deserialize, Serialize};
 

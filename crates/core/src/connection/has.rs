@@ -5,7 +5,7 @@ use crate::actionable::{Action, Identifier};
 use crate::connection::Session;
 use crate::schema::Schematic;
 
-/// Whatever acts for a session.
+/// A handle that acts for a session.
 pub trait HasSession {
     /// Returns the session; without one everything is allowed.
     fn session(&self) -> Option<&Session>;
@@ -36,7 +36,7 @@ pub trait HasSession {
     }
 }
 
-/// Whatever knows the schema of its database.
+/// A handle that knows the schema of its database.
 pub trait HasSchema {
     /// Returns the schema's definition.
     fn schematic(&self) -> &Schematic;

@@ -70,7 +70,7 @@ impl<'name> IdentityReference<'name> {
     ///
     /// # Errors
     ///
-    /// Those of [`Nameable::name`].
+    /// The errors of [`Nameable::name`].
     pub fn user<U: Nameable<'name, u64>>(user: U) -> Result<Self, Error> {
         user.name().map(Self::User)
     }
@@ -79,12 +79,12 @@ impl<'name> IdentityReference<'name> {
     ///
     /// # Errors
     ///
-    /// Those of [`Nameable::name`].
+    /// The errors of [`Nameable::name`].
     pub fn role<R: Nameable<'name, u64>>(role: R) -> Result<Self, Error> {
         role.name().map(Self::Role)
     }
 
-    /// Returns the reference with a name of its own.
+    /// Returns a reference that borrows nothing.
     pub fn into_owned(self) -> IdentityReference<'static> {
         match self {
             Self::User(user) => IdentityReference::User(user.into_owned()),
@@ -99,7 +99,7 @@ impl IdentityReference<'_> {
     ///
     /// # Errors
     ///
-    /// Those of a query of the administration database.
+    /// The errors of a query of the administration database.
     pub async fn resolve_async<C: AsyncConnection>(
         &self,
         admin: &C,

@@ -18,16 +18,16 @@ use crate::schema;
 /// [`AsyncCollection::list`](crate::connection::AsyncCollection::list).
 ///
 /// @async Nothing happens until it is awaited.
-/// @blocking Nothing happens until one of its methods asks.
+/// @blocking Nothing happens until a method such as `query` is called.
 #[must_use]
 #[twin(optional)]
 pub struct AsyncList<'a, Cn, Cl, PrimaryKey: ?Sized> {
     connection: &'a Cn,
-    /// Encoded when the builder is made; a failure waits here for the query.
+    /// The encoded range. An encoding error is deferred until the query runs.
     ids: Result<Range<DocumentId>, Error>,
     sort: Sort,
     limit: Option<u32>,
-    /// The token of the document behind which the list begins, or nothing.
+    /// The page token to start after; empty for the beginning.
     after: String,
     types: PhantomData<fn(&PrimaryKey) -> Cl>,
     #[only(async)]
@@ -55,28 +55,28 @@ where
         }
     }
 
-    /// Answers the smallest ids first.
+    /// Sorts by ascending id.
     pub const fn ascending(mut self) -> Self {
         self.sort = Sort::Ascending;
         self
     }
 
-    /// Answers the greatest ids first.
+    /// Sorts by descending id.
     pub const fn descending(mut self) -> Self {
         self.sort = Sort::Descending;
         self
     }
 
-    /// Answers at most `maximum_results` documents.
+    /// Returns at most `maximum_results` documents.
     pub const fn limit(mut self, maximum_results: u32) -> Self {
         self.limit = Some(maximum_results);
         self
     }
 
-    /// Begins behind the document where an earlier list of the same order has ended, by the
-    /// @async [token](AsyncStream::token) of that.
-    /// @blocking [token](Stream::token) of that.
-    /// An empty one is the beginning.
+    /// Resumes after the last document of an earlier list in the same order, given its
+    /// @async [token](AsyncStream::token).
+    /// @blocking [token](Stream::token).
+    /// An empty token means the beginning.
     pub fn after(mut self, token: &str) -> Self {
         token.clone_into(&mut self.after);
         self
@@ -121,16 +121,16 @@ where
             .await
     }
 
-    /// Returns the documents one by one, however many there are, in the state of this moment.
+    /// Streams the documents from one snapshot, in bounded memory.
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query).
+    /// The errors of [`query`](Self::query).
     pub async fn stream(self) -> Result<AsyncStream<OwnedDocument>, Error> {
         self.stream_of(stream::document).await
     }
 
-    /// The ids behind the token, after checking that it is of this database.
+    /// Returns the ids after the token, and checks the token's epoch.
     async fn checked_ids(&mut self) -> Result<Range<DocumentId>, Error> {
         let ids = self.ids_after()?;
         if !self.after.is_empty() {
@@ -146,7 +146,7 @@ where
         Ok(ids)
     }
 
-    /// The ids behind the token.
+    /// Returns the ids after the token.
     fn ids_after(&mut self) -> Result<Range<DocumentId>, Error> {
         let ids = std::mem::replace(&mut self.ids, Ok(Range::default()));
         let source = Source::new(&Cl::collection_name());

@@ -1,7 +1,7 @@
-//! Connections: what a database can be asked, wherever it lives.
+//! The connection traits and query builders, which are the same for embedded, remote and clustered databases.
 //!
-//! Every trait and builder here exists twice, blocking and async (`Connection`,
-//! `AsyncConnection`), from one text.
+//! Every trait and builder has a blocking and an async form (`Connection`, `AsyncConnection`), generated from one
+//! source.
 
 mod access;
 mod authentication;
@@ -73,6 +73,6 @@ pub use view_query::ViewQuery;
 #[cfg(feature = "async")]
 pub(crate) use awaitable::{Running, awaitable};
 
-/// The mappings a query answers with, under their former path.
+/// The mappings that a query returns, under their former path.
 #[deprecated = "use `bonsaidb_core::schema::view::map::ViewMappings`"]
 pub type ViewMappings<V> = crate::schema::view::map::ViewMappings<V>;

@@ -1,5 +1,4 @@
-//! Which keys a view query asks for, typed ([`QueryKey`]) and as it is sent
-//! ([`SerializedQueryKey`]).
+//! The key filter of a view query, typed ([`QueryKey`]) and encoded ([`SerializedQueryKey`]).
 
 use std::borrow::Borrow;
 
@@ -23,7 +22,7 @@ where
     Range(RangeRef<'k, KOwned, KBorrowed>),
     /// Entries with one of these keys.
     Multiple(Vec<MaybeOwned<'k, KOwned, KBorrowed>>),
-    /// Entries whose encoded key starts with these bytes; or why they could not be encoded.
+    /// Entries whose encoded key starts with these bytes. An encoding error is deferred until the query runs.
     Start(Result<Bytes, Error>),
 }
 

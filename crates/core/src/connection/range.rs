@@ -1,6 +1,5 @@
-//! Ranges of keys. [`Range`] owns its bounds and can be sent; [`RangeRef`] has bounds that are
-//! owned or borrowed, which is what the builders of queries accept. Both are built from the ranges
-//! of the language, such as `1..=5`.
+//! Key ranges. [`Range`] owns its bounds and is serializable; [`RangeRef`], which query builders accept, has owned or
+//! borrowed bounds. Both convert from Rust's ranges, such as `1..=5`.
 
 mod maybe_owned;
 mod reference;
@@ -26,9 +25,9 @@ use crate::key::{ByteSource, Key, KeyEncoding};
 #[derive(Debug, Copy, Clone, Eq, PartialEq, Serialize, Deserialize)]
 #[must_use]
 pub struct Range<T> {
-    /// Where the range starts.
+    /// The lower bound.
     pub start: Bound<T>,
-    /// Where the range ends.
+    /// The upper bound.
     pub end: Bound<T>,
 }
 
@@ -39,9 +38,9 @@ pub enum Bound<T> {
     /// The range has no end on this side.
     #[default]
     Unbounded,
-    /// The range ends at this value, which belongs to it.
+    /// An inclusive bound.
     Included(T),
-    /// The range ends at this value, which does not belong to it.
+    /// An exclusive bound.
     Excluded(T),
 }
 
@@ -80,7 +79,7 @@ impl<T> Range<T> {
         self
     }
 
-    /// Returns the range with each value replaced by what `map` returns for it.
+    /// Applies `map` to both bounds.
     pub fn map<U, F: Fn(T) -> U>(self, map: F) -> Range<U> {
         Range {
             start: self.start.map(&map),
@@ -88,7 +87,7 @@ impl<T> Range<T> {
         }
     }
 
-    /// Returns the range with each value replaced by what `map` returns for it.
+    /// Applies a fallible `map` to both bounds.
     ///
     /// # Errors
     ///
@@ -100,7 +99,7 @@ impl<T> Range<T> {
         })
     }
 
-    /// Returns a range of references, each to what `map` returns for the value.
+    /// Applies `map` to both bounds, by reference.
     pub fn map_ref<U: ?Sized, F: Fn(&T) -> &U>(&self, map: F) -> Range<&U> {
         Range {
             start: self.start.map_ref(&map),
@@ -110,7 +109,7 @@ impl<T> Range<T> {
 }
 
 impl<T> Bound<T> {
-    /// Returns the bound with its value replaced by what `map` returns for it.
+    /// Applies `map` to the value.
     pub fn map<U, F: Fn(T) -> U>(self, map: F) -> Bound<U> {
         match self {
             Self::Unbounded => Bound::Unbounded,
@@ -119,7 +118,7 @@ impl<T> Bound<T> {
         }
     }
 
-    /// Returns the bound with its value replaced by what `map` returns for it.
+    /// Applies a fallible `map` to the value.
     ///
     /// # Errors
     ///
@@ -132,7 +131,7 @@ impl<T> Bound<T> {
         })
     }
 
-    /// Returns a bound by reference to what `map` returns for the value.
+    /// Applies `map` to the value, by reference.
     pub fn map_ref<U: ?Sized, F: Fn(&T) -> &U>(&self, map: F) -> Bound<&U> {
         match self {
             Self::Unbounded => Bound::Unbounded,

@@ -1,10 +1,10 @@
-//! How recent the state has to be that a node of a cluster reads from.
+//! Read consistency levels in a cluster, and the bookmarks for read-your-writes.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// How recent the state has to be that a node of a cluster answers reads from. Without a cluster, every read is current.
+/// The consistency level of reads in a cluster. Without a cluster, every read is current.
 ///
 /// At every level a read sees one committed state of its database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,20 +13,20 @@ pub enum ReadLevel {
     /// Linearizable: the read sees every write that was acknowledged before it began, on any node. It takes a round trip to the leader,
     /// and one from there to a quorum. The default in quorum mode.
     Current,
-    /// The read sees the writes of the same client, and all writes that went through the same node. A node that has them needs no other one. The
-    /// default in one-leader mode.
+    /// Read-your-writes: the read sees the writes of the same client, and all writes that went through the same node. A
+    /// node that has applied them contacts no other node. The default in one-leader mode.
     OwnWrites,
-    /// Bounded staleness: the read sees every write that was acknowledged longer ago than this. With [`Duration::MAX`], a node answers
-    /// with what it has.
+    /// Bounded staleness: the read sees every write that was acknowledged longer ago than this. With [`Duration::MAX`],
+    /// a node reads its local state.
     Within(Duration),
 }
 
-/// How far the writes of a client have brought a replicated database.
+/// The log position of a client's last write to a replicated database.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Bookmark {
-    /// How many forced failovers the cluster has had, and the node that took over last.
+    /// The number of forced failovers, and the node that took over last.
     pub epoch: (u32, u64),
-    /// An index of the log of the database.
+    /// An index in the database's replicated log.
     pub index: u64,
 }

@@ -1,5 +1,4 @@
-//! Secrets: text and bytes which are not shown by `Debug`, and which are overwritten in memory when
-//! they are dropped. Copies that others make of them are out of reach.
+//! Secret strings and bytes: hidden from `Debug`, and zeroized on drop. Copies made by other code are not protected.
 
 use std::borrow::Cow;
 use std::convert::Infallible;

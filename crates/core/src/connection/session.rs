@@ -1,4 +1,4 @@
-//! Sessions: who a connection acts for, and what that identity may do.
+//! Sessions: the identity and the permissions of a connection.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -20,34 +20,34 @@ use crate::permissions::{PermissionDenied, ResourceName};
 #[serde(transparent)]
 pub struct SessionId(pub u64);
 
-/// Who a connection acts for. Sessions are equal if they act for the same identity.
+/// The identity and the permissions of a connection. Sessions are equal if their identities are.
 #[derive(Default, Clone, Debug, Serialize, Deserialize)]
 #[must_use]
 pub struct Session {
     /// The id, if the storage keeps this session.
     pub id: Option<SessionId>,
-    /// Who was authenticated.
+    /// The authenticated identity.
     pub authentication: SessionAuthentication,
-    /// What the session may do.
+    /// The effective permissions.
     pub permissions: Permissions,
 }
 
-/// Who a session was authenticated as.
+/// The authentication state of a session.
 #[derive(Default, Hash, Eq, PartialEq, Clone, Debug, Serialize, Deserialize)]
 pub enum SessionAuthentication {
-    /// No identity.
+    /// Anonymous.
     #[default]
     None,
     /// A user or a role.
     Identity(Arc<Identity>),
-    /// No identity yet: the session waits for the proof that the token with this id is known.
+    /// A token login that awaits the response to its challenge.
     #[cfg(feature = "token-authentication")]
     TokenChallenge {
         /// The id of the token.
         id: u64,
-        /// How the answer is to be computed.
+        /// The algorithm of the response.
         algorithm: TokenChallengeAlgorithm,
-        /// What it is to be computed from.
+        /// The random challenge.
         nonce: [u8; 32],
         /// The time of the challenge.
         server_timestamp: TimestampAsNanoseconds,

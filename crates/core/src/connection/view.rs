@@ -33,15 +33,15 @@ where
     Key: PartialEq + ?Sized,
 {
     connection: &'a Cn,
-    /// Which keys to answer; all without.
+    /// The key filter; `None` matches all keys.
     pub key: Option<QueryKey<'a, V::Key, Key>>,
-    /// How current the view has to be.
+    /// The staleness allowed.
     pub access_policy: AccessPolicy,
     /// The order of mappings.
     pub sort: Sort,
-    /// The greatest number of mappings to answer.
+    /// The maximum number of mappings.
     pub limit: Option<u32>,
-    /// The token of the mapping behind which the query begins, or nothing.
+    /// The page token to start after; empty for the beginning.
     after: String,
     /// Whether documents that the view could not index are left out, instead of being an error.
     skip_unreadable: bool,
@@ -90,7 +90,7 @@ where
         }
     }
 
-    /// Answers `key` alone.
+    /// Matches only `key`.
     pub fn with_key<K>(self, key: &'a K) -> AsyncView<'a, Cn, V, K>
     where
         K: KeyEncoding<V::Key> + PartialEq + ?Sized,
@@ -99,7 +99,7 @@ where
         self.filtered(QueryKey::Matches(MaybeOwned::Borrowed(key)))
     }
 
-    /// Answers the given keys, each once, in key order.
+    /// Matches the given keys, each once, in key order.
     pub fn with_keys<K, IntoIter: IntoIterator<Item = &'a K>>(
         self,
         keys: IntoIter,
@@ -113,7 +113,7 @@ where
         ))
     }
 
-    /// Answers the keys in `range`.
+    /// Matches the keys in `range`.
     pub fn with_key_range<K, R: Into<RangeRef<'a, V::Key, K>>>(
         self,
         range: R,
@@ -125,7 +125,7 @@ where
         self.filtered(QueryKey::Range(range.into()))
     }
 
-    /// Answers the keys that start with `prefix`.
+    /// Matches the keys that start with `prefix`.
     pub fn with_key_prefix<K>(self, prefix: &'a K) -> AsyncView<'a, Cn, V, K>
     where
         K: KeyEncoding<V::Key> + IntoPrefixRange<'a, V::Key> + PartialEq + ?Sized,
@@ -134,8 +134,8 @@ where
         self.filtered(QueryKey::Range(prefix.to_prefix_range()))
     }
 
-    /// Answers the keys of several fields whose first field is `first`: of a view by `(String, u32)`, all that have this
-    /// text.
+    /// Matches the composite keys whose first field is `first`: in a view keyed by `(String, u32)`, all keys with this
+    /// string.
     pub fn with_first_field<First>(self, first: &First) -> AsyncView<'a, Cn, V, V::Key>
     where
         V::Key: CompositeKey,
@@ -145,39 +145,38 @@ where
         self.filtered::<V::Key>(QueryKey::Start(start.map_err(key_error)))
     }
 
-    /// Sets how current the view has to be.
+    /// Sets the staleness allowed for a lazy view.
     pub const fn with_access_policy(mut self, policy: AccessPolicy) -> Self {
         self.access_policy = policy;
         self
     }
 
-    /// Answers the smallest keys first.
+    /// Sorts by ascending key.
     pub const fn ascending(mut self) -> Self {
         self.sort = Sort::Ascending;
         self
     }
 
-    /// Answers the greatest keys first.
+    /// Sorts by descending key.
     pub const fn descending(mut self) -> Self {
         self.sort = Sort::Descending;
         self
     }
 
-    /// Takes the first `maximum_results` mappings in the order of the query, for whatever is done with them: returning,
-    /// counting, reducing or deleting. For [`reduce_grouped`](Self::reduce_grouped) it counts keys.
+    /// Limits the query to its first `maximum_results` mappings, whether it returns, counts, reduces or deletes them.
+    /// For [`reduce_grouped`](Self::reduce_grouped), the limit counts keys.
     pub const fn limit(mut self, maximum_results: u32) -> Self {
         self.limit = Some(maximum_results);
         self
     }
 
-    /// Answers from the documents that the view could index. Without this, a view that could not read some documents
-    /// answers [`Error::IncompleteView`].
+    /// Ignores documents that the view could not index. By default, they fail the query with [`Error::IncompleteView`].
     pub const fn skip_unreadable(mut self) -> Self {
         self.skip_unreadable = true;
         self
     }
 
-    /// Whether the operations by name can express the query. They take less time than pages.
+    /// Returns whether the `_by_name` operations can express the query. They are faster than a paged read.
     const fn is_plain(&self) -> bool {
         self.after.is_empty() && !self.skip_unreadable
     }
@@ -186,7 +185,7 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::ViewNotFound`], [`Error::IncompleteView`], and whatever the view's map function answers with.
+    /// [`Error::ViewNotFound`], [`Error::IncompleteView`], and any error of the view's map function.
     pub async fn query(self) -> Result<ViewMappings<V>, Error>
     where
         Key: KeyEncoding<V::Key>,
@@ -199,15 +198,14 @@ where
             .await
     }
 
-    /// Returns the mappings and their documents, both of the same moment.
+    /// Returns the mappings and their documents from one snapshot.
     ///
-    /// [`AccessPolicy`] says which moment that is where the view is not updated first. To answer so,
-    /// the database keeps the last such moment of each lazy view, which holds some space until it is
-    /// replaced or too old.
+    /// [`AccessPolicy`] defines the snapshot for a stale view. For this, the database retains the last consistent
+    /// snapshot of each lazy view, which holds some space until it is replaced or expires.
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query).
+    /// The errors of [`query`](Self::query).
     pub async fn query_with_docs(self) -> Result<MappedDocuments<OwnedDocument, V>, Error>
     where
         Key: KeyEncoding<V::Key>,
@@ -220,12 +218,11 @@ where
             .await
     }
 
-    /// Returns the mappings and their deserialized documents, both of the same moment, as
-    /// [`query_with_docs`](Self::query_with_docs) does.
+    /// Like [`query_with_docs`](Self::query_with_docs), with deserialized documents.
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query), [`Error::Other`] of origin `serialization`.
+    /// The errors of [`query`](Self::query), [`Error::Other`] of origin `serialization`.
     pub async fn query_with_collection_docs(
         self,
     ) -> Result<MappedDocuments<CollectionDocument<V::Collection>, V>, Error>
@@ -248,12 +245,12 @@ where
             .await
     }
 
-    /// Returns the documents of the mappings, in the order of these and each once. A [limit](Self::limit) is that of the mappings, of
-    /// which a document may have several.
+    /// Returns the distinct documents of the mappings, in mapping order. A [limit](Self::limit) counts mappings, and a
+    /// document may have several.
     ///
     /// # Errors
     ///
-    /// Those of [`query_with_collection_docs`](Self::query_with_collection_docs).
+    /// The errors of [`query_with_collection_docs`](Self::query_with_collection_docs).
     pub async fn documents(self) -> Result<Vec<CollectionDocument<V::Collection>>, Error>
     where
         Key: KeyEncoding<V::Key>,
@@ -293,7 +290,7 @@ where
     ///
     /// # Errors
     ///
-    /// Those of [`documents`](Self::documents).
+    /// The errors of [`documents`](Self::documents).
     pub async fn document(self) -> Result<Option<CollectionDocument<V::Collection>>, Error>
     where
         Key: KeyEncoding<V::Key>,
@@ -303,12 +300,12 @@ where
         Ok(self.limit(limit).documents().await?.pop())
     }
 
-    /// Returns the number of matching mappings, of a view that counts: an index does so unless it has other reductions, and
-    /// then if `count` is the first of them.  With a limit or a token, it counts what [`query`](Self::query) would return.
+    /// Returns the number of mappings that [`query`](Self::query) would return. The view must reduce to a count: an
+    /// `#[index]` does by default, or if `count` is its first reduction.
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query).
+    /// The errors of [`query`](Self::query).
     pub async fn count(self) -> Result<u64, Error>
     where
         Key: KeyEncoding<V::Key>,
@@ -317,12 +314,12 @@ where
         Ok(self.reduce().await?.count())
     }
 
-    /// Returns the reduced value of the mappings that [`query`](Self::query) would return, reduced in ascending order. That takes
-    /// O(log n); with a limit or a token, time for each mapping, and the permission to query.
+    /// Reduces the mappings that [`query`](Self::query) would return, in ascending order, in O(log n). With a limit or
+    /// a token, the time is linear in the mappings, and the permission to query is required.
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query), [`Error::ReduceUnimplemented`].
+    /// The errors of [`query`](Self::query), [`Error::ReduceUnimplemented`].
     pub async fn reduce(self) -> Result<V::Value, Error>
     where
         Key: KeyEncoding<V::Key>,
@@ -335,7 +332,7 @@ where
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query), [`Error::ReduceUnimplemented`]; [`Error::InvalidRequest`] with [`after`](Self::after), whose token may
+    /// The errors of [`query`](Self::query), [`Error::ReduceUnimplemented`]; [`Error::InvalidRequest`] with [`after`](Self::after), whose token may
     /// lie within a key.
     pub async fn reduce_grouped(self) -> Result<GroupedReductions<V>, Error>
     where
@@ -354,7 +351,7 @@ where
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query).
+    /// The errors of [`query`](Self::query).
     pub async fn delete_docs(self) -> Result<u64, Error>
     where
         Key: KeyEncoding<V::Key>,

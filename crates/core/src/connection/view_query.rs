@@ -1,4 +1,4 @@
-//! A query of a view as data: all options of the builder, encoded.
+//! `ViewQuery`: the serializable form of a view query with all its options.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,12 +6,12 @@ use crate::Error;
 use crate::connection::{AccessPolicy, Position, SerializedQueryKey, Sort};
 use crate::schema::ViewName;
 
-/// Which mappings of a view an operation reads, reduces or deletes the documents of.
+/// The mappings that an operation reads or reduces, or whose documents it deletes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ViewQuery {
     /// The view.
     pub view: ViewName,
-    /// The keys; all without.
+    /// The key filter; `None` matches all keys.
     pub key: Option<SerializedQueryKey>,
     /// The mapping after which the query begins, in its order.
     pub after: Option<Position>,
@@ -19,9 +19,9 @@ pub struct ViewQuery {
     pub order: Sort,
     /// The greatest number of mappings, or of groups for a grouped reduce.
     pub limit: Option<u32>,
-    /// How current the view has to be.
+    /// The staleness allowed.
     pub access_policy: AccessPolicy,
-    /// Whether a view that could not index some documents answers without them, instead of [`Error::IncompleteView`].
+    /// Whether to ignore documents that the view could not index, instead of failing with [`Error::IncompleteView`].
     pub skip_unreadable: bool,
 }
 

@@ -1,4 +1,4 @@
-//! A document whose contents may be borrowed, and what all documents can do.
+//! Serialized documents with borrowed contents, and the `Document` trait.
 
 use arc_bytes::serde::{Bytes, CowBytes};
 use serde::{Deserialize, Serialize};
@@ -52,7 +52,7 @@ impl<'a> BorrowedDocument<'a> {
         ))
     }
 
-    /// Returns the document with contents of its own.
+    /// Returns a document that owns its contents.
     pub fn into_owned(self) -> OwnedDocument {
         OwnedDocument {
             header: self.header,
@@ -63,7 +63,7 @@ impl<'a> BorrowedDocument<'a> {
 
 /// A document of the collection `C` as bytes.
 pub trait Document<C: Collection>: Sized {
-    /// What the contents are kept in.
+    /// The type that holds the serialized contents.
     type Bytes;
 
     /// Returns the encoded primary key.
@@ -117,7 +117,7 @@ pub trait Document<C: Collection>: Sized {
         C: SerializedCollection;
 }
 
-/// Implements what both kinds of document have in common.
+/// Implements the traits common to owned and borrowed documents.
 macro_rules! document {
     ([$($lifetime:lifetime)?] $document:ty, $bytes:ty) => {
         impl<$($lifetime,)? C: Collection> Document<C> for $document {

@@ -1,4 +1,4 @@
-//! A document with its contents deserialized.
+//! `CollectionDocument`: a deserialized document, and its updates with optimistic concurrency.
 
 use std::fmt::{self, Debug};
 
@@ -125,8 +125,8 @@ impl<C: SerializedCollection> CollectionDocument<C> {
         Ok(())
     }
 
-    /// Calls `modifier` and stores the result, again and again on the then stored document for as
-    /// long as another change comes first. Returns what `modifier` returned last.
+    /// Calls `modifier` and stores the result. On a conflict, reloads the document and retries. Returns the last result
+    /// of `modifier`.
     ///
     /// # Errors
     ///

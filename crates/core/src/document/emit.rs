@@ -1,4 +1,4 @@
-//! How map functions make mappings: each carries the header of its document.
+//! The `Emit` trait, with which map functions create the mappings of a document.
 
 use crate::Error;
 use crate::document::{CollectionHeader, Header};

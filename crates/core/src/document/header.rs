@@ -93,7 +93,7 @@ impl<PrimaryKey: for<'k> Key<'k>> AnyHeader<PrimaryKey> {
     }
 }
 
-/// Whatever has a document's header.
+/// A value that has a document header.
 pub trait HasHeader {
     /// Returns the header with the encoded primary key.
     ///

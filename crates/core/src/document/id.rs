@@ -17,8 +17,8 @@ use crate::key::{ByteSource, Key, KeyEncoding, KeyKind, KeyVisitor};
 
 /// A primary key as bytes, at most [`MAX_LENGTH`](Self::MAX_LENGTH) of them.
 ///
-/// Ids compare as their bytes do, which is as the keys do that they were made from. Ids up to 30
-/// bytes never allocate; longer ones share their bytes when cloned.
+/// Ids compare bytewise, which matches the order of their keys. Ids of up to 30 bytes never allocate; clones of longer
+/// ones share their bytes.
 #[derive(Clone)]
 pub struct DocumentId(Bytes);
 
@@ -126,7 +126,7 @@ impl PartialOrd for DocumentId {
 impl Ord for DocumentId {
     #[inline]
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        // Most differ in their first 8 bytes, which takes no call.
+        // Most ids differ in their first 8 bytes, which compare without a call to `memcmp`.
         if let (Some(one), Some(other)) = (self.first_chunk(), other.first_chunk())
             && one != other
         {

@@ -1,4 +1,4 @@
-//! Which key encrypts a collection.
+//! The id of the encryption key of a collection.
 
 use std::borrow::Cow;
 
@@ -11,6 +11,6 @@ pub enum KeyId {
     None,
     /// The storage's master key.
     Master,
-    /// A key of its own.
+    /// A named key.
     Id(Cow<'static, str>),
 }

@@ -1,4 +1,4 @@
-//! Revisions: how two states of one document are told apart.
+//! Document revisions: the version stamps for optimistic concurrency.
 
 use std::fmt::{self, Debug, Display};
 
@@ -10,7 +10,7 @@ use crate::hex;
 /// A counter and the SHA-256 digest of the contents.
 #[derive(Clone, Copy, Eq, PartialEq, Hash, Serialize, Deserialize)]
 pub struct Revision {
-    /// How many times the contents changed since the document was inserted.
+    /// The number of changes since the document was inserted.
     pub id: u32,
     /// The digest of the contents.
     pub sha256: [u8; 32],

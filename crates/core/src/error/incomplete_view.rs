@@ -8,7 +8,7 @@ use super::shown;
 use crate::document::DocumentId;
 use crate::schema::ViewName;
 
-/// How many ids the message lists.
+/// The maximum number of ids in the message.
 const SHOWN_MAX: usize = 10;
 
 /// The documents that a view could not index: they are damaged, do not decode as the collection's type, or emit too long a key.
@@ -16,7 +16,7 @@ const SHOWN_MAX: usize = 10;
 pub struct IncompleteView {
     /// The view.
     pub view: ViewName,
-    /// How many documents it lacks.
+    /// The number of documents that it lacks.
     pub count: u64,
     /// Those among the first hundred that the caller may get, by ascending id, each with the reason.
     pub documents: Vec<(DocumentId, String)>,

@@ -1,4 +1,4 @@
-//! The error every operation on a connection can answer with. `docs/reference/errors.md` has all messages, as programs get them.
+//! The error type of all connections. `docs/reference/errors.md` lists its messages.
 
 mod incomplete_view;
 #[doc(hidden)]
@@ -21,12 +21,12 @@ use crate::schema::{
     self, CollectionName, InsertError, InvalidNameError, SchemaName, ViewName, view,
 };
 
-/// An error type that can cross threads: what keys, formats and backup locations may answer with.
+/// A thread-safe error, as keys, formats and backup locations return.
 pub trait AnyError: std::error::Error + Send + Sync + 'static {}
 
 impl<T: std::error::Error + Send + Sync + 'static> AnyError for T {}
 
-/// What can go wrong with an operation on a connection. Each message names the thing at fault.
+/// An error of an operation on a connection. Each message names the thing at fault.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Error {
     /// A database was opened as one schema, but holds another.
@@ -92,7 +92,7 @@ pub enum Error {
     /// A document id is limited to [`DocumentId::MAX_LENGTH`] bytes.
     #[error("the id of a document is too long: it may have 65,535 bytes")]
     DocumentIdTooLong,
-    /// The stored document, whose header this is, is not the one the operation spoke of.
+    /// An optimistic concurrency check failed: the id is taken, or the revision is outdated. Holds the stored header.
     #[error(
         "conflict on {} (stored revision {}): read it again and retry the update, or insert with another id",
         shown::Document(.0, &.1.id),
@@ -131,7 +131,7 @@ pub enum Error {
     /// Bytes that should be text are not UTF-8.
     #[error("this is not text: {0}")]
     InvalidUnicode(String),
-    /// The identity could not be proven.
+    /// Authentication failed.
     #[error("the name, the password or the token is wrong")]
     InvalidCredentials,
     /// The view has no reduce function.
@@ -140,13 +140,13 @@ pub enum Error {
          `#[view(..)]`"
     )]
     ReduceUnimplemented,
-    /// A number was not a number.
+    /// A key-value operation would store NaN.
     #[error("not-a-number cannot be stored under a key")]
     NotANumber,
     /// A time could not be converted.
     #[error(transparent)]
     Time(#[from] TimeError),
-    /// The disk has no room for what was to be written. Nothing is lost: free some space and try again.
+    /// The disk is full. Nothing is lost: free some space and retry.
     #[error("{0}")]
     DiskFull(String),
     /// An error of the program's own code, or one that the API of 0.5 reports as text, such as a failed serialization.
@@ -154,11 +154,11 @@ pub enum Error {
     Other {
         /// The part that failed.
         origin: String,
-        /// What it said.
+        /// Its message.
         error: String,
     },
-    /// A view could not index some documents, so its answer could be wrong. A unique view also refuses writes until they are
-    /// mended or deleted.
+    /// A view could not index some documents, so its results could be wrong. A unique view also refuses writes until
+    /// they are repaired or deleted.
     #[error(transparent)]
     IncompleteView(Box<IncompleteView>),
     /// The natural id in the contents of a document is not the id that it is stored under.
@@ -180,7 +180,7 @@ pub enum Error {
     InvalidDocument {
         /// The collection that was written to.
         collection: CollectionName,
-        /// What decoding it said.
+        /// The decoding error.
         reason: String,
     },
     /// A node cannot serve the request now, for example because it reaches no leader. A retry or another node may succeed. The outcome of
@@ -300,7 +300,7 @@ impl Error {
         matches!(self, Self::Unavailable(_))
     }
 
-    /// Returns the number of the variant in the protocol between clients and servers. A variant keeps it for ever.
+    /// Returns the stable number of the variant in the client-server protocol.
     #[must_use]
     pub const fn code(&self) -> u16 {
         match self {

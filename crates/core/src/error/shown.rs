@@ -1,4 +1,4 @@
-//! Readable names of things in error messages, without internal detail.
+//! Formatting of ids, documents and damage reports in error messages.
 
 use std::fmt::{self, Display};
 
@@ -6,7 +6,7 @@ use crate::document::DocumentId;
 use crate::hex;
 use crate::schema::CollectionName;
 
-/// Which part has failed, unless that is a crate and says nothing.
+/// The origin of an error as a prefix. The names of our own crates are omitted.
 pub struct Origin<'a>(pub &'a str);
 
 impl Display for Origin<'_> {
@@ -44,22 +44,22 @@ impl Display for Document<'_> {
     }
 }
 
-/// That what is stored of a document is not what was written.
+/// Returns the message for a document with corrupt contents.
 pub fn damaged(collection: &CollectionName, id: &DocumentId) -> String {
     let document = Document(collection, id);
     format!("{document} is damaged: overwrite it, or put the folder back from a backup")
 }
 
-/// What to do where a damaged page cannot be written to.
+/// The remedy for a damaged page, which cannot be overwritten.
 const REMEDY: &str = "put the folder back from a backup, or have the others saved (`recover_database`, with the feature `maintenance`)";
 
-/// That a document is damaged, and cannot be overwritten.
+/// Returns the message for a damaged document that cannot be overwritten.
 pub fn damaged_for_good(collection: &CollectionName, id: &DocumentId) -> String {
     let document = Document(collection, id);
     format!("{document} is damaged: {REMEDY}")
 }
 
-/// That documents are damaged together, given the ids of those beside them, as far as they are known.
+/// Returns the message for a range of damaged documents, given the ids of its neighbors where known.
 pub fn lost(collection: &CollectionName, beside: [Option<&DocumentId>; 2]) -> String {
     let place = match beside.map(|id| id.map(Id)) {
         [Some(after), Some(before)] => format!(" between {after} and {before}"),
@@ -70,7 +70,7 @@ pub fn lost(collection: &CollectionName, beside: [Option<&DocumentId>; 2]) -> St
     format!("documents of `{collection}`{place} are damaged: {REMEDY}")
 }
 
-/// That a document cannot be deserialized.
+/// Returns the message for a document that cannot be deserialized.
 pub fn unreadable(collection: &CollectionName, id: &DocumentId) -> String {
     let document = Document(collection, id);
     format!("{document} does not hold what the program expects")

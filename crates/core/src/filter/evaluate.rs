@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use super::{Comparison, DEPTH_MAX, Filter, Literal, Number, Segment, Test};
 use crate::json::{Json, Node};
 
-/// How many steps an evaluation may still take. A step is about one byte that is looked at.
+/// The steps that an evaluation has left. One step is about one byte examined.
 #[derive(Clone, Debug)]
 pub struct Budget(usize);
 
@@ -17,7 +17,7 @@ pub struct BudgetExceeded;
 type Evaluated<T> = Result<T, BudgetExceeded>;
 
 impl Budget {
-    /// Returns a budget of so many steps.
+    /// Returns a budget of `steps`.
     #[must_use]
     pub const fn new(steps: usize) -> Self {
         Self(steps)
@@ -73,14 +73,14 @@ impl Budget {
     }
 }
 
-/// A value as comparisons see it.
+/// A JSON value, reduced to an operand of comparisons.
 enum Scalar<'a> {
     /// Null or missing.
     Null,
     Bool(bool),
     Number(Number),
     Text(&'a str),
-    /// It equals nothing.
+    /// Any other value. It equals nothing.
     Other,
 }
 

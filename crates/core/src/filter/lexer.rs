@@ -1,9 +1,9 @@
-//! The tokens of the text of a filter.
+//! The lexer of filter expressions.
 
 use super::parse::ParseError;
 use super::{Literal, Number};
 
-/// The longer ones first.
+/// Operators and punctuation, longest first.
 const SYMBOLS: [&str; 16] = [
     "==", "!=", "<=", ">=", "&&", "||", "<", ">", "!", "(", ")", "[", "]", ",", ".", "@",
 ];

@@ -39,18 +39,18 @@ pub use self::evaluate::{Budget, BudgetExceeded};
 pub use self::number::Number;
 pub use self::parse::ParseError;
 
-/// How many levels of brackets and negations the text of a filter may have.
+/// The maximum nesting of parentheses and negations in a filter's text.
 const DEPTH_MAX: usize = 32;
 
 /// A condition on a document.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Filter {
-    /// All of these hold. True without any.
+    /// A conjunction. True if empty.
     And(Vec<Self>),
-    /// One of these holds. False without any.
+    /// A disjunction. False if empty.
     Or(Vec<Self>),
-    /// This does not hold.
+    /// A negation.
     Not(Box<Self>),
     /// The value at a path passes a test. The empty path is the document itself.
     Field(Vec<Segment>, Test),
@@ -69,9 +69,9 @@ pub enum Segment {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Test {
-    /// It compares so with a constant.
+    /// A comparison with a constant.
     Compare(Comparison, Literal),
-    /// It compares so with the value at another path.
+    /// A comparison with the value at another path.
     CompareField(Comparison, Vec<Segment>),
     /// It equals one of these.
     In(Vec<Literal>),
@@ -81,7 +81,7 @@ pub enum Test {
     Contains(Literal),
     /// It is a list with an element that matches. Paths in the filter begin at the element.
     Any(Box<Filter>),
-    /// There is none.
+    /// The value is missing.
     IsMissing,
 }
 
@@ -109,7 +109,7 @@ pub enum Literal {
 }
 
 impl Filter {
-    /// Returns the paths that it reads, from the document on. An element of a list has the index 0.
+    /// Returns the paths that the filter reads, from the document's root. List elements have the index 0.
     #[must_use]
     pub fn paths(&self) -> Vec<Vec<Segment>> {
         match self {

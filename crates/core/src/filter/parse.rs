@@ -5,14 +5,15 @@ use std::str::FromStr;
 use super::lexer::{Token, tokens};
 use super::{Comparison, DEPTH_MAX, Filter, Literal, Number, Segment, Test};
 
-/// How long the text of a filter may be.
+/// The maximum length of a filter's text.
 const TEXT_BYTES_MAX: usize = 16 << 10;
 
-/// How long a path may be, together with those of the `any` around it. Each segment counts [`SEGMENT_BYTES`] beside its name.
+/// The maximum length of a path, including those of enclosing `any` calls. Each segment counts as its name plus
+/// [`SEGMENT_BYTES`].
 const PATH_BYTES_MAX: usize = 2_048;
 const SEGMENT_BYTES: usize = 64;
 
-/// Each operator, and what it is with its sides exchanged.
+/// Each operator, and its mirror for swapped operands.
 const COMPARISONS: [(&str, Comparison, Comparison); 6] = [
     ("==", Comparison::Equal, Comparison::Equal),
     ("!=", Comparison::NotEqual, Comparison::NotEqual),
@@ -26,11 +27,11 @@ const COMPARISONS: [(&str, Comparison, Comparison); 6] = [
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected {expected} at column {column} of the filter, {}", found(.rest))]
 pub struct ParseError {
-    /// Where, in characters from 1.
+    /// The position in characters, from 1.
     pub column: usize,
-    /// What would be valid there.
+    /// The expected syntax.
     pub expected: &'static str,
-    /// The first characters from there on.
+    /// The start of the remaining input.
     pub rest: String,
 }
 
@@ -79,7 +80,7 @@ struct Parser<'a> {
     tokens: Vec<(usize, Token<'a>)>,
     next: usize,
     depth: usize,
-    /// The length of the paths of the `any` that are open.
+    /// The total path length of the enclosing `any` calls.
     outer_bytes: usize,
 }
 

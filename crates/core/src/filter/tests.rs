@@ -1,4 +1,4 @@
-//! The meaning of filters, their errors, and their bounds.
+//! Tests of filters: semantics, parse errors and limits.
 
 use proptest::prelude::*;
 

@@ -1,7 +1,7 @@
-//! Unknown fields within `#[serde(flatten)]`, `tag` and `untagged`, which serde drops without telling the deserializer.
+//! Detection of unknown JSON fields within `#[serde(flatten)]`, `tag` and `untagged`, which serde drops silently.
 //!
-//! A field of the input that the value does not write again may also be an alias, or be skipped because it is empty. It is unknown if
-//! the value is read all the same when that field holds nonsense.
+//! An input field that is missing after a round trip may also be an alias, or skipped when empty. It is unknown if the
+//! value still deserializes with garbage in that field.
 
 use std::collections::{HashMap, HashSet};
 
@@ -13,7 +13,7 @@ use super::patch::identity;
 use super::read::{Reading, Step};
 use super::rewrite;
 
-/// How many fields of one value are tried. Each costs a read of the whole value.
+/// The maximum number of fields probed per value. Each probe deserializes the whole value.
 const PROBES_MAX: usize = 16;
 const NONSENSE: &str = r#"[[{"":[]}],0,""]"#;
 

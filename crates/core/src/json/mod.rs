@@ -1,4 +1,4 @@
-//! Lossless JSON: reading what was written gives the same value.
+//! Lossless JSON: every value round-trips.
 //!
 //! Values have the JSON that `serde_json` gives them. Those that it would change or refuse have a *form*, an object with one field:
 //!
@@ -33,7 +33,7 @@ use self::write::Writer;
 use crate::Error;
 use crate::filter::Segment;
 
-/// A value that was read.
+/// A deserialized value, and the input fields that it ignored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Read<T> {
     /// The value.
@@ -84,7 +84,7 @@ pub fn read<T: Serialize + DeserializeOwned>(json: &[u8]) -> Result<Read<T>, Err
 ///
 /// # Errors
 ///
-/// Those of [`read`].
+/// The errors of [`read`].
 pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
     Reading::new(Mode::Literal).value(Json::parse(json)?)
 }
@@ -94,7 +94,7 @@ pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
 ///
 /// # Errors
 ///
-/// Those of [`read`], also if the patch sets a field that the type does not have.
+/// The errors of [`read`], also if the patch sets a field that the type does not have.
 pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result<T, Error> {
     let (patch, mut before, mut literal) = (Json::parse(patch)?, Vec::new(), Vec::new());
     write(value, &mut before)?;
@@ -131,7 +131,7 @@ pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result
 ///
 /// [`Error::InvalidRequest`], with the field that was probably meant.
 pub fn check_path<T: DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
-    // The type reads a value that has this path alone, and says on its way which fields it has.
+    // Deserialize a value that has only this path. The type passes its field names to the deserializer at each level.
     let probe = path
         .iter()
         .rev()
@@ -159,7 +159,7 @@ pub fn check_path<T: DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
     )))
 }
 
-/// Reads the forms of `json` as what they stand for if `T` holds that, and else literally.
+/// Interprets the forms in `json` if `T` can hold their values, and otherwise reads them as plain objects.
 fn read_in<T: Serialize + DeserializeOwned>(
     json: Json<'_>,
     mode: Mode,

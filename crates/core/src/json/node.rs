@@ -11,7 +11,7 @@ use serde_json::{Error, from_str};
 
 use crate::hex;
 
-/// How deep values may be nested: the 256 levels of a stored document, and an envelope around it. Each level takes some of the stack.
+/// The maximum nesting, which bounds stack use: the 256 levels of a stored document, and an envelope.
 const DEPTH_MAX: usize = 260;
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
@@ -20,7 +20,7 @@ fn is_form_name(name: &str) -> bool {
     matches!(name, "$bytes" | "$map" | "$number" | "$some")
 }
 
-/// A valid JSON value. It serializes as what it stands for, with its [forms](super).
+/// A valid JSON value. Serializing it interprets its [forms](super).
 #[derive(Clone, Copy, Debug)]
 pub struct Json<'a> {
     text: &'a str,
@@ -106,7 +106,7 @@ impl<'a> Json<'a> {
         }
     }
 
-    /// Parses the outermost level, taking forms for objects.
+    /// Parses the outermost level, and treats forms as plain objects.
     pub(super) fn literal(self) -> Result<Node<'a>, Error> {
         let depth = self.depth + 1;
         let inner = |raw: &'a RawValue| Self {
@@ -152,7 +152,7 @@ impl<'a> From<&'a RawValue> for Json<'a> {
 }
 
 impl<'a> Node<'a> {
-    /// Returns what this stands for, if it is a form of a value that needs one.
+    /// Returns the value of this form, if it is a form and the value needs one.
     pub fn form(&self) -> Option<Self> {
         let Self::Object(entries) = self else {
             return None;

@@ -1,4 +1,4 @@
-//! JSON merge patches (RFC 7396). What a patch does not name is copied as text.
+//! JSON merge patches (RFC 7396). Unpatched parts are copied verbatim.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -9,11 +9,11 @@ use super::node::{Json, Node};
 use super::read::Step;
 use super::write::Object;
 
-/// What a `null` does to a field that the target lacks.
+/// The effect of `null` on a field that the target lacks.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Absent {
     Stays,
-    /// It is added, so that the type can say whether it has such a field.
+    /// The field is added, so that deserialization detects whether the type has it.
     BecomesNull,
 }
 
@@ -85,7 +85,7 @@ pub(super) fn escape(patch: Json<'_>, json: &mut Vec<u8>) -> Result<(), Error> {
     Ok(())
 }
 
-/// The same for equal keys, however they are escaped or spaced.
+/// Returns the canonical form of a key, independent of escapes and whitespace.
 pub(super) fn identity(key: Json<'_>) -> Cow<'_, str> {
     key.name().unwrap_or_else(|| {
         let compact = serde_json::to_string(&key);

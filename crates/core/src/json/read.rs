@@ -1,4 +1,4 @@
-//! The deserializer. It reads forms, knows the path of an error, and notes the fields that a type ignores.
+//! The lossless JSON deserializer. It interprets forms, tracks the path of an error, and records ignored fields.
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
@@ -17,12 +17,12 @@ use super::write::VERBATIM;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Mode {
-    /// Forms are objects like others.
+    /// Forms are plain objects.
     Literal,
     Forms,
     /// With forms. An enum may have two variants, of which a patch has added the second.
     Patched,
-    /// Literal. The value is a path, and the first of its names that a type lacks is noted.
+    /// Like `Literal`, for a value that encodes a path. Records the first name that the type lacks.
     Probe,
 }
 
@@ -46,7 +46,7 @@ pub(super) struct Reading<'de> {
     pub has_maps: Cell<bool>,
     has_forms: Cell<bool>,
     value_forms: Cell<usize>,
-    /// The name that a probe has not found, and those that there are in its place.
+    /// The name that a probe did not find, and the valid names at that level.
     unknown: Cell<Option<(String, Names)>>,
 }
 
@@ -187,7 +187,7 @@ impl<'de> Reader<'_, 'de> {
         }
     }
 
-    /// Makes this the value that errors are about.
+    /// Resets the error path to this value.
     fn leave(self) {
         self.reading.path.borrow_mut().truncate(self.depth);
     }

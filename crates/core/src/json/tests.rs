@@ -1,4 +1,4 @@
-//! Round trips, patches, and the errors of reading.
+//! Tests of lossless JSON: round trips, patches and errors.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

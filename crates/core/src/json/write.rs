@@ -1,4 +1,5 @@
-//! The serializer. It writes what `serde_json` does, and rewrites a value as a form once that turns out to be needed.
+//! The lossless JSON serializer. It writes the output of `serde_json`, and rewrites a value as a form where that would
+//! lose information.
 
 use crate::hex;
 
@@ -14,9 +15,9 @@ pub(super) struct Writer<'a> {
     json: &'a mut Vec<u8>,
     /// Whether keys that are numbers or `bool` become names of fields, and bytes become lists, as with `serde_json`.
     is_conventional: bool,
-    /// How many keys and byte strings were written so. Serde may read them back as another type.
+    /// The number of keys and byte strings written that way. Serde may read them back as another type.
     pub ambiguous: usize,
-    /// How many forms `$number` and `$some` were written.
+    /// The number of `$number` and `$some` forms written.
     pub value_forms: usize,
 }
 
@@ -77,10 +78,10 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// An object at the end of a text. Its keys may be any JSON until it ends.
+/// An unfinished object at the end of the output. Its keys may be any JSON until it is closed.
 pub(super) struct Object {
     start: usize,
-    /// Where each key begins, and the colon after it.
+    /// The offsets of each key and of its colon.
     keys: Vec<(usize, usize)>,
 }
 
@@ -306,7 +307,7 @@ fn tell_from_none(json: &mut Vec<u8>, start: usize) -> bool {
 
 pub(super) struct Array<'w, 'a> {
     writer: &'w mut Writer<'a>,
-    /// Where the first element begins.
+    /// The offset of the first element.
     start: usize,
     /// The object around it, if it is the fields of a variant.
     variant: Option<Object>,

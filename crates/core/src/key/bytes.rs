@@ -1,4 +1,4 @@
-//! Bytes, in every type that holds them: encoded as they are.
+//! Key encoding of byte strings and arrays: the bytes themselves.
 
 use std::borrow::Cow;
 use std::convert::Infallible;

@@ -1,6 +1,6 @@
-//! Keys as values without types: what [`KeyLayout`] makes of their bytes.
+//! Dynamic key decoding: from bytes to an untyped value, guided by a [`KeyLayout`].
 //!
-//! Values are as serde would write them, but for times and UUIDs, which are text.
+//! Values follow serde's data model, except that times and UUIDs are strings.
 
 use ordered_varint::{Signed, Unsigned};
 
@@ -57,7 +57,7 @@ impl KeyLayout {
                 Value::Text(text::duration(text::nanos(duration)))
             }
             Self::SystemTime => {
-                // As a duration, which exists on systems whose clocks end earlier.
+                // A `Duration` also holds times beyond the range of this platform's `SystemTime`.
                 let since_1970 = read::<std::time::Duration>(bytes)?;
                 Value::Text(text::moment(text::nanos(since_1970)))
             }

@@ -1,5 +1,5 @@
-//! Descriptions of key types, as data: which kinds of values a key is made of. They are stored
-//! next to a view to notice when its key type changes, and shown by tools which know no Rust types.
+//! Serializable descriptions of key types. A view stores one to detect a change of its key type, and tools display
+//! them.
 //!
 //! [`KeyEncoding::describe`] reports to a [`KeyVisitor`]: one `visit_type` or `visit_other` for
 //! a simple key; for a composite one `visit_composite`, its attributes, then its fields in turn.
@@ -12,14 +12,14 @@ use serde::{Deserialize, Serialize};
 
 use super::{Key, KeyEncoding};
 
-/// Is told what a key type is made of.
+/// A visitor of the parts of a key type.
 pub trait KeyVisitor {
     /// Reports a value of a built-in kind.
     fn visit_type(&mut self, kind: KeyKind);
 
     /// Reports a value of a kind that is not built in, by name.
     ///
-    /// Unless overridden, it is reported as [`KeyKind::Bytes`], which every key is in the end.
+    /// By default, it is reported as [`KeyKind::Bytes`].
     fn visit_other(&mut self, kind: impl Into<Cow<'static, str>>) {
         let _ = kind;
         self.visit_type(KeyKind::Bytes);
@@ -142,7 +142,7 @@ impl_attribute_from! {
     Vec<u8> => Bytes,
 }
 
-/// What a composite key is in Rust.
+/// The kind of Rust type behind a composite key.
 #[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub enum CompositeKind {
     /// An `Option`.
@@ -178,9 +178,9 @@ pub enum KeyDescription {
 /// A description of a key that is made of others.
 #[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub struct CompositeKeyDescription {
-    /// What the key is in Rust.
+    /// The kind of Rust type.
     pub kind: CompositeKind,
-    /// What it is made of, in order.
+    /// The fields, in order.
     pub fields: Vec<KeyDescription>,
     /// Its properties.
     pub attributes: HashMap<Cow<'static, str>, KeyAttibuteValue>,

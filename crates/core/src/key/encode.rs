@@ -1,4 +1,4 @@
-//! Keys from values without types, and from text as people type it: the way back of [`decode`](super::decode).
+//! Dynamic key encoding: from an untyped value or user-entered text to bytes. The inverse of [`decode`](super::decode).
 
 use std::borrow::Cow;
 use std::fmt::Display;
@@ -18,12 +18,12 @@ use crate::key::time::text;
 use crate::keyvalue::Timestamp;
 use crate::serialization::Value;
 
-/// Text that stands for no value.
+/// The text for `None`.
 const NOTHING: &str = "~";
 
 impl KeyLayout {
-    /// Returns the bytes of the key that `value` is, as [`decode`](Self::decode) returns it. Numbers and bytes may also
-    /// be text: `"42"`, and `"00ff"` in hexadecimal digits.
+    /// Encodes `value`, which has the shape that [`decode`](Self::decode) returns. Numbers and bytes may also be
+    /// strings: `"42"`, and `"00ff"` in hexadecimal.
     ///
     /// # Errors
     ///
@@ -61,7 +61,7 @@ impl KeyLayout {
             Self::Uuid => uuid(text_of(value)?)?.to_vec(),
             Self::Duration => bytes_of(&duration(text_of(value)?)?)?,
             Self::SystemTime => {
-                // As a duration, which exists on systems whose clocks end earlier.
+                // A `Duration` also holds times beyond the range of this platform's `SystemTime`.
                 let nanos = moment(text_of(value)?)?;
                 let since_1970 = u128::try_from(nanos).map_err(|_| self.expected(value))?;
                 bytes_of(&from_nanos(since_1970)?)?
@@ -91,22 +91,22 @@ impl KeyLayout {
         })
     }
 
-    /// Returns the bytes of the key that people write as `text`: `42`, `IS`, and `DE,2024` for a key of two fields. In such a
-    /// one `\,` is a comma, and `~` stands for no value.
+    /// Encodes a key from text, such as `42`, `IS`, or `DE,2024` for two fields. In a composite key, `\,` is a literal
+    /// comma. `~` means `None`.
     ///
     /// # Errors
     ///
-    /// Those of [`encode`](Self::encode).
+    /// The errors of [`encode`](Self::encode).
     pub fn parse(&self, text: &str) -> Result<Vec<u8>, Error> {
         self.encode(&self.value(text))
     }
 
-    /// Returns the range of the keys that begin with what people write as `text`: of texts the first letters, of keys of several
-    /// fields the first ones.
+    /// Returns the range of keys with the prefix `text`: the first characters of a string, or the first fields of a
+    /// composite key.
     ///
     /// # Errors
     ///
-    /// Those of [`encode`](Self::encode).
+    /// The errors of [`encode`](Self::encode).
     pub fn parse_prefix(&self, text: &str) -> Result<Range<Vec<u8>>, Error> {
         let start = match self {
             Self::Composite(fields) => {
@@ -128,7 +128,7 @@ impl KeyLayout {
         })
     }
 
-    /// The value that people mean.
+    /// Parses text into an untyped value.
     fn value(&self, text: &str) -> Value {
         let of_fields = |fields: &[KeyField], parts: &[String]| {
             let parts = parts.iter().enumerate();
@@ -166,7 +166,7 @@ impl KeyLayout {
         }
     }
 
-    /// How many bytes each key has, if all have as many.
+    /// Returns the encoded length, if it is fixed.
     fn length(&self) -> Option<usize> {
         match self {
             Self::Basic(kind) => match kind {
@@ -201,7 +201,7 @@ fn invalid(error: impl Display) -> Error {
 fn is_nothing(inner: &KeyLayout, value: &Value) -> bool {
     match value {
         Value::None => true,
-        // As JSON has it.
+        // JSON's `null`.
         Value::Unit => !matches!(inner, KeyLayout::Basic(KeyKind::Unit)),
         _ => false,
     }
@@ -216,7 +216,7 @@ fn bytes_of<K: KeyEncoding<K>>(key: &K) -> Result<Vec<u8>, Error> {
     Ok(key.as_ord_bytes().map_err(invalid)?.into_owned())
 }
 
-/// A number or truth, also as text.
+/// Encodes a number or boolean, which may be given as a string.
 fn parsed<K: KeyEncoding<K> + DeserializeOwned + FromStr>(
     kind: KeyKind,
     value: &Value,
@@ -371,7 +371,7 @@ fn fields_of_variant(
     }
 }
 
-/// The parts between commas. `\` takes away the meaning of what follows.
+/// Splits at commas. `\` escapes the next character.
 fn split(text: &str) -> Vec<String> {
     let mut parts = vec![String::new()];
     let mut characters = text.chars();

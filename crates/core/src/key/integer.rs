@@ -1,5 +1,5 @@
-//! Fixed-width integers: big-endian, counted from the type's minimum. For signed integers this
-//! flips the sign bit, so that negative values sort before the others.
+//! Key encoding of fixed-width integers: big-endian, with the sign bit of signed types flipped, so that negative values
+//! sort first.
 
 use std::array::TryFromSliceError;
 use std::borrow::Cow;

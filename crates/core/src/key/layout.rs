@@ -1,5 +1,5 @@
-//! `KeyLayout`: what the bytes of a key mean, as data. A database stores the layouts of its keys, so that
-//! they are read without the program's types ([`KeyLayout::decode`]), and a changed key type is noticed.
+//! `KeyLayout`: the byte layout of a key type. A database stores it to decode keys without the program's types
+//! ([`KeyLayout::decode`]), and to detect a changed key type.
 //!
 //! A [`KeyDescription`] cannot do this: it does not say which fields have a fixed length, which
 //! variant a field belongs to, or which unit a time is counted in.
@@ -12,7 +12,7 @@ use super::describe::Describer;
 use super::time::text;
 use super::{CompositeKind, KeyDescription, KeyEncoding, KeyKind};
 
-/// What the bytes of a key mean.
+/// The byte layout of a key type.
 ///
 /// ```
 /// use bonsaidb_core::key::{KeyEncoding, KeyLayout};
@@ -36,7 +36,7 @@ pub enum KeyLayout {
     Composite(Vec<KeyField>),
     /// An enum.
     Enum {
-        /// How many bytes a discriminant has, if all have as many.
+        /// The length of a discriminant in bytes, if it is fixed.
         length: Option<usize>,
         /// The variants.
         variants: Vec<KeyVariant>,
@@ -51,28 +51,28 @@ pub enum KeyLayout {
     Timestamp,
     /// Units of time, as a signed integer of variable length.
     Units {
-        /// How many nanoseconds a unit has.
+        /// The length of one unit in nanoseconds.
         nanos: u64,
-        /// For a moment: what it counts from, in nanoseconds since 1970.
+        /// For a timestamp, its epoch in nanoseconds since 1970.
         epoch: Option<u64>,
     },
-    /// A key type that does not say how its bytes are read, by a name for people.
+    /// A key type of unknown layout, with a name for display.
     Other(String),
 }
 
 /// A field of a composite key.
 #[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub struct KeyField {
-    /// Its name, unless it has only a place.
+    /// The name; `None` for a positional field.
     pub name: Option<String>,
-    /// How many bytes it has, if it always has as many. Otherwise it is escaped, and `00` follows.
+    /// The length in bytes, if it is fixed. Otherwise the field is escaped, and terminated by `00`.
     pub length: Option<usize>,
-    /// What it holds.
+    /// The layout of the value.
     pub layout: KeyLayout,
 }
 
 impl KeyField {
-    /// Returns a field of the type `T`. A name that is a number is a place, as in a tuple.
+    /// Returns a field of the type `T`. A numeric name makes it positional, as in a tuple.
     pub fn new<T: KeyEncoding<T>>(name: &str) -> Self {
         let is_place = name.bytes().all(|byte| byte.is_ascii_digit());
         Self {
@@ -90,7 +90,7 @@ pub struct KeyVariant {
     pub name: String,
     /// The encoded discriminant.
     pub discriminant: Vec<u8>,
-    /// What follows the discriminant.
+    /// The fields after the discriminant.
     pub fields: Vec<KeyField>,
 }
 
@@ -168,7 +168,7 @@ pub(super) fn is_plain(variants: &[KeyVariant]) -> bool {
 
 fn fields_read(fields: &[KeyField], former: &[KeyField]) -> bool {
     let reads = |(field, former): (&KeyField, &KeyField)| {
-        // A field that changed places is not one that was renamed.
+        // A moved field is not a renamed one.
         let moved = field.name != former.name
             && former.name.is_some()
             && fields.iter().any(|field| field.name == former.name);
@@ -191,7 +191,7 @@ fn variants_read(variants: &[KeyVariant], former: &[KeyVariant]) -> bool {
     former.iter().all(reads)
 }
 
-/// The type, as a program might write it.
+/// Formats the layout like a Rust type.
 impl Display for KeyLayout {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,7 +1,7 @@
-//! Keys: values whose encoded bytes sort exactly as the values do.
+//! Order-preserving key encoding: encoded bytes sort exactly as the values do.
 //!
-//! Document ids and view keys are stored as bytes and compared as bytes, so everything that asks
-//! for a key or a range of keys relies on three rules which hold for every type here:
+//! Document ids and view keys are stored and compared as bytes. Lookups and range scans rely on three rules, which hold
+//! for every type here:
 //!
 //! 1. **Order**: `a < b` exactly when `a`'s bytes sort before `b`'s.
 //! 2. **Round trip**: decoding the bytes of a value gives that value, whatever

@@ -1,4 +1,4 @@
-//! The non-zero integers: encoded as the integer inside, zero being an error when decoding.
+//! Key encoding of non-zero integers: that of the inner integer. Decoding rejects zero.
 
 use std::array::TryFromSliceError;
 use std::borrow::Cow;
@@ -10,7 +10,7 @@ use std::num::{
 
 use super::{ByteSource, IncorrectByteLength, Key, KeyEncoding, KeyVisitor, NextValueError};
 
-/// Why bytes are not a non-zero integer.
+/// An error of decoding a non-zero integer.
 #[derive(Debug, thiserror::Error)]
 pub enum NonZeroKeyError {
     /// The bytes are too few or too many for the integer.

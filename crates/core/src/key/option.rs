@@ -1,6 +1,5 @@
-//! `Option`: a byte `00` for `None` or `01` for `Some`, then the value. `None` therefore sorts
-//! first. If the value has a fixed length, `None` is filled up with zeros, so that the option has
-//! a fixed length too and takes no terminator inside a composite key.
+//! Key encoding of `Option`: `00` for `None`, which sorts first, or `01` and the value. If the value has a fixed
+//! length, `None` is padded with zeros, so the option has one too and needs no terminator in a composite key.
 
 use std::borrow::Cow;
 
@@ -9,7 +8,7 @@ use super::{ByteSource, CompositeKind, Key, KeyEncoding, KeyLayout, KeyVisitor, 
 const NONE: u8 = 0;
 const SOME: u8 = 1;
 
-/// Filled-up `None`s up to this length need no allocation.
+/// A padded `None` up to this length needs no allocation.
 static ZEROS: [u8; 64] = [0; 64];
 
 impl<'k, T> Key<'k> for Option<T>
@@ -41,7 +40,7 @@ where
 {
     type Error = T::Error;
 
-    // The key's length, not that of `T`: what decodes the bytes only knows the key.
+    // The key type's length, not `T`'s: the decoder knows only the key type.
     const LENGTH: Option<usize> = match <K as KeyEncoding<K>>::LENGTH {
         Some(length) => Some(1 + length),
         None => None,

@@ -1,6 +1,6 @@
-//! Keys as the published BonsaiDb 0.5 encodes them: backups name documents by them.
+//! Translation between our key encoding and that of BonsaiDb 0.5, which names the documents in its backups.
 //!
-//! The bytes are the same but for these:
+//! The encodings differ only here:
 //!
 //! | key | of 0.5 |
 //! |---|---|
@@ -17,7 +17,7 @@ use super::{
     KeyLayout, KeyVariant,
 };
 
-/// Which encoding some bytes are of.
+/// The encoding of the input.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Encoding {
     Ours,
@@ -25,14 +25,14 @@ enum Encoding {
 }
 
 impl KeyLayout {
-    /// Returns the bytes of a key that the published BonsaiDb 0.5 has encoded, or nothing if they are none.
+    /// Converts a key from the encoding of BonsaiDb 0.5. Returns `None` if it is invalid.
     #[doc(hidden)]
     #[must_use]
     pub fn from_published(&self, bytes: &[u8]) -> Option<Vec<u8>> {
         translate(self, length_of(self), bytes, Encoding::Published)
     }
 
-    /// Returns the bytes that the published BonsaiDb 0.5 has for an encoded key, or nothing if it is none.
+    /// Converts a key to the encoding of BonsaiDb 0.5. Returns `None` if it is invalid.
     #[doc(hidden)]
     #[must_use]
     pub fn to_published(&self, bytes: &[u8]) -> Option<Vec<u8>> {
@@ -40,7 +40,7 @@ impl KeyLayout {
     }
 }
 
-/// The length of all keys of a layout, if they have the same. Types of several fields that are no tuples do not.
+/// Returns the fixed length of a layout's keys. Of the types with several fields, only tuples can have one.
 fn length_of(layout: &KeyLayout) -> Option<usize> {
     Some(match layout {
         KeyLayout::Basic(kind) => match kind {
@@ -138,7 +138,8 @@ fn flip_sign(bytes: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Whether discriminants of a fixed length are signed, which a layout does not say: then they are small as signed numbers.
+/// Guesses whether fixed-length discriminants are signed, which a layout does not record: they are then small as signed
+/// numbers.
 fn has_sign(variants: &[KeyVariant]) -> bool {
     let least = |is_signed: bool| {
         let sizes = variants.iter().map(|variant| {
@@ -159,10 +160,10 @@ fn has_sign(variants: &[KeyVariant]) -> bool {
         && least(true) < least(false)
 }
 
-/// The fields of a composite key on their way from one encoding to the other.
+/// The state of translating a composite key.
 struct Composite<'a> {
     from: Encoding,
-    /// What is left of the key.
+    /// The unread input.
     rest: &'a [u8],
     translated: Vec<u8>,
     /// The lengths of fields of variable length, for 0.5.
@@ -189,7 +190,7 @@ impl<'a> Composite<'a> {
         Some(())
     }
 
-    /// Takes the next field, which has `length` bytes if all of its type have as many.
+    /// Consumes the next field. `length` is the fixed length of its type, if any.
     fn take(&mut self, length: Option<usize>, is_option: bool) -> Option<Cow<'a, [u8]>> {
         if self.from == Encoding::Ours {
             let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(self.rest));
@@ -263,7 +264,7 @@ impl<'a> Composite<'a> {
     }
 }
 
-/// A field as it was before null bytes were doubled. Where one stands alone, the type allows them, and none was.
+/// Removes the doubling of null bytes. A lone null byte means that the type allows them, and nothing was doubled.
 fn without_escapes(field: &[u8]) -> Cow<'_, [u8]> {
     let mut bytes = Vec::with_capacity(field.len());
     let mut rest = field;

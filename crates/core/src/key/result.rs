@@ -1,5 +1,5 @@
-//! `Result`: a byte `00` for `Ok` or `01` for `Err`, then the value. As for `Ord`, every `Ok`
-//! sorts before every `Err`.
+//! Key encoding of `Result`: `00` for `Ok` or `01` for `Err`, then the value. As with `Ord`, every `Ok` sorts before
+//! every `Err`.
 
 use std::borrow::Cow;
 

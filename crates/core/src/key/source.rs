@@ -1,5 +1,5 @@
-//! Where the bytes of a key come from while decoding: borrowed for as long as the key may live,
-//! borrowed only for the call, or owned. Decoders pick the cheapest way to build the key.
+//! `ByteSource`: the input of key decoding. It is borrowed for the key's lifetime, borrowed for the call, or owned, so
+//! decoders can avoid copies.
 
 use std::borrow::Cow;
 use std::ops::Deref;

@@ -1,4 +1,4 @@
-//! Text: the UTF-8 bytes, whose order is the order of the characters.
+//! Key encoding of strings: their UTF-8 bytes, which sort by code point.
 
 use std::borrow::Cow;
 use std::str::Utf8Error;

@@ -22,7 +22,7 @@ use crate::AnyError;
     note = "a type of your own derives `Key`"
 )]
 pub trait KeyEncoding<K = Self>: Send + Sync {
-    /// Why a value could not be encoded, or bytes not be decoded.
+    /// The error of encoding or decoding.
     type Error: AnyError;
 
     /// The number of bytes that every value encodes to, or `None` if values differ in length.
@@ -36,11 +36,10 @@ pub trait KeyEncoding<K = Self>: Send + Sync {
     where
         Visitor: KeyVisitor;
 
-    /// Returns what the bytes of a key mean, for readers that do not know the type.
+    /// Returns the byte layout, for tools that do not know the type.
     ///
-    /// Derived keys say it. For one that is written by hand the default is right if
-    /// [`describe`](Self::describe) reports a built-in kind and the bytes are those of that kind;
-    /// otherwise keys are shown as bytes.
+    /// The derive implements this. For a hand-written key, the default is correct if [`describe`](Self::describe)
+    /// reports a built-in kind with that kind's encoding; otherwise tools show keys as bytes.
     fn layout() -> KeyLayout {
         KeyLayout::described::<Self, K>()
     }
@@ -55,8 +54,7 @@ pub trait KeyEncoding<K = Self>: Send + Sync {
 
 /// A type which can be the key of a document or of a view entry.
 ///
-/// `'k` is how long the bytes live which a decoded key may borrow from. Types that borrow nothing
-/// implement `Key<'k>` for every `'k`.
+/// `'k` is the lifetime of the bytes that a decoded key may borrow. Owned types implement `Key<'k>` for every `'k`.
 ///
 /// Most keys are derived. This one is written by hand: a version number, kept in three bytes.
 ///
@@ -136,7 +134,7 @@ pub trait Key<'k>: KeyEncoding<Self> + Clone + Send + Sync {
     }
 }
 
-/// Why a key has no next value.
+/// An error of assigning a key automatically.
 #[derive(Clone, Debug, thiserror::Error, Serialize, Deserialize)]
 pub enum NextValueError {
     /// Keys of this type cannot be assigned automatically.

@@ -26,11 +26,11 @@ pub trait CompositeKey: KeyEncoding + Sized {
     /// The type of the first field.
     type First: KeyEncoding;
 
-    /// Returns what the keys begin with whose first field is `first`.
+    /// Returns the common prefix of all encoded keys whose first field is `first`.
     ///
     /// # Errors
     ///
-    /// That of encoding `first`.
+    /// The error of encoding `first`.
     fn start<First: KeyEncoding<Self::First> + ?Sized>(
         first: &First,
     ) -> Result<Vec<u8>, CompositeKeyError> {

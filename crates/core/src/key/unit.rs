@@ -1,4 +1,4 @@
-//! `()`, which encodes as nothing, and `bool`, which encodes as `00` or `01`. Both take any bytes.
+//! Key encoding of `()` (no bytes) and `bool` (`00` or `01`). Decoding accepts any bytes.
 
 use std::borrow::Cow;
 use std::convert::Infallible;

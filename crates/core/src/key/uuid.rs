@@ -1,4 +1,4 @@
-//! `uuid::Uuid`: its 16 bytes.
+//! Key encoding of `uuid::Uuid`: its 16 bytes.
 
 use std::array::TryFromSliceError;
 use std::borrow::Cow;

@@ -1,5 +1,5 @@
-//! Encodings that are only kept to read what old programs wrote. Their bytes do not sort as the
-//! values do wherever a field of variable length is not the last one.
+//! Deprecated key encodings, kept to read old data. They preserve order only if no variable-length field precedes
+//! another field.
 
 #![allow(deprecated)] // the forms themselves
 

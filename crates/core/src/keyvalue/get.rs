@@ -1,4 +1,4 @@
-//! Reading a key.
+//! The builder that reads an entry of the key-value store.
 
 use bonsaidb_macros::twin;
 use serde::Deserialize;
@@ -14,7 +14,7 @@ use crate::keyvalue::{Command, KeyValue, Value};
 /// Reads a key, from [`AsyncKeyValue::get_key`].
 ///
 /// @async Nothing happens until it is awaited.
-/// @blocking Nothing happens until one of its methods asks.
+/// @blocking Nothing happens until a method such as `query` is called.
 #[must_use]
 #[twin(optional)]
 pub struct AsyncBuilder<'a, K> {
@@ -41,7 +41,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
         self
     }
 
-    /// Returns what [`set_key`](AsyncKeyValue::set_key) stored.
+    /// Deserializes a value that [`set_key`](AsyncKeyValue::set_key) stored. Returns `None` if the key is missing.
     ///
     /// # Errors
     ///
@@ -55,7 +55,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key-value` if it is not a number that a `u64` can be.
+    /// [`Error::Other`] of origin `key-value` if the value is not exactly representable as a `u64`.
     pub async fn into_u64(self) -> Result<Option<u64>, Error> {
         number("u64", self.query().await?, Value::as_u64)
     }
@@ -64,7 +64,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key-value` if it is not a number that an `i64` can be.
+    /// [`Error::Other`] of origin `key-value` if the value is not exactly representable as an `i64`.
     pub async fn into_i64(self) -> Result<Option<i64>, Error> {
         number("i64", self.query().await?, Value::as_i64)
     }
@@ -73,7 +73,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key-value` if it is not a number that an `f64` can be.
+    /// [`Error::Other`] of origin `key-value` if the value is not exactly representable as an `f64`.
     pub async fn into_f64(self) -> Result<Option<f64>, Error> {
         number("f64", self.query().await?, Value::as_f64)
     }

@@ -1,4 +1,4 @@
-//! Adding to a number, and subtracting from it.
+//! The builder for atomic increments and decrements in the key-value store.
 
 use std::marker::PhantomData;
 
@@ -14,8 +14,7 @@ use crate::keyvalue::{Command, IncompatibleTypeError, KeyValue, Numeric};
 
 /// Changes a number, from [`AsyncKeyValue::increment_key_by`] or [`AsyncKeyValue::decrement_key_by`].
 ///
-/// Whole numbers stop at the ends of their type. A key without value counts as 0; one with an
-/// expiration keeps it.
+/// Integers saturate by default. A missing key counts as 0. An existing expiration is kept.
 ///
 /// @async Nothing happens until it is awaited.
 /// @blocking Nothing happens until it executes.
@@ -49,7 +48,7 @@ where
         }
     }
 
-    /// Lets whole numbers wrap around at the ends of their type.
+    /// Makes integers wrap around instead of saturating.
     pub const fn allow_overflow(mut self) -> Self {
         self.saturating = false;
         self

@@ -1,4 +1,4 @@
-//! Listing keys.
+//! Prefix scans over the keys of the key-value store.
 
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
@@ -10,23 +10,23 @@ use crate::connection::{Running, awaitable};
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::KeyValue;
 
-/// Which keys to list, as data.
+/// The parameters of a key listing.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct KeyRange {
     /// The namespace of the keys.
     pub namespace: Option<String>,
-    /// What the keys begin with.
+    /// The prefix of the keys.
     pub prefix: String,
-    /// The keys come after this one.
+    /// The exclusive lower bound.
     pub after: Option<String>,
-    /// How many there are at most.
+    /// The maximum number of keys.
     pub limit: Option<u32>,
 }
 
 /// Lists keys in the order of their bytes, from [`AsyncKeyValue::list_keys`].
 ///
 /// @async Nothing happens until it is awaited.
-/// @blocking Nothing happens until it is asked to [`query`](Self::query).
+/// @blocking Nothing happens until [`query`](Self::query) is called.
 #[must_use]
 #[twin(optional)]
 pub struct AsyncBuilder<'a, K> {
@@ -47,13 +47,13 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
         }
     }
 
-    /// Lists the keys after `key`: the last one of a list, to go on from there.
+    /// Starts after `key`. Pass the last key of a page to get the next page.
     pub fn after(mut self, key: impl Into<String>) -> Self {
         self.range.after = Some(key.into());
         self
     }
 
-    /// Lists at most so many keys. Without a limit it is all of them, which have to fit into memory.
+    /// Limits the number of keys. Without a limit, all matching keys must fit in memory.
     pub const fn limit(mut self, keys: u32) -> Self {
         self.range.limit = Some(keys);
         self

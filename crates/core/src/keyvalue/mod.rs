@@ -1,7 +1,7 @@
-//! The key-value store: values and numbers under text keys, each changed by one atomic operation.
+//! The key-value store: bytes and numbers under string keys, with atomic operations and expiration.
 //!
-//! [`KeyValue`] and [`AsyncKeyValue`] are what a program uses. Most of their methods end in one operation, a
-//! [`KeyOperation`], which is what a backend executes and answers with an [`Output`]. A [`KeyTransaction`] has several.
+//! Programs use [`KeyValue`] or [`AsyncKeyValue`]. Most methods build one [`KeyOperation`], for which a backend returns
+//! an [`Output`]. A [`KeyTransaction`] combines several.
 
 pub mod get;
 pub mod increment;

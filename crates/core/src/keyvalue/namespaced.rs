@@ -1,4 +1,4 @@
-//! A connection to the keys of one namespace.
+//! A handle to one namespace of the key-value store.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
@@ -10,9 +10,8 @@ use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::{AppliedWithKeys, KeyOperation, KeyRange, KeyTransaction, KeyValue, Output};
 use crate::transaction::Transaction;
 
-/// A connection to the keys of one namespace, from
-/// [`with_key_namespace`](KeyValue::with_key_namespace). Keys of different namespaces are different,
-/// whatever their text.
+/// A handle to one namespace, from [`with_key_namespace`](KeyValue::with_key_namespace). Namespaces have separate key
+/// spaces.
 #[derive(Clone, Debug)]
 pub struct Namespaced<'a, K> {
     kv: &'a K,

@@ -1,12 +1,12 @@
-//! Numbers that are stored as such, and how they become one another.
+//! Numbers in the key-value store: conversions and arithmetic.
 //!
-//! A conversion without `lossy` in its name gives the same number or nothing.
+//! A conversion without `lossy` in its name is exact, or returns `None`.
 
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
-/// The greatest whole number up to which each one is a float.
+/// 2⁵³: every integer up to it is exact as an `f64`.
 const FLOAT_EXACT_MAX: u64 = 1 << 53;
 /// 2⁶³, the first float beyond every `i64`.
 const I64_END: f64 = 9_223_372_036_854_775_808.0;
@@ -16,21 +16,21 @@ const U64_END: f64 = 18_446_744_073_709_551_616.0;
 /// A number in the key-value store.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Numeric {
-    /// A whole number.
+    /// A signed integer.
     Integer(i64),
-    /// A whole number that is never negative.
+    /// An unsigned integer.
     UnsignedInteger(u64),
     /// A floating-point number.
     Float(f64),
 }
 
-/// A number is of another type than was asked for.
+/// A number does not have the requested type.
 #[derive(Debug, thiserror::Error)]
 #[error("the number is of another type")]
 pub struct IncompatibleTypeError;
 
 impl Numeric {
-    /// Returns the number, if it is one.
+    /// Returns the number, unless it is NaN.
     ///
     /// # Errors
     ///
@@ -42,7 +42,7 @@ impl Numeric {
         }
     }
 
-    /// Returns the same number as an `i64`, if there is one.
+    /// Converts to an `i64`, if that is exact.
     pub fn as_i64(&self) -> Option<i64> {
         match self {
             Self::Integer(value) => Some(*value),
@@ -54,7 +54,7 @@ impl Numeric {
         }
     }
 
-    /// Returns the same number as a `u64`, if there is one.
+    /// Converts to a `u64`, if that is exact.
     pub fn as_u64(&self) -> Option<u64> {
         match self {
             Self::Integer(value) => u64::try_from(*value).ok(),
@@ -66,8 +66,7 @@ impl Numeric {
         }
     }
 
-    /// Returns the same number as an `f64`. A whole number of more than 53 bits is nothing, even
-    /// where there is such a float.
+    /// Converts to an `f64`. Returns `None` for an integer of more than 53 bits, even if it is representable.
     pub const fn as_f64(&self) -> Option<f64> {
         let fits = match self {
             Self::Integer(value) => value.unsigned_abs() <= FLOAT_EXACT_MAX,
@@ -81,9 +80,8 @@ impl Numeric {
         }
     }
 
-    /// Returns the number as an `i64`. A whole number that is too great becomes the greatest one if
-    /// `saturating`, and loses its upper bits if not. A float loses its fraction and never wraps;
-    /// what is not a number becomes 0.
+    /// Converts to an `i64`. An integer out of range saturates or wraps, as `saturating` selects. A float is truncated
+    /// and always saturates; NaN becomes 0.
     #[allow(clippy::cast_possible_truncation)] // that is what is described
     pub fn as_i64_lossy(&self, saturating: bool) -> i64 {
         match self {
@@ -94,8 +92,8 @@ impl Numeric {
         }
     }
 
-    /// Returns the number as a `u64`. A negative whole number becomes 0 if `saturating`, and keeps
-    /// its bits if not. A float loses its fraction and never wraps; what is not a number becomes 0.
+    /// Converts to a `u64`. A negative integer becomes 0 if `saturating`, and otherwise wraps. A float is truncated and
+    /// always saturates; NaN becomes 0.
     #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // that is what is described
     pub fn as_u64_lossy(&self, saturating: bool) -> u64 {
         match self {
@@ -116,9 +114,8 @@ impl Numeric {
         }
     }
 
-    /// Returns the sum, of the type of `amount`: what a store keeps after [`Command::Increment`] of a
-    /// key that holds this number. Whole numbers stop at the ends of their type if `saturating`, and
-    /// wrap around if not.
+    /// Returns the result of [`Command::Increment`] on this number, in the type of `amount`. Integers saturate or wrap,
+    /// as `saturating` selects.
     ///
     /// ```
     /// use bonsaidb_core::keyvalue::Numeric;
@@ -133,7 +130,7 @@ impl Numeric {
     ///
     /// # Errors
     ///
-    /// [`Error::NotANumber`] if the amount or the sum is not a number.
+    /// [`Error::NotANumber`] if the amount or the sum is NaN.
     pub fn incremented_by(&self, amount: &Self, saturating: bool) -> Result<Self, Error> {
         Ok(match (amount, saturating) {
             (Self::Integer(amount), true) => {
@@ -152,15 +149,13 @@ impl Numeric {
         })
     }
 
-    /// Returns the difference, of the type of `amount`: what a store keeps after
-    /// [`Command::Decrement`] of a key that holds this number. Otherwise as
-    /// [`incremented_by`](Self::incremented_by).
+    /// Returns the result of [`Command::Decrement`] on this number. See [`incremented_by`](Self::incremented_by).
     ///
     /// [`Command::Decrement`]: crate::keyvalue::Command::Decrement
     ///
     /// # Errors
     ///
-    /// [`Error::NotANumber`] if the amount or the difference is not a number.
+    /// [`Error::NotANumber`] if the amount or the difference is NaN.
     pub fn decremented_by(&self, amount: &Self, saturating: bool) -> Result<Self, Error> {
         Ok(match (amount, saturating) {
             (Self::Integer(amount), true) => {
@@ -180,7 +175,7 @@ impl Numeric {
     }
 }
 
-/// The ways between one variant and its type.
+/// Implements the conversions between a variant and its primitive type.
 macro_rules! conversions {
     ($variant:ident, $type:ty) => {
         impl From<$type> for Numeric {

@@ -1,4 +1,4 @@
-//! One operation on one key, as data: what builders make and backends execute.
+//! Key-value commands and their outputs, as builders create them and backends execute them.
 
 use std::time::Duration;
 
@@ -14,53 +14,53 @@ pub struct KeyOperation {
     pub namespace: Option<String>,
     /// The key.
     pub key: String,
-    /// What happens to it.
+    /// The command.
     pub command: Command,
 }
 
-/// What happens to a key.
+/// A command on one key.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// It gets a value.
+    /// Sets the value.
     Set(SetCommand),
-    /// Its value is read.
+    /// Reads the value.
     Get {
         /// Whether it is deleted as well.
         delete: bool,
     },
-    /// Its number grows. A key without value counts as 0.
+    /// Adds to the number. A missing key counts as 0.
     Increment {
-        /// By how much. The stored number takes on the type of this one.
+        /// The amount. The stored number is converted to its type.
         amount: Numeric,
-        /// Whether it stops at the greatest number, instead of beginning again with the smallest.
+        /// Whether integers saturate instead of wrapping.
         saturating: bool,
     },
-    /// Its number shrinks. A key without value counts as 0.
+    /// Subtracts from the number. A missing key counts as 0.
     Decrement {
-        /// By how much. The stored number takes on the type of this one.
+        /// The amount. The stored number is converted to its type.
         amount: Numeric,
-        /// Whether it stops at the smallest number, instead of beginning again with the greatest.
+        /// Whether integers saturate instead of wrapping.
         saturating: bool,
     },
-    /// It is deleted.
+    /// Deletes the key.
     Delete,
-    /// It gets a value that expires after this duration, by the clock of the database when it executes the command. That takes the place
-    /// of the `expiration` of the command.
+    /// Sets the value with a time to live, measured by the database's clock from execution. It overrides the command's
+    /// `expiration`.
     SetExpiringIn(SetCommand, Duration),
 }
 
-/// The value a key gets, and under which conditions.
+/// The arguments of [`Command::Set`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SetCommand {
     /// The value.
     pub value: Value,
-    /// When the key ceases to exist. Without one, it does not expire.
+    /// The expiration time; `None` for never.
     pub expiration: Option<Timestamp>,
-    /// Whether an existing key keeps the expiration it has, or that it has none.
+    /// Whether an existing key keeps its expiration, or its lack of one.
     pub keep_existing_expiration: bool,
-    /// What must hold; nothing is changed otherwise.
+    /// A precondition. If it fails, nothing changes.
     pub check: Option<KeyCheck>,
-    /// Whether the answer is the value before, instead of a status.
+    /// Whether the output is the previous value instead of a status.
     pub return_previous_value: bool,
 }
 
@@ -84,25 +84,25 @@ pub enum KeyCheck {
     OnlyIfVacant,
 }
 
-/// What an operation is answered with.
+/// The result of a key-value operation.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Output {
-    /// What was done to the key.
+    /// The effect on the key.
     Status(KeyStatus),
-    /// A value that was asked for.
+    /// The requested value; `None` if the key is missing.
     Value(Option<Value>),
 }
 
-/// What was done to a key.
+/// The effect of an operation on its key.
 #[derive(Copy, Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
 pub enum KeyStatus {
-    /// It has a value that it did not have before.
+    /// The key was created.
     Inserted,
-    /// It has another value than before.
+    /// The value was replaced.
     Updated,
-    /// It has no value any more.
+    /// The key was deleted.
     Deleted,
-    /// Nothing.
+    /// Nothing changed.
     NotChanged,
 }
 
@@ -123,7 +123,7 @@ impl Output {
         }
     }
 
-    /// Returns the value before, which is not told if nothing was changed.
+    /// Returns the previous value, or `None` if nothing changed.
     pub(super) fn previous(self) -> Result<Option<Value>, Error> {
         match self {
             Self::Status(KeyStatus::NotChanged) => Ok(None),

@@ -1,4 +1,4 @@
-//! Setting a key.
+//! The builder that sets an entry of the key-value store, with expiration and compare-and-set.
 
 use std::marker::PhantomData;
 use std::time::{Duration, SystemTime};
@@ -25,7 +25,7 @@ use crate::keyvalue::{KeyCheck, KeyStatus, KeyValue, Output, SetCommand, Timesta
 #[twin(optional)]
 pub struct AsyncBuilder<'a, K, V> {
     target: Target<'a, K>,
-    /// Serialized when the builder is made; a failure waits here for the execution.
+    /// The serialized value. A serialization error is deferred until execution.
     value: Result<Value, Error>,
     expiration: Option<Timestamp>,
     expires_in: Option<Duration>,
@@ -55,13 +55,13 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
         }
     }
 
-    /// Has the key expire `duration` after it is set, by the clock of the database.
+    /// Expires the key `duration` after it is set, by the database's clock.
     pub const fn expire_in(mut self, duration: Duration) -> Self {
         (self.expiration, self.expires_in) = (None, Some(duration));
         self
     }
 
-    /// Has the key expire at `time`. If that is past, the key is gone at once.
+    /// Expires the key at `time`, or immediately if that is in the past.
     pub fn expire_at(self, time: SystemTime) -> Self {
         let is_representable = time >= SystemTime::UNIX_EPOCH;
         self.expiring(if is_representable {
@@ -76,21 +76,19 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
         self
     }
 
-    /// If the key exists, leaves it the expiration it has, or that it has none, whatever else is given.
+    /// Keeps an existing key's expiration, or its lack of one. This overrides the other expiration options.
     pub const fn keep_existing_expiration(mut self) -> Self {
         self.keep_existing_expiration = true;
         self
     }
 
-    /// Changes nothing unless the key exists. Takes the place of
-    /// [`only_if_vacant`](Self::only_if_vacant).
+    /// Changes nothing unless the key exists. Overrides [`only_if_vacant`](Self::only_if_vacant).
     pub const fn only_if_exists(mut self) -> Self {
         self.check = Some(KeyCheck::OnlyIfPresent);
         self
     }
 
-    /// Changes nothing if the key exists. Takes the place of
-    /// [`only_if_exists`](Self::only_if_exists).
+    /// Changes nothing if the key exists. Overrides [`only_if_exists`](Self::only_if_exists).
     pub const fn only_if_vacant(mut self) -> Self {
         self.check = Some(KeyCheck::OnlyIfVacant);
         self
@@ -113,7 +111,7 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
         self
     }
 
-    /// Changes nothing unless the key has this value: a number, or bytes. The types of numbers count.
+    /// Changes nothing unless the key holds this number or these bytes. Numbers must also have the same type.
     pub fn only_if_value(mut self, expected: impl Into<Value>) -> Self {
         self.expected = Some(Ok(expected.into()));
         self
@@ -134,8 +132,8 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     ///
     /// # Errors
     ///
-    /// Those of [`returning_previous`](Self::returning_previous), and [`Error::Other`] of origin
-    /// `key-value` if it had another value than an `OtherV`: the key is set nevertheless.
+    /// The errors of [`returning_previous`](Self::returning_previous), and [`Error::Other`] of origin `key-value` if the
+    /// previous value is not an `OtherV`. The key is set in that case too.
     pub async fn returning_previous_as<OtherV: for<'de> Deserialize<'de>>(
         self,
     ) -> Result<Option<OtherV>, Error> {
@@ -148,7 +146,7 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     ///
     /// # Errors
     ///
-    /// Those of [`returning_previous`](Self::returning_previous).
+    /// The errors of [`returning_previous`](Self::returning_previous).
     pub async fn execute(self) -> Result<KeyStatus, Error> {
         self.output_async(false).await?.status()
     }

@@ -1,4 +1,4 @@
-//! The key a builder is about, and the connection it asks.
+//! The state common to key-value builders: connection, namespace and key.
 
 use bonsaidb_macros::twin;
 

@@ -1,4 +1,4 @@
-//! Operations on several keys that happen together, as data.
+//! Key-value transactions: conditions and operations on several keys, applied atomically.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::keyvalue::{Command, KeyCheck, KeyOperation, Numeric, SetCommand, Value};
 use crate::transaction::OperationResult;
 
-/// Operations on several keys that happen all or not at all, and what must hold for them to happen.
+/// An atomic batch of key-value operations, with preconditions.
 ///
 /// [`KeyValue::execute_key_transaction`](crate::keyvalue::KeyValue::execute_key_transaction) executes them alone,
 /// [`KeyValue::apply_transaction_with_keys`](crate::keyvalue::KeyValue::apply_transaction_with_keys) together with
@@ -34,10 +34,9 @@ use crate::transaction::OperationResult;
 pub struct KeyTransaction {
     /// The namespace of the keys that are added from now on.
     pub namespace: Option<String>,
-    /// The values that keys must have, all of them, before the first operation.
+    /// The preconditions. All are checked before the first operation.
     pub conditions: Vec<KeyCondition>,
-    /// What happens then, in this order. One that fails, such as counting what is no number, keeps all of them
-    /// from happening.
+    /// The operations, in order. If one fails, such as an increment of bytes, none is applied.
     pub operations: Vec<KeyOperation>,
 }
 
@@ -48,16 +47,16 @@ pub struct KeyCondition {
     pub namespace: Option<String>,
     /// The key.
     pub key: String,
-    /// Its value, of the same type; `None` if it must not have any.
+    /// The expected value, including its type; `None` if the key must be missing.
     pub value: Option<Value>,
 }
 
-/// What became of documents and keys that were changed together.
+/// The results of a transaction on documents and key-value entries.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct AppliedWithKeys {
     /// A result for each operation on documents.
     pub documents: Vec<OperationResult>,
-    /// An output for each operation on keys.
+    /// An output for each key-value operation.
     pub keys: Vec<super::Output>,
 }
 
@@ -71,15 +70,15 @@ impl KeyTransaction {
         }
     }
 
-    /// Has the keys that are added from now on be in `namespace`, as those of
-    /// [`with_key_namespace`](crate::keyvalue::KeyValue::with_key_namespace) are.
+    /// Puts all keys added from now on in `namespace`, like
+    /// [`with_key_namespace`](crate::keyvalue::KeyValue::with_key_namespace).
     pub fn in_namespace(mut self, namespace: impl Into<String>) -> Self {
         self.namespace = Some(namespace.into());
         self
     }
 
-    /// Nothing happens unless `key` has this value, or none if it is `None`. The types of numbers count: the
-    /// `u64` 1 is not the `i64` 1.
+    /// Requires that `key` has this value, or is missing for `None`. Numeric types matter: the `u64` 1 is not the `i64`
+    /// 1.
     pub fn only_if<V: Into<Value>>(mut self, key: impl Into<String>, value: Option<V>) -> Self {
         self.conditions.push(KeyCondition {
             namespace: self.namespace.clone(),
@@ -111,9 +110,9 @@ impl KeyTransaction {
         self.with(key, Command::Set(set))
     }
 
-    /// Sets `key` unless it has a value. It expires `duration` later by the clock of the database, if there is one.
+    /// Sets `key` if it is missing, with an optional time to live by the database's clock.
     ///
-    /// With [`increment`](Self::increment) it counts what happens in a span of time:
+    /// With [`increment`](Self::increment), it makes a fixed-window counter:
     ///
     /// ```
     /// use std::time::Duration;
@@ -151,13 +150,13 @@ impl KeyTransaction {
         self.with(key, Command::Get { delete: false })
     }
 
-    /// Adds to the number under `key`, up to the greatest there is.
+    /// Adds to the number under `key`, saturating.
     pub fn increment(self, key: impl Into<String>, amount: impl Into<Numeric>) -> Self {
         let (amount, saturating) = (amount.into(), true);
         self.with(key, Command::Increment { amount, saturating })
     }
 
-    /// Subtracts from the number under `key`, down to the smallest there is.
+    /// Subtracts from the number under `key`, saturating.
     pub fn decrement(self, key: impl Into<String>, amount: impl Into<Numeric>) -> Self {
         let (amount, saturating) = (amount.into(), true);
         self.with(key, Command::Decrement { amount, saturating })

@@ -1,4 +1,4 @@
-//! The value of a key.
+//! A value of the key-value store: bytes or a number.
 
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
@@ -29,7 +29,7 @@ impl Value {
         }
     }
 
-    /// Returns the value, unless it is a number that is not one.
+    /// Returns the value, unless it is NaN.
     ///
     /// # Errors
     ///
@@ -41,8 +41,7 @@ impl Value {
         }
     }
 
-    /// Returns the bytes' value, which was set by
-    /// [`set_key`](crate::keyvalue::KeyValue::set_key).
+    /// Deserializes a value that [`set_key`](crate::keyvalue::KeyValue::set_key) stored.
     ///
     /// # Errors
     ///
@@ -56,17 +55,17 @@ impl Value {
         }
     }
 
-    /// Returns the same number as an `i64`, if there is one.
+    /// Converts a number to an `i64`, if that is exact.
     pub fn as_i64(&self) -> Option<i64> {
         self.number()?.as_i64()
     }
 
-    /// Returns the same number as a `u64`, if there is one.
+    /// Converts a number to a `u64`, if that is exact.
     pub fn as_u64(&self) -> Option<u64> {
         self.number()?.as_u64()
     }
 
-    /// Returns the same number as an `f64`, if there is one.
+    /// Converts a number to an `f64`, if that is exact.
     pub const fn as_f64(&self) -> Option<f64> {
         match self {
             Self::Bytes(_) => None,

@@ -1,7 +1,7 @@
 //! Permissions: the actions that a session may perform on resources.
 //!
-//! The general part is [`actionable`](crate::actionable), whose types are repeated here; [`bonsai`] holds the names
-//! of everything in BonsaiDb that can be acted upon and of everything that can be done.
+//! This module re-exports the generic types of [`actionable`](crate::actionable). [`bonsai`] has BonsaiDb's resources
+//! and actions.
 
 pub mod bonsai;
 pub(crate) mod needs;

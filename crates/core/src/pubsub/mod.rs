@@ -1,7 +1,7 @@
-//! Messages: published to topics, received by the subscribers that are there.
+//! Pub/sub: messages published to the topics of a database.
 //!
-//! Nothing is stored: a message reaches the subscribers of the moment. Topics belong to one database and are compared as
-//! serialized, so `"a"` and `String::from("a")` are the same one.
+//! Messages are not stored: they reach only current subscribers. Topics are compared in serialized form, so `"a"` and
+//! `String::from("a")` are the same topic.
 
 #[allow(clippy::module_inception)] // the room's main traits
 mod pubsub;
@@ -14,7 +14,7 @@ pub use receiver::{Disconnected, Receiver, TryReceiveError};
 
 pub use crate::circulate::Message;
 
-/// The topic of one database among those of several: its name, NUL, the topic.
+/// Returns a topic qualified by its database: the name, NUL, the topic.
 #[doc(hidden)]
 #[must_use]
 pub fn database_topic(database: &str, topic: &[u8]) -> Vec<u8> {

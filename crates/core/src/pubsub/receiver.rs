@@ -1,18 +1,17 @@
-//! The receiving end of a subscription.
+//! The receiving end of a pub/sub subscription.
 
 use std::thread;
 
 use crate::circulate::{Backlog, Message, Queue, Subscriber, flume};
 
-/// How often a receiver lets other threads run before it sleeps until there is a message.
+/// The number of times that a receiver yields before it blocks.
 const YIELDS: usize = 4;
 
 /// Receives the messages of a subscriber. Clones share one queue: each message goes to one of them.
 ///
 /// It is an iterator of messages, which waits for the next one and ends when the subscriber is gone.
 ///
-/// Messages that the program does not take do not pile up for ever: when they take too much memory, the oldest ones are dropped, and
-/// [`lost`](Self::lost) counts them.
+/// The queue is bounded: over its memory limit, the oldest messages are dropped, and [`lost`](Self::lost) counts them.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Receiver {
@@ -28,13 +27,13 @@ pub struct Receiver {
 #[error("the subscriber is disconnected, and no message is left")]
 pub struct Disconnected;
 
-/// There was no message to be had at once.
+/// An error of [`Receiver::try_receive`].
 #[derive(Debug, Clone, Eq, PartialEq, thiserror::Error)]
 pub enum TryReceiveError {
-    /// There will be none any more.
+    /// The subscriber is disconnected, and its queue is empty.
     #[error("the subscriber is disconnected, and no message is left")]
     Disconnected,
-    /// None has come yet.
+    /// The queue is empty.
     #[error("no message has come yet")]
     Empty,
 }
@@ -90,7 +89,7 @@ impl Receiver {
     ///
     /// [`Disconnected`] when there will be none.
     pub fn receive(&self) -> Result<Message, Disconnected> {
-        // Being woken costs more than a message: where many come, the next one is there after others have run.
+        // A wake-up costs more than a message. Under load, the next message arrives during a yield.
         for _ in 0..YIELDS {
             match self.try_receive() {
                 Err(TryReceiveError::Empty) => thread::yield_now(),
@@ -132,7 +131,7 @@ impl Receiver {
         Ok(self.received(self.messages.try_recv()?))
     }
 
-    /// Returns how many messages of this subscriber were dropped until now, because too many waited.
+    /// Returns the number of messages that this subscriber has lost to a full queue.
     #[must_use]
     pub fn lost(&self) -> u64 {
         self.backlog.as_ref().map_or(0, Backlog::lost)

@@ -10,7 +10,7 @@ use foldhash::HashSet;
 use crate::document::DocumentId;
 use crate::schema::CollectionName;
 
-/// The most entries. A thread that serializes for a server or for another thread never takes its own.
+/// The maximum number of entries. A thread that serializes for a server or another thread never consumes them.
 const CAPACITY: usize = 4096;
 
 thread_local! {

@@ -121,7 +121,7 @@ use crate::schema::{CollectionName, Schematic};
     note = "derive it: `#[derive(Collection, Serialize, Deserialize)]` and `#[collection(name = \"..\")]`"
 )]
 pub trait Collection: Send + Sync {
-    /// What tells documents apart. Encoded, it has at most
+    /// The type of document ids. An encoded id has at most
     /// [`DocumentId::MAX_LENGTH`](crate::document::DocumentId::MAX_LENGTH) bytes.
     type PrimaryKey: for<'k> Key<'k> + Eq + Ord;
 
@@ -140,14 +140,13 @@ pub trait Collection: Send + Sync {
         None
     }
 
-    /// Returns the name of the format that documents have, which the database stores for readers that do
-    /// not know the program. The derive names it: `pot` unless it was given another format.
+    /// Returns the name of the serialization format, which the database stores for tools. The derive's default is
+    /// `pot`.
     fn format_name() -> Option<&'static str> {
         None
     }
 
-    /// Returns how documents become JSON and back, if that is known. The derive tells it where the contents implement serde's
-    /// traits.
+    /// Returns the JSON codec. The derive supplies one if the contents implement serde's traits.
     #[doc(hidden)]
     fn json_documents() -> Option<JsonDocuments> {
         None
@@ -180,7 +179,7 @@ pub trait Collection: Send + Sync {
     note = "with `serialization = None`, implement `SerializedCollection`"
 )]
 pub trait DefaultSerialization: Collection {
-    /// Returns the primary key this value asks for.
+    /// Returns the primary key contained in this value, if any.
     fn natural_id(&self) -> Option<Self::PrimaryKey> {
         None
     }

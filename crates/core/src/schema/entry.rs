@@ -1,4 +1,4 @@
-//! Finding a named document, inserting it when absent, updating it when present.
+//! The entry API of named collections: find, then update or insert (upsert).
 
 use bonsaidb_macros::twin;
 
@@ -31,7 +31,7 @@ impl<Col: SerializedCollection> EntryInsert<Col> for () {
     }
 }
 
-/// What to change when a document is found.
+/// The update to apply to an existing document.
 pub trait EntryUpdate<Col: SerializedCollection>: Send + Unpin {
     /// Changes the contents.
     fn update(&mut self, doc: &mut Col::Contents);
@@ -54,8 +54,8 @@ impl<Col: SerializedCollection> EntryUpdate<Col> for () {
 /// Finds a document and updates it, or inserts it; from
 /// [`NamedCollection::entry_async`](crate::schema::NamedCollection::entry_async).
 ///
-/// Found without update callback: the document as it is. Not found without insert callback:
-/// `None`.
+/// Without an update callback, an existing document is returned unchanged. Without an insert callback, a missing one
+/// yields `None`.
 #[must_use]
 #[twin(optional)]
 pub struct AsyncEntry<'a, 'name, Connection, Col, EI, EU>
@@ -103,7 +103,7 @@ where
     EU: EntryUpdate<Col> + 'a,
     'name: 'a,
 {
-    /// Inserts what `cb` returns when nothing is found.
+    /// Inserts the result of `cb` if the document is missing.
     pub fn or_insert_with<F: EntryInsert<Col> + 'a + Unpin>(
         self,
         cb: F,
@@ -119,7 +119,7 @@ where
         }
     }
 
-    /// Changes what is found by `cb`.
+    /// Updates an existing document with `cb`.
     pub fn update_with<F: EntryUpdate<Col> + 'a + Unpin>(
         self,
         cb: F,
@@ -135,7 +135,7 @@ where
         }
     }
 
-    /// Tolerates that many conflicts while updating; none at first.
+    /// Sets the number of retries after an update conflict. The default is 0.
     pub const fn retry_limit(mut self, attempts: usize) -> Self {
         self.retry_limit = attempts;
         self
@@ -146,7 +146,7 @@ where
     ///
     /// # Errors
     ///
-    /// Those of loading, updating and pushing a document.
+    /// The errors of loading, updating and pushing a document.
     pub async fn execute(mut self) -> Result<Option<CollectionDocument<Col>>, Error> {
         let Some(name) = self.name.take() else {
             return Ok(None);

@@ -1,16 +1,15 @@
-//! A failed insert gives the contents back.
+//! The error of a failed insert, which returns the contents to the caller.
 
 use std::fmt::{self, Debug, Display};
 
 use crate::Error;
 
-/// Why contents could not be inserted, and the contents. To the outside it is its error: it has the
-/// same message and the same cause.
+/// A failed insert: the error and the contents. Its message and source are those of the inner error.
 #[derive(Debug)]
 pub struct InsertError<T> {
-    /// What should have been inserted.
+    /// The contents that were not inserted.
     pub contents: T,
-    /// What went wrong.
+    /// The cause.
     pub error: Error,
 }
 

@@ -1,8 +1,8 @@
-//! Documents as JSON, by the type of their collection: lossless in both directions.
+//! The JSON codec of a collection: lossless, type-erased conversion of its documents.
 //!
-//! Tools that do not know the type write and read documents like that. The derive of a collection finds the functions where its
-//! contents implement serde's traits, and a database that is asked for JSON has them in its
-//! [`Schematic`](crate::schema::Schematic::json_documents). Programs that need no JSON are built without.
+//! Tools without the Rust type read and write documents through it. The `Collection` derive supplies it if the contents
+//! implement serde's traits, and the [`Schematic`](crate::schema::Schematic::json_documents) holds it. It requires the
+//! feature `json`.
 
 #[cfg(feature = "json")]
 use std::fmt::{self, Debug};
@@ -19,7 +19,7 @@ use crate::schema::SerializedCollection;
 #[cfg(feature = "json")]
 use crate::{Error, json};
 
-/// How the documents of a collection become JSON, and JSON becomes documents.
+/// The functions that convert a collection's documents to and from JSON.
 #[derive(Clone, Copy)]
 #[cfg_attr(not(feature = "json"), derive(Debug))]
 pub struct JsonDocuments {
@@ -36,7 +36,7 @@ pub struct JsonDocuments {
 #[cfg(feature = "json")]
 type Patch = fn(&[u8], &[u8]) -> Result<Vec<u8>, Error>;
 
-/// A document that was JSON.
+/// A document converted from JSON.
 #[cfg(feature = "json")]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FromJson {
@@ -75,7 +75,7 @@ impl JsonDocuments {
         (self.write)(contents, json)
     }
 
-    /// Returns the document that `json` is.
+    /// Converts `json` to a document.
     ///
     /// # Errors
     ///
@@ -88,7 +88,7 @@ impl JsonDocuments {
     ///
     /// # Errors
     ///
-    /// Those of [`write`](Self::write) and [`read`](Self::read).
+    /// The errors of [`write`](Self::write) and [`read`](Self::read).
     pub fn patch(self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>, Error> {
         (self.patch)(contents, patch)
     }
@@ -97,7 +97,7 @@ impl JsonDocuments {
     ///
     /// # Errors
     ///
-    /// Those of [`json::check_path`].
+    /// The errors of [`json::check_path`].
     pub fn check_filter(self, filter: &Filter) -> Result<(), Error> {
         filter
             .paths()
@@ -113,8 +113,8 @@ impl Debug for JsonDocuments {
     }
 }
 
-/// Finds the functions, if the contents of a collection have serde's traits: the method of a `&Probe<C>` is that of [`ByType`] if
-/// `C` allows it, else that of [`Unknown`].
+/// A marker for autoref specialization: a method on `&Probe<C>` resolves to [`ByType`] if the contents implement
+/// serde's traits, and otherwise to [`Unknown`].
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Probe<C>(PhantomData<fn() -> C>);

@@ -16,7 +16,7 @@ use crate::schema::SerializedCollection;
 /// [`SerializedCollection::list_async`](crate::schema::SerializedCollection::list_async).
 ///
 /// @async Nothing happens until it is awaited.
-/// @blocking Nothing happens until one of its methods asks.
+/// @blocking Nothing happens until a method such as `query` is called.
 #[must_use]
 #[twin(optional)]
 pub struct AsyncList<'a, Cn, Cl, PrimaryKey>
@@ -46,28 +46,28 @@ where
         }
     }
 
-    /// Answers the smallest ids first.
+    /// Sorts by ascending id.
     pub fn ascending(mut self) -> Self {
         self.list = self.list.ascending();
         self
     }
 
-    /// Answers the greatest ids first.
+    /// Sorts by descending id.
     pub fn descending(mut self) -> Self {
         self.list = self.list.descending();
         self
     }
 
-    /// Answers at most `maximum_results` documents.
+    /// Returns at most `maximum_results` documents.
     pub fn limit(mut self, maximum_results: u32) -> Self {
         self.list = self.list.limit(maximum_results);
         self
     }
 
-    /// Begins behind the document where an earlier list of the same order has ended, by the
-    /// @async [token](AsyncStream::token) of that.
-    /// @blocking [token](Stream::token) of that.
-    /// An empty one is the beginning.
+    /// Resumes after the last document of an earlier list in the same order, given its
+    /// @async [token](AsyncStream::token).
+    /// @blocking [token](Stream::token).
+    /// An empty token means the beginning.
     pub fn after(mut self, token: &str) -> Self {
         self.list = self.list.after(token);
         self
@@ -102,7 +102,7 @@ where
         self.list.query().await?.collection_documents()
     }
 
-    /// Returns the documents one by one, however many there are, in the state of this moment.
+    /// Streams the documents from one snapshot, in bounded memory.
     /// @async [`AsyncStream`] has an example.
     /// @blocking [`Stream`] has an example.
     ///

@@ -1,8 +1,7 @@
-//! Converting the documents of previous versions for good, step by step.
+//! Online migration: rewriting documents of previous versions, in batches.
 //!
-//! A step reads some documents, looks at the versions that they begin with, and writes those that are older than the
-//! program in one transaction. It fails if another writer was first; then the same documents are read again. What a
-//! document is told by is its version, so a migration may end after any step, and be repeated.
+//! A step reads a batch and rewrites its outdated documents in one transaction. On a conflict, it reads them again.
+//! Each document carries its version, so a migration is idempotent and may stop after any step.
 
 use std::marker::PhantomData;
 
@@ -16,29 +15,29 @@ use crate::document::{CollectionDocument, DocumentId, OwnedDocument};
 use crate::schema::{SerializedCollection, versions};
 use crate::transaction::Transaction;
 
-/// How much one step is to read, so that other writers get through and little is in memory.
+/// The target size of a batch, which bounds memory and the delay for other writers.
 const STEP_BYTES: usize = 512 * 1024;
-/// How many documents a step reads at most.
+/// The maximum number of documents in a batch.
 const STEP_MAX: u32 = 1_024;
-/// How many errors are kept.
+/// The maximum number of errors reported.
 const ERRORS_MAX: usize = 1_000;
 
-/// What a migration has done.
+/// The progress of a migration.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Migrated<PrimaryKey> {
-    /// How many documents were converted and stored.
+    /// The number of documents converted and stored.
     pub converted: u64,
-    /// How many were of the present version.
+    /// The number that already had the current version.
     pub current: u64,
-    /// How many could not be read, and were left as they are: damaged ones, and those that a newer program wrote.
+    /// The number left unchanged because they are unreadable: damaged, or written by a newer program.
     pub unreadable: u64,
-    /// Why, and which ones; the first 1,000 of them.
+    /// The ids and errors of the first 1,000 unreadable documents.
     pub errors: Vec<(PrimaryKey, Error)>,
 }
 
 impl<PrimaryKey> Migrated<PrimaryKey> {
-    /// Returns how many documents were looked at.
+    /// Returns the number of documents examined.
     #[must_use]
     pub const fn documents(&self) -> u64 {
         self.converted + self.current + self.unreadable
@@ -59,14 +58,14 @@ impl<PrimaryKey> Default for Migrated<PrimaryKey> {
 /// Converts the documents of `Cl` that are of previous versions, from
 /// [`SerializedCollection::migrate_async`].
 ///
-/// [`run`](Self::run) does all of it. With [`step`](Self::step), the program sees how far it is, and may stop.
+/// [`run`](Self::run) converts everything. With [`step`](Self::step), a program can report progress and stop early.
 #[must_use = "nothing happens before `run` or `step`"]
 #[twin(optional)]
 pub struct AsyncMigration<'a, Cn, Cl: SerializedCollection> {
     connection: &'a Cn,
     /// The first document of the next step.
     next: Bound<DocumentId>,
-    /// How many documents the next step reads at most. Fewer are less likely to meet another writer.
+    /// The size of the next batch, in documents. Smaller batches conflict less often.
     limit: u32,
     migrated: Migrated<Cl::PrimaryKey>,
     collection: PhantomData<fn() -> Cl>,
@@ -84,7 +83,7 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
         }
     }
 
-    /// Returns what was done so far.
+    /// Returns the progress so far.
     pub const fn migrated(&self) -> &Migrated<Cl::PrimaryKey> {
         &self.migrated
     }
@@ -99,12 +98,11 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
         Ok(self.migrated)
     }
 
-    /// Looks at the next documents, and converts those that need it in one transaction. Returns false behind the last
-    /// document.
+    /// Converts the next batch in one transaction. Returns false after the last document.
     ///
     /// # Errors
     ///
-    /// Whatever reading and writing documents fails with. What was done by the steps before stays.
+    /// Any error of reading or writing documents. Earlier steps stay committed.
     pub async fn step(&mut self) -> Result<bool, Error> {
         let ids = Range {
             start: self.next.clone(),
@@ -140,7 +138,7 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
         Ok(true)
     }
 
-    /// Returns the first of the documents, as many as one step may have.
+    /// Reads the next batch.
     async fn read(&self, ids: Range<DocumentId>) -> Result<Page, Error> {
         let selection = Selection::Documents {
             collection: Cl::collection_name(),
@@ -165,7 +163,7 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
     }
 }
 
-/// What one step comes to, once its transaction is applied.
+/// The result of one step, once its transaction commits.
 struct Outcome<Cl: SerializedCollection> {
     transaction: Transaction,
     migrated: Migrated<Cl::PrimaryKey>,

@@ -1,4 +1,4 @@
-//! Schemas: which collections and views a database has.
+//! Schemas: the collections and views of a database.
 
 #[doc(hidden)]
 pub mod checked;

@@ -256,7 +256,7 @@ pub trait Qualified: Display + Sized {
 /// A name with its authority, of anything.
 #[derive(Hash, PartialEq, Eq, PartialOrd, Ord, Debug, Clone, Serialize, Deserialize)]
 pub struct QualifiedName {
-    /// Whose name this is.
+    /// The owner of the name.
     pub authority: Authority,
     /// The name, unique within the authority.
     pub name: Name,

@@ -1,4 +1,4 @@
-//! Ways to name a document of a collection that has names: by name, by id, by key.
+//! References to a document of a named collection: by name, encoded id or primary key.
 
 use std::borrow::Cow;
 
@@ -25,7 +25,7 @@ pub enum NamedReference<'a, Id> {
     Key(Id),
 }
 
-/// Whatever can name a document.
+/// A value that converts to a [`NamedReference`].
 pub trait Nameable<'a, Id> {
     /// Returns the reference.
     ///
@@ -36,7 +36,7 @@ pub trait Nameable<'a, Id> {
 }
 
 impl<Id: for<'k> Key<'k>> NamedReference<'_, Id> {
-    /// Returns the reference with a name of its own.
+    /// Returns a reference that borrows nothing.
     pub fn into_owned(self) -> NamedReference<'static, Id> {
         match self {
             Self::Name(name) => NamedReference::Name(Cow::Owned(name.into_owned())),
@@ -53,7 +53,7 @@ impl<Id: for<'k> Key<'k>> NamedReference<'_, Id> {
     ///
     /// # Errors
     ///
-    /// Those of a query, [`Error::Other`] of origin `key serialization`.
+    /// The errors of a query, [`Error::Other`] of origin `key serialization`.
     pub async fn id_async<Col, Cn>(&self, connection: &Cn) -> Result<Option<Col::PrimaryKey>, Error>
     where
         Col: NamedCollection<PrimaryKey = Id>,
@@ -86,7 +86,7 @@ impl<'a, Id: Clone> Nameable<'a, Id> for &'a NamedReference<'a, Id> {
     }
 }
 
-/// Implements both ways of becoming a reference that cannot fail.
+/// Implements `From` and `Nameable` for an infallible conversion.
 macro_rules! reference_from {
     ($([$($generics:tt)*] $type:ty, |$this:ident| $reference:expr;)*) => { $(
         impl<'a, $($generics)* Id> From<$type> for NamedReference<'a, Id> {

@@ -1,9 +1,9 @@
-//! Which collections a database has.
+//! The `Schema` trait: the set of collections in a database.
 
 use crate::Error;
 use crate::schema::{Collection, Qualified, SchemaName, Schematic};
 
-/// A set of collections, and with them views, that a database is made for.
+/// The collections of a database, with their views.
 ///
 /// Every [`Collection`] is a schema of just itself. `()` is the schema without collections.
 #[diagnostic::on_unimplemented(
@@ -27,7 +27,7 @@ pub trait Schema: Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// Those of [`define_collections`](Self::define_collections).
+    /// The errors of [`define_collections`](Self::define_collections).
     fn schematic() -> Result<Schematic, Error> {
         Schematic::from_schema::<Self>()
     }

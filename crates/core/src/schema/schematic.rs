@@ -1,4 +1,4 @@
-//! The definition of a schema: its collections and views by name and by type.
+//! `Schematic`: the run-time catalog of a schema's collections and views, by name and by type.
 
 use std::any::TypeId;
 use std::borrow::Cow;
@@ -46,7 +46,7 @@ struct CollectionDefinition {
     has_natural_id: bool,
 }
 
-/// What a database says of one of its collections, for a program without its type.
+/// The stored description of a collection, for a program without its type.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct DescribedCollection {
@@ -80,7 +80,7 @@ impl Schematic {
         Ok(schematic)
     }
 
-    /// Returns the definition of what a database says of itself, to read it without its types.
+    /// Builds a read-only catalog from a database's stored description.
     #[doc(hidden)]
     #[must_use]
     pub fn described(
@@ -227,12 +227,12 @@ impl Schematic {
         Some(&self.collections.get(collection)?.key)
     }
 
-    /// Returns what the bytes of a collection's ids mean, or `None` for an unknown collection.
+    /// Returns the layout of a collection's ids, or `None` for an unknown collection.
     pub fn collection_key_layout(&self, collection: &CollectionName) -> Option<&KeyLayout> {
         Some(&self.collections.get(collection)?.layout)
     }
 
-    /// Returns the name of the format that a collection's documents have, if the program said it.
+    /// Returns the name of a collection's serialization format, if it declares one.
     pub fn collection_format_name(&self, collection: &CollectionName) -> Option<&'static str> {
         self.collections.get(collection)?.format
     }
@@ -242,7 +242,7 @@ impl Schematic {
         Some(self.collections.get(collection)?.version)
     }
 
-    /// Returns how documents of a collection become JSON and back, if it is known.
+    /// Returns a collection's JSON codec, if it has one.
     pub fn json_documents(&self, collection: &CollectionName) -> Option<JsonDocuments> {
         self.collections.get(collection)?.json
     }
@@ -300,8 +300,8 @@ impl Schematic {
         (definition.next_id)(id)
     }
 
-    /// Returns what [`next_id_for_collection`](Self::next_id_for_collection) calls, for those who
-    /// call it for every document.
+    /// Returns the function behind [`next_id_for_collection`](Self::next_id_for_collection), which saves a lookup per
+    /// document.
     #[doc(hidden)]
     pub fn next_id_function(&self, collection: &CollectionName) -> Result<NextId, Error> {
         let definition = self.collections.get(collection);

@@ -1,4 +1,4 @@
-//! Collections whose documents are values of a type.
+//! `SerializedCollection`: typed reads and writes of a collection's documents.
 
 use std::borrow::Borrow;
 
@@ -72,12 +72,12 @@ use crate::transaction::{Operation, OperationResult, Transaction};
 #[twin(methods, optional)]
 #[cfg_attr(feature = "async", async_trait)]
 pub trait SerializedCollection: Collection {
-    /// What a document holds.
+    /// The type of a document's contents.
     type Contents: Send + Sync;
-    /// How contents become bytes.
+    /// The serialization format.
     type Format: OwnedDeserializer<Self::Contents>;
 
-    /// Returns the primary key that `contents` asks for. Every push asks.
+    /// Returns the primary key contained in `contents`, if any. Every push calls this.
     #[allow(unused_variables)]
     fn natural_id(contents: &Self::Contents) -> Option<Self::PrimaryKey>
     where
@@ -95,7 +95,7 @@ pub trait SerializedCollection: Collection {
     ///
     /// [`Error::Other`] of origin `serialization`.
     fn deserialize(data: &[u8]) -> Result<Self::Contents, Error> {
-        // First, as some formats read anything.
+        // Check the version first, since some formats accept any bytes.
         let (version, _) = versions::split(data);
         if version > Self::version() {
             let newer = versions::VersionError::newer::<Self>(version);
@@ -233,7 +233,7 @@ pub trait SerializedCollection: Collection {
         AsyncList::new(connection::AsyncList::new(connection, RangeRef::from(..)))
     }
 
-    /// Converts the documents of [previous versions](versions) for good, when it is run.
+    /// Returns a migration that rewrites the documents of [previous versions](versions).
     fn migrate_async<C: AsyncConnection>(connection: &C) -> AsyncMigration<'_, C, Self>
     where
         Self: Sized,
@@ -387,7 +387,7 @@ pub trait SerializedCollection: Collection {
         Ok(())
     }
 
-    /// Stores `contents` under `id`, whatever was there.
+    /// Stores `contents` under `id`, and replaces any existing document.
     ///
     /// # Errors
     ///
@@ -414,7 +414,7 @@ pub trait SerializedCollection: Collection {
         }
     }
 
-    /// Stores this value under `id`, whatever was there.
+    /// Stores this value under `id`, and replaces any existing document.
     ///
     /// # Errors
     ///
@@ -431,7 +431,7 @@ pub trait SerializedCollection: Collection {
         Self::overwrite_async(id, self, connection).await
     }
 
-    /// Appends the storing of this value under `id`, whatever was there, to `transaction`.
+    /// Appends an overwrite of `id` with this value to `transaction`.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! Schemas as data, for people and tools.
+//! Serializable summaries of schemas, collections and views, for listings and tools.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::key::KeyDescription;
 use crate::schema::view::ViewUpdatePolicy;
 use crate::schema::{CollectionName, SchemaName, Schematic, ViewName};
 
-/// What a schema consists of.
+/// A summary of a schema.
 #[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub struct SchemaSummary {
     /// The name of the schema.
@@ -48,7 +48,7 @@ impl From<&Schematic> for SchemaSummary {
     }
 }
 
-/// What a collection consists of.
+/// A summary of a collection.
 #[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub struct CollectionSummary {
     /// The name of the collection.
@@ -70,14 +70,14 @@ impl CollectionSummary {
     }
 }
 
-/// What a view is.
+/// A summary of a view.
 #[derive(Debug, Eq, PartialEq, Clone, Serialize, Deserialize)]
 pub struct ViewSummary {
     /// The name of the view.
     pub name: ViewName,
     /// The key of its mappings.
     pub key: KeyDescription,
-    /// When it is brought up to date.
+    /// The update policy.
     pub policy: ViewUpdatePolicy,
     /// The version of its functions.
     pub version: u64,

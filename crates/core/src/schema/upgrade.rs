@@ -15,11 +15,11 @@ pub trait Upgrade {
     /// Returns the names that the collections have in the backup, in the order in which they are read. Their ids are unsigned integers.
     fn sources(&self) -> Vec<CollectionName>;
 
-    /// Returns what a document becomes. The documents of a source come in the order of their ids.
+    /// Converts one document. The documents of a source arrive in id order.
     ///
     /// # Errors
     ///
-    /// If it is no document of the source.
+    /// Fails if it is not a valid document of the source.
     fn document(
         &mut self,
         source: &CollectionName,
@@ -27,7 +27,7 @@ pub trait Upgrade {
         contents: Vec<u8>,
     ) -> Result<Vec<Upgraded>, Error>;
 
-    /// Returns the documents that follow from all others.
+    /// Returns the documents that are derived from all others.
     fn finish(self: Box<Self>) -> Vec<Upgraded> {
         Vec::new()
     }

@@ -1,4 +1,4 @@
-//! What executed transactions changed.
+//! Records of committed transactions: the ids of the documents and key-value entries that they changed.
 
 use serde::{Deserialize, Serialize};
 
@@ -34,13 +34,13 @@ use crate::schema::CollectionName;
 /// ```
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Executed {
-    /// Ids increase with each transaction; numbers may be missing.
+    /// The id. Ids increase with each transaction, and may have gaps.
     pub id: u64,
-    /// What it changed.
+    /// The changes.
     pub changes: Changes,
 }
 
-/// What a transaction changed.
+/// The changes of one transaction.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Changes {
     /// Documents.

@@ -1,4 +1,4 @@
-//! Transactions: lists of operations that happen all or not at all, and what has been executed.
+//! Transactions: atomic batches of document operations, and the records of committed ones.
 
 mod executed;
 mod operation;

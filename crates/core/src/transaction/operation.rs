@@ -15,40 +15,40 @@ use crate::schema::{Collection, CollectionName, SerializedCollection};
 pub struct Operation {
     /// The collection of the document.
     pub collection: CollectionName,
-    /// What happens to it.
+    /// The command.
     pub command: Command,
 }
 
-/// What happens to a document.
+/// A command on one document.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
-    /// A new document.
+    /// Inserts a document.
     Insert {
         /// The id; without one, the next free id is assigned.
         id: Option<DocumentId>,
         /// The serialized contents.
         contents: Bytes,
     },
-    /// New contents for a document of a known revision.
+    /// Replaces the contents, if the stored revision matches.
     Update {
         /// The document's id, and the revision that must be stored.
         header: Header,
         /// The serialized contents.
         contents: Bytes,
     },
-    /// New contents for a document of any revision, or a new document.
+    /// Inserts or replaces a document, without a revision check.
     Overwrite {
         /// The document's id.
         id: DocumentId,
         /// The serialized contents.
         contents: Bytes,
     },
-    /// The end of a document of a known revision.
+    /// Deletes the document, if the stored revision matches.
     Delete {
         /// The document's id, and the revision that must be stored.
         header: Header,
     },
-    /// Nothing, but the transaction fails if the document is not as expected.
+    /// Changes nothing, but fails the transaction unless the document exists in the expected revision.
     Check {
         /// The document's id.
         id: DocumentId,
@@ -57,7 +57,7 @@ pub enum Command {
     },
 }
 
-/// What an operation did.
+/// The result of one operation.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum OperationResult {
     /// A check held.
@@ -94,8 +94,7 @@ impl Operation {
         }
     }
 
-    /// Inserts a document of `C`. A natural id is not asked for: see
-    /// [`push_serialized`](Self::push_serialized).
+    /// Inserts a document of `C`. To use its natural id, see [`push_serialized`](Self::push_serialized).
     ///
     /// # Errors
     ///
@@ -148,7 +147,7 @@ impl Operation {
         Ok(Self::update(C::collection_name(), header, contents))
     }
 
-    /// Stores `contents` under `id`, whatever was there.
+    /// Stores `contents` under `id`, and replaces any existing document.
     pub fn overwrite(
         collection: CollectionName,
         id: DocumentId,
@@ -163,7 +162,7 @@ impl Operation {
         }
     }
 
-    /// Stores a document of `C` under `id`, whatever was there.
+    /// Stores a document of `C` under `id`, and replaces any existing one.
     ///
     /// # Errors
     ///

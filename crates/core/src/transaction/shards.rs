@@ -1,4 +1,4 @@
-//! Which shard of a database has a document, and transactions that stay within one.
+//! Hash partitioning of documents into shards, and splitting a transaction by shard.
 
 use std::collections::BTreeMap;
 
@@ -35,8 +35,8 @@ impl Operation {
 }
 
 impl Transaction {
-    /// Returns transactions that a database with so many [shards](crate::connection::Connection::count_shards) accepts: one for each shard
-    /// that has some of the documents. Pushes are in the last one. The operations of each keep their order.
+    /// Splits the transaction for a database with this number of [shards](crate::connection::Connection::count_shards):
+    /// one part per affected shard, with pushes in the last part. Operations keep their order within each part.
     ///
     /// Each is atomic by itself: one may fail after others were applied.
     #[must_use]

@@ -1,28 +1,27 @@
-//! How a transaction is told from others, so that it can be repeated safely.
+//! Idempotency tokens, which make it safe to retry a write.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Stands for one write of one client, however often it is sent.
+/// The idempotency key of one write of one client.
 ///
-/// Who does not know whether a transaction was applied, because the connection failed before the answer
-/// came, repeats it under the same token. It is applied once, and a repetition gets the first answer.
+/// If the connection fails before the response arrives, the client retries with the same token. The write is applied at
+/// most once, and a retry gets the original result.
 ///
-/// A client has as many slots as it has writes open at once. It uses a slot again, with a greater number, when it has
-/// the answer to the last write of that slot: a successful one, or an error that is not one of the connection.
+/// A client has one slot per write in flight. It reuses a slot, with a greater number, once the slot's last write has a
+/// definite result: success, or any error but a connection error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct WriteToken {
-    /// The client: a random number that it keeps for as long as it may repeat anything.
+    /// The client's random id, which it keeps for as long as it may retry.
     pub client: [u8; 16],
-    /// Which of the client's slots the write is in.
+    /// The client's slot.
     pub slot: u16,
-    /// The number of the write in its slot, greater than those before.
+    /// The sequence number within the slot.
     pub number: u64,
 }
 
 impl WriteToken {
-    /// For how long a database remembers a write. After that a repetition is taken for a new one, so a client
-    /// gives up before.
+    /// The retention time of results. A later retry would count as a new write, so clients stop retrying earlier.
     pub const REMEMBERED_FOR: Duration = Duration::from_secs(15 * 60);
 }

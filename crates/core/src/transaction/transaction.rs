@@ -1,4 +1,4 @@
-//! A list of operations that happen all or not at all.
+//! `Transaction`: an atomic batch of document operations.
 
 use arc_bytes::serde::Bytes;
 use bonsaidb_macros::twin;
@@ -12,7 +12,7 @@ use crate::document::{DocumentId, Header};
 use crate::schema::CollectionName;
 use crate::transaction::{Operation, OperationResult};
 
-/// Operations on any collections of one database, executed in order, all or none.
+/// Operations on any collections of one database, executed atomically and in order.
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
 /// # let folder = tempfile::tempdir()?;

@@ -1,4 +1,4 @@
-//! Requests that are answered by handlers, each kind of protection in a program.
+//! Tests of derived dispatchers and handlers, with each kind of protection.
 
 use std::pin::pin;
 use std::sync::Mutex;

@@ -1,4 +1,4 @@
-//! Generated code relies on nothing that is in scope where it stands.
+//! Macro hygiene: generated code relies on no name in the caller's scope.
 
 mod hostile {
     #![no_implicit_prelude]

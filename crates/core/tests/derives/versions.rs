@@ -1,4 +1,4 @@
-//! Collections with previous versions: what is written, and how each version is read.
+//! Tests of versioned collections: the stored format, and the conversion of each version.
 
 use std::fmt::Debug;
 

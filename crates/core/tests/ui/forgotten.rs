@@ -1,4 +1,4 @@
-//! Warnings about what was forgotten, at the type.
+//! The derives' warnings for missing serde traits and unlisted views.
 #![deny(deprecated)]
 
 use bonsaidb_core::document::{CollectionDocument, Emit};

@@ -1,4 +1,4 @@
-//! Mistakes that the compiler finds in what was given: it points at what the user wrote.
+//! Type errors in derive arguments, which must point at the user's code.
 #![allow(deprecated)] // what was forgotten besides
 
 use bonsaidb_core::schema::{Collection, View};

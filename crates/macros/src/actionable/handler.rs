@@ -1,4 +1,4 @@
-//! The trait that answers one variant.
+//! Code generation for `#[derive(Actionable)]`: the handler trait of one variant.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
@@ -14,20 +14,20 @@ arguments! {
     subaction: Flag,
 }
 
-/// One variant, and what was said of it.
+/// One variant and its attributes.
 pub struct Handler<'a> {
     /// The name of the trait.
     pub name: Ident,
     variant: &'a Variant,
     protection: Protection,
-    /// Whether the variant's field is a request that another dispatcher answers.
+    /// Whether the variant's field is a request for another dispatcher.
     is_subaction: bool,
     fields: Vec<Field<'a>>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
 enum Protection {
-    /// Every caller is answered.
+    /// No permission is required.
     None,
     /// One action on one resource must be allowed.
     Simple,
@@ -66,7 +66,7 @@ impl<'a> Handler<'a> {
         })
     }
 
-    /// The arm that hands the variant to its handler.
+    /// The match arm that calls the variant's handler.
     pub fn arm(&self, requests: &Requests<'_>) -> TokenStream {
         let Self { name, variant, .. } = self;
         let (request, ident) = (&requests.input.ident, &variant.ident);
@@ -111,15 +111,15 @@ impl<'a> Handler<'a> {
         }
     }
 
-    /// Who answers the inner request.
+    /// The items that name the dispatcher of the inner request.
     fn inner_dispatcher(&self, requests: &Requests<'_>) -> TokenStream {
         let (actionable, answer) = (requests.actionable, &requests.answer);
         let inner = self.fields.iter().map(|field| field.ty);
         quote! {
-            /// What answers the inner request.
+            /// The dispatcher of the inner request.
             type Dispatcher: #actionable::Dispatcher<#(#inner)*, Result = #answer>;
 
-            /// Returns what answers the inner request.
+            /// Returns the dispatcher of the inner request.
             fn dispatcher(&self) -> &Self::Dispatcher;
         }
     }
@@ -141,17 +141,17 @@ impl<'a> Handler<'a> {
             Protection::None => return answers,
             Protection::Simple => (
                 quote! {
-                    /// What must be allowed.
+                    /// The type of the required action.
                     type Action: #actionable::Action;
 
-                    /// Returns what must be allowed.
+                    /// Returns the required action.
                     fn action() -> Self::Action;
 
-                    /// Returns what it must be allowed on.
+                    /// Returns the resource to check the action against.
                     ///
                     /// # Errors
                     ///
-                    /// Then the request is not answered.
+                    /// An error refuses the request.
                     async fn resource_name<'a>(
                         &'a self,
                         #(#fields: &'a #types),*
@@ -173,7 +173,7 @@ impl<'a> Handler<'a> {
                     ///
                     /// # Errors
                     ///
-                    /// Then the request is not answered.
+                    /// An error refuses the request.
                     async fn verify_permissions(
                         &self,
                         #permissions: &#actionable::Permissions,
@@ -193,11 +193,11 @@ impl<'a> Handler<'a> {
             #declarations
             #answers
 
-            /// Checks that the request is allowed, and answers it.
+            /// Checks the permissions, and handles the request.
             ///
             /// # Errors
             ///
-            /// That it is not allowed, and whatever it is answered with.
+            /// A denied permission, or the handler's error.
             async fn handle(
                 &self,
                 #permissions: &#actionable::Permissions,
@@ -209,7 +209,7 @@ impl<'a> Handler<'a> {
         }
     }
 
-    /// The method that answers: `handle`, or `handle_protected` if there is something to check first.
+    /// The method that users implement: `handle`, or `handle_protected` if a check precedes it.
     fn answering(&self, requests: &Requests<'_>) -> TokenStream {
         let (actionable, answer) = (requests.actionable, &requests.answer);
         let (_, arguments, _) = requests.input.generics.split_for_impl();
@@ -241,7 +241,7 @@ impl<'a> Handler<'a> {
             ///
             /// # Errors
             ///
-            /// Whatever it is answered with.
+            /// The handler's error.
             async fn #method(
                 &self,
                 #permissions: &#actionable::Permissions,

@@ -1,11 +1,11 @@
-//! `#[derive(Actionable)]`: requests as an enum, and the traits of whatever answers them.
+//! `#[derive(Actionable)]`: dispatcher and handler traits for an enum of requests.
 //!
 //! For an enum `Request` with a variant `Open` there are
 //!
-//! - `RequestDispatcher`, which says what requests are answered with and hands each to its handler;
-//! - `OpenHandler`, one for each variant, which answers it and says what must be allowed before.
+//! - `RequestDispatcher`, which defines the response types and routes each request to its handler;
+//! - `OpenHandler`, one per variant, which handles the request and declares the required permission.
 //!
-//! Every variant says how it is protected: a request that was forgotten would be answered without permission.
+//! Every variant must state its protection: with a default, an omission would skip the permission check.
 
 mod handler;
 #[cfg(test)]
@@ -25,13 +25,13 @@ arguments! {
     actionable: Once<Path>,
 }
 
-/// What all traits of one enum need to know.
+/// The context common to all traits of one enum.
 struct Requests<'a> {
     input: &'a DeriveInput,
     actionable: &'a Path,
-    /// The trait that hands requests on.
+    /// The name of the dispatcher trait.
     dispatcher: Ident,
-    /// What a request is answered with.
+    /// The result type of handlers.
     answer: TokenStream,
 }
 
@@ -62,7 +62,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     Ok(quote!(#dispatcher #(#handlers)*))
 }
 
-/// The argument with the permissions, which no field is confused with.
+/// The hygienic name of the permissions argument, which cannot collide with a field.
 fn permissions() -> Ident {
     Ident::new("permissions", Span::mixed_site())
 }
@@ -85,16 +85,16 @@ impl Requests<'_> {
             #[doc = #doc]
             #[#actionable::async_trait]
             #visibility trait #dispatcher #generics: ::core::marker::Send + ::core::marker::Sync #bounds {
-                /// What requests are answered with.
+                /// The response type.
                 type Output: ::core::marker::Send;
-                /// What they are answered with when something is wrong.
+                /// The error type.
                 type Error: ::core::convert::From<#actionable::PermissionDenied> + ::core::marker::Send;
 
-                /// Hands a request to its handler.
+                /// Routes a request to its handler.
                 ///
                 /// # Errors
                 ///
-                /// That the request is not allowed, and whatever the handler answers with.
+                /// A denied permission, or the handler's error.
                 async fn dispatch_to_handlers(
                     &self,
                     #permissions: &#actionable::Permissions,

@@ -1,4 +1,4 @@
-//! The generated handlers, and the input that is refused.
+//! Tests of `#[derive(Actionable)]`: generated handlers and refused input.
 
 use super::expand;
 use crate::testing::{contains, mistakes};

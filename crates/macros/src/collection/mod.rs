@@ -1,4 +1,4 @@
-//! `#[derive(Collection)]`: `Collection`, and one way to serialize it.
+//! `#[derive(Collection)]`: the implementations of `Collection` and of its serialization.
 
 mod index;
 mod natural_id;
@@ -33,7 +33,7 @@ arguments! {
     core: Once<Path>,
 }
 
-/// The collection with its indexes and versions, and the mistakes in those that are left out.
+/// Expands the collection with its valid indexes and versions, and emits errors for the invalid ones.
 pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let arguments = Arguments::read(&input.attrs)?;
     let core = core_path(&arguments.core);
@@ -131,7 +131,7 @@ fn collection(
     })
 }
 
-/// Tells which views the collection has, if all are named by their types.
+/// Implements the marker traits that list the collection's views, if all are named by type.
 fn listed(
     input: &DeriveInput,
     arguments: &Arguments,

@@ -1,4 +1,4 @@
-//! Where the natural id of a collection comes from: a marked field, an expression, a closure or a function.
+//! Code generation for a collection's natural id: a marked field, an expression, a closure or a function.
 
 use proc_macro2::{Ident, Span, TokenStream, TokenTree};
 use quote::{ToTokens, quote, quote_spanned};
@@ -18,7 +18,7 @@ pub enum NaturalId<'a> {
 }
 
 impl<'a> NaturalId<'a> {
-    /// Finds the marked field, or judges the expression given as `natural_id = ..`.
+    /// Finds the marked field, or classifies the expression of `natural_id = ..`.
     pub fn find(input: &'a DeriveInput, expression: Option<&'a Expr>) -> Result<Option<Self>> {
         let marked = marked_field(input)?;
         match (marked, expression) {
@@ -37,7 +37,7 @@ impl<'a> NaturalId<'a> {
         }
     }
 
-    /// A mistake where the natural id is given.
+    /// Returns an error at the span of the natural id.
     pub fn mistake(&self, message: &str) -> Error {
         match self {
             Self::Field { mark, .. } => Error::new_spanned(mark, message),
@@ -80,7 +80,7 @@ impl<'a> NaturalId<'a> {
                 let ident = &input.ident;
                 let (generics, arguments, bounds) = input.generics.split_for_impl();
                 let receiver = receiver_of(expression);
-                // `self` exists in methods alone.
+                // `self` exists only in methods.
                 quote! {
                     trait __NaturalId: #core::schema::Collection {
                         fn __natural_id(&self) -> #id;
@@ -107,7 +107,7 @@ impl<'a> NaturalId<'a> {
                 ::core::option::Option::Some(::core::clone::Clone::clone(&#value.#member))
             },
             Self::Function(function) | Self::Expression(function) => {
-                // Telling the type first lets a closure go without one.
+                // The type annotation lets a closure omit its own.
                 let call = quote_spanned!(Span::mixed_site()=> natural_id);
                 quote! {
                     let #call: fn(&Self) -> ::core::option::Option<<Self as #core::schema::Collection>::PrimaryKey>
@@ -119,8 +119,7 @@ impl<'a> NaturalId<'a> {
     }
 }
 
-/// The `self` of a method that `expression` is the body of. What an expression in a macro's call names `self` is not what
-/// the macro itself names so.
+/// Returns a `self` token with the hygiene of the one in `expression`, which may come from a macro call.
 fn receiver_of(expression: &Expr) -> TokenStream {
     fn first_self(tokens: TokenStream) -> Option<Ident> {
         tokens.into_iter().find_map(|token| match token {

@@ -1,4 +1,4 @@
-//! The generated code for collections, and the input that is refused.
+//! Tests of `#[derive(Collection)]`: generated code and refused input.
 
 use super::expand;
 use crate::testing::{contains, expansion, mistakes};

@@ -1,6 +1,6 @@
-//! The previous versions of a collection's documents: `previous = [NoteV1, NoteV2]`, the oldest first.
+//! Code generation for a collection's previous versions: `previous = [NoteV1, NoteV2]`, oldest first.
 //!
-//! The present version is the number of these and one more, so `_` keeps the place of a type that is not needed any more.
+//! The current version is the length of this list plus one, so `_` is a placeholder for a retired type.
 
 use proc_macro2::{Ident, Literal, Span, TokenStream};
 use quote::{quote, quote_spanned};
@@ -11,14 +11,14 @@ use super::natural_id::NaturalId;
 use crate::arguments::{List, Once};
 
 pub struct Versions<'a> {
-    /// How many there were before the oldest one that has a type.
+    /// The number of leading `_` placeholders.
     forgotten: u16,
     /// The types of the others, in their order.
     types: Vec<&'a Type>,
 }
 
 impl<'a> Versions<'a> {
-    /// Judges the list, if there is one.
+    /// Validates the list, if there is one.
     pub fn find(previous: &'a List<Type>, serialization: &Once<TypePath>) -> Result<Option<Self>> {
         let Some(first) = previous.iter().next() else {
             return Ok(None);
@@ -67,7 +67,7 @@ impl<'a> Versions<'a> {
         }
     }
 
-    /// `SerializedCollection`, with the version before what `format` writes, and the conversions.
+    /// Implements `SerializedCollection` with a version prefix before `format`'s output, and the conversions.
     pub fn serialization(
         &self,
         input: &DeriveInput,
@@ -101,7 +101,7 @@ impl<'a> Versions<'a> {
         }
     }
 
-    /// What converts the previous versions. A conversion that is missing is told at the type that needs it.
+    /// Generates the conversion chain. A missing conversion is reported at the type that needs it.
     fn conversions(&self, input: &DeriveInput, core: &Path, format: &TypePath) -> TokenStream {
         let ident = &input.ident;
         let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();

@@ -1,4 +1,4 @@
-//! Encoding and decoding several fields as one key.
+//! Code generation for composite keys: encoding, decoding and describing fields.
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
@@ -8,7 +8,7 @@ use syn::{Member, Type};
 use super::Derived;
 use super::implementation::{decoded_type, encoded_type};
 
-/// What becomes of null bytes in fields that vary in length.
+/// The treatment of null bytes in variable-length fields.
 #[derive(Clone, Copy)]
 pub enum NullHandling {
     Escape,
@@ -22,7 +22,7 @@ impl Derived<'_> {
         quote!(#core::key::CompositeKeyError)
     }
 
-    /// Statements that encode what `fields` does with the `encoder`, and answer with the bytes.
+    /// Statements that run `fields` with an `encoder` in scope, and evaluate to the bytes.
     pub fn encode_composite(&self, fields: &TokenStream) -> TokenStream {
         let core = self.core;
         let new = match self.null_handling {
@@ -46,7 +46,7 @@ impl Derived<'_> {
         quote!(encoder.encode::<#ty, #ty>(#field)?;)
     }
 
-    /// Statements that decode `key`, an expression that uses the `decoder`, and leave nothing.
+    /// Statements that evaluate `key` with a `decoder` in scope, and reject trailing bytes.
     pub fn decode_composite(&self, key: &TokenStream) -> TokenStream {
         let core = self.core;
         let new = match self.null_handling {
@@ -68,7 +68,7 @@ impl Derived<'_> {
         quote!(decoder.decode::<#ty>()?)
     }
 
-    /// A statement that has the `visitor` see the type of a field.
+    /// A statement that reports a field's type to the `visitor`.
     pub fn describe_field(&self, ty: &Type) -> TokenStream {
         let core = self.core;
         quote!(<#ty as #core::key::KeyEncoding<#ty>>::describe(visitor);)
@@ -90,7 +90,7 @@ impl Derived<'_> {
         quote!(::std::vec![#(#fields),*])
     }
 
-    /// A statement that has the `visitor` see a field which holds nothing.
+    /// A statement that reports a unit field to the `visitor`.
     pub fn describe_unit(&self) -> TokenStream {
         let core = self.core;
         quote!(#core::key::KeyVisitor::visit_type(visitor, #core::key::KeyKind::Unit);)

@@ -1,4 +1,5 @@
-//! Keys that are enums. Discriminants are constants of the representation's type, named by the variant's position.
+//! `#[derive(Key)]` for enums. Discriminants are constants of the representation's type, named by the variant's
+//! position.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
@@ -56,7 +57,7 @@ fn discriminant(position: usize) -> Ident {
     format_ident!("__DISCRIMINANT_{position}")
 }
 
-/// The value that is written, or the one after the previous variant's.
+/// Each discriminant: the explicit value, or the previous one plus one.
 fn discriminants(data: &DataEnum, repr: &Type) -> TokenStream {
     let constants = data.variants.iter().enumerate().map(|(position, variant)| {
         let name = discriminant(position);
@@ -131,7 +132,7 @@ fn composite(key: &Derived, data: &DataEnum, repr: &Type) -> Implementation {
     });
     let discriminant = key.decode_field(repr);
     let unknown = unknown_discriminant(key);
-    // As many as are announced have to be visited: fields, and variants without any.
+    // The visits must match the announced count: one per field, and one per variant without fields.
     let descriptions: Vec<_> = data
         .variants
         .iter()

@@ -1,4 +1,4 @@
-//! The frame of the two implementations, and the lifetimes in them.
+//! The skeleton of the derived `Key` and `KeyEncoding` implementations, and their lifetimes.
 
 use proc_macro2::{Span, TokenStream};
 use quote::quote;
@@ -10,7 +10,7 @@ use super::Derived;
 /// The lifetime of the bytes that are decoded. It outlives every lifetime of the key, so that fields may borrow from them.
 const DECODED: &str = "'__key";
 
-/// What differs from shape to shape. The bodies see the `bytes` to decode, the `visitor`, and `self`.
+/// The parts that depend on the type's shape. The bodies have `bytes`, `visitor` and `self` in scope.
 pub struct Implementation {
     pub error: TokenStream,
     pub length: TokenStream,
@@ -66,7 +66,7 @@ impl Implementation {
             impl #decoding #core::key::Key<#decoded> for #ident #arguments #decoding_bounds {
                 const CAN_OWN_BYTES: ::core::primitive::bool = #can_own_bytes;
 
-                // Where an enum uses up the integers of its representation, no discriminant is unknown.
+                // If an enum uses every integer of its representation, no discriminant is unknown.
                 #[allow(unreachable_patterns)]
                 fn from_ord_bytes<'__ephemeral>(
                     bytes: #core::key::ByteSource<#decoded, '__ephemeral>,

@@ -1,4 +1,4 @@
-//! `#[derive(Key)]`: `Key` and `KeyEncoding`.
+//! `#[derive(Key)]`: order-preserving key encodings for structs and enums.
 //!
 //! | shape | encoding |
 //! |---|---|
@@ -82,7 +82,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     }
 }
 
-/// What all shapes of keys need to know.
+/// The context common to all shapes of keys.
 struct Derived<'a> {
     input: &'a DeriveInput,
     core: &'a Path,

@@ -1,4 +1,4 @@
-//! Keys that are structs.
+//! `#[derive(Key)]` for structs.
 
 use proc_macro2::TokenStream;
 use quote::quote;
@@ -38,7 +38,7 @@ fn unit(key: &Derived) -> Implementation {
     }
 }
 
-/// One field: as if it stood there without the struct.
+/// A struct with one field is encoded as that field.
 fn transparent(key: &Derived, member: &Member, field: &Field) -> Implementation {
     let (core, ty) = (key.core, &field.ty);
     let decoded = decoded_type(ty, &key.input.generics);

@@ -1,4 +1,4 @@
-//! What is emitted for each shape of key, and what is refused.
+//! Tests of `#[derive(Key)]`: generated code for each shape, and refused input.
 
 use super::expand;
 use crate::testing::{contains, expansion, mistakes};

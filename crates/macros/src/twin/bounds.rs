@@ -1,13 +1,13 @@
-//! Removing one bound from a list of bounds.
+//! Token-level removal of a trait bound, for the blocking code that `#[twin]` generates.
 
 use proc_macro2::{Delimiter, TokenTree};
 
 use super::{Tokens, is, next_is};
 
-/// Forgets the bound that stood between `out` and `source`, with the path that led to it and the `+` that joined it to its
-/// neighbours. If it was the only one, its `:` goes too, and in a where clause the whole `T: Bound,`.
+/// Removes the bound between `out` and `source`, with its path and one adjacent `+`. If it was the only bound, also
+/// removes the `:`, or the whole `T: Bound,` of a where clause.
 ///
-/// Answers false if there was no bound at this place.
+/// Returns false if there is no bound at this position.
 pub fn drop_bound(out: &mut Vec<TokenTree>, source: &mut Tokens) -> bool {
     while ends_with_path(out) {
         out.truncate(out.len() - 2);
@@ -47,8 +47,7 @@ fn drop_last_bound(out: &mut Vec<TokenTree>, source: &mut Tokens) {
     }
 }
 
-/// Where the predicate begins whose `:` is last in `out`; `None` if this is no where clause, but supertraits or a generic
-/// parameter.
+/// Returns the start of the where-predicate whose `:` ends `out`, or `None` for supertraits and generic parameters.
 fn predicate_start(out: &[TokenTree]) -> Option<usize> {
     let mut start = None;
     let mut angles = 0_usize;

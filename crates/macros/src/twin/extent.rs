@@ -1,4 +1,4 @@
-//! Where the thing ends that `#[only(..)]` stands before.
+//! The token scanner that finds the end of the item, statement or field after `#[only(..)]`.
 //!
 //! | it begins with | it ends with |
 //! |---|---|
@@ -7,7 +7,7 @@
 //! | `if`, `match`, `loop`, a block and the like | its braces, unless `else`, `.` or another operator continues it |
 //! | anything else: a field, a variant, an arm, an initialiser, an expression | `;`, `,` outside `<>`, the braces of an arm or of a macro call |
 //!
-//! The commas in `|a, b| ..` and in `a < b, c` are beyond counting; such an initialiser needs parentheses.
+//! The commas in `|a, b| ..` and in `a < b, c` are ambiguous, so such an initialiser needs parentheses.
 
 use proc_macro2::{Delimiter, Spacing, TokenStream, TokenTree};
 
@@ -21,7 +21,7 @@ enum Kind {
     Other,
 }
 
-/// Takes the attributes, and all up to and including what ends the thing after them.
+/// Consumes the attributes and the item after them, including its terminator.
 pub fn take_item(source: &mut Tokens) -> TokenStream {
     let mut item = take_prefix(source);
     let kind = kind(source);
@@ -46,7 +46,7 @@ pub fn take_item(source: &mut Tokens) -> TokenStream {
     item.into_iter().collect()
 }
 
-/// Attributes, visibility and a loop's label: they say nothing about what follows.
+/// Consumes attributes, visibility and a loop label, which do not determine the kind of item.
 fn take_prefix(source: &mut Tokens) -> Vec<TokenTree> {
     let mut prefix = Vec::new();
     while let Some(token) = source.peek() {

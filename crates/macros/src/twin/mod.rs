@@ -1,19 +1,19 @@
-//! `#[twin]`: the async text is the only text; the blocking twin is the same tokens after these rules.
+//! `#[twin]`: generates the blocking version of an async item, by rewriting its tokens with these rules.
 //!
-//! 1. `async` before `fn`, `.await`, `#[async_trait]` and the bound `'async_trait` go; a predicate that had no other bound
-//!    goes with it.
+//! 1. `async` before `fn`, `.await`, `#[async_trait]` and the bound `'async_trait` are removed, as is a predicate with
+//!    no other bound.
 //! 2. `AsyncName` becomes `Name`, `name_async` becomes `name`, in code and, word by word, in docs.
-//! 3. `#[only(async)]` and `#[only(blocking)]` keep an item, a statement, a field, a variant, a match arm or an initialiser
-//!    in one world; a doc line that starts with `@async` or `@blocking` likewise, and it is taken as written.
+//! 3. `#[only(async)]` and `#[only(blocking)]` restrict an item, statement, field, variant, match arm or initialiser to
+//!    one flavor. So do `@async` and `@blocking` at the start of a doc line, which is then not rewritten.
 //! 4. An `async` block or closure is refused: a `return` or `?` in it would mean something else in the twin.
-//! 5. Arguments: `methods` (a trait or impl that holds both worlds: each `fn name_async` gets a sibling `fn name`),
-//!    `strip(Send, Sync)` (the twin's header loses these bounds), `optional` (the async text needs the feature `async`).
-//!    `#[strip(Send)]` before a method does the same for its header.
-//! 6. Two equal texts are a mistake: the attribute is not needed there.
+//! 5. Arguments: `methods` (a trait or impl with both flavors: each `fn name_async` gets a sibling `fn name`),
+//!    `strip(Send, Sync)` (the blocking header loses these bounds), `optional` (the async item needs the feature
+//!    `async`). `#[strip(Send)]` before a method applies to its header.
+//! 6. It is an error if both versions are equal: the attribute is not needed.
 //!
-//! Every token keeps the span it was written with, so that errors in either world point at the one text. The rules see
-//! tokens and not syntax trees, hence they reach into macro calls such as `matches!(x.await, ..)`. After a mistake the async
-//! text is emitted beside the error, without a twin: then its imports do not count as unused.
+//! Every token keeps its span, so errors in either flavor point at the one source. The rules work on tokens, so they
+//! reach into macro calls such as `matches!(x.await, ..)`. On an error, the async item is still emitted, so that its
+//! imports do not count as unused.
 //!
 //! Order of attributes, from the top: `twin`, `async_trait`. Names in format strings are not renamed.
 

@@ -8,7 +8,7 @@ use syn::{Error, Result};
 pub struct Options {
     /// The item holds both worlds; its methods are paired.
     pub methods: bool,
-    /// Bounds which the blocking header does without.
+    /// Bounds to remove from the blocking header.
     pub strip: Vec<String>,
     /// The async text exists only with the feature `async` of the calling crate.
     optional: bool,
@@ -38,7 +38,7 @@ impl Options {
         Ok(options)
     }
 
-    /// The attribute that stands before each async text, if any.
+    /// Returns the `cfg` attribute of the async items, if any.
     pub fn gate(&self) -> Option<TokenStream> {
         self.optional.then(|| quote!(#[cfg(feature = "async")]))
     }

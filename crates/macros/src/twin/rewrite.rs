@@ -1,4 +1,4 @@
-//! One world's text: the token rules, recursively.
+//! The recursive token rewriter of `#[twin]`, which produces the async or the blocking flavor.
 
 use proc_macro2::{Group, Literal, Punct, TokenStream, TokenTree};
 use syn::{Error, Lit, Result};
@@ -6,7 +6,7 @@ use syn::{Error, Lit, Result};
 use super::words::{blocking_ident, doc_text};
 use super::{Tokens, World, bounds, extent, is, is_brackets, next_is, regroup};
 
-/// A text and what was wrong with it. The text is usable in any case.
+/// The rewritten tokens and any errors. The tokens are usable either way.
 #[derive(Clone)]
 pub struct Rewritten {
     pub text: TokenStream,
@@ -19,8 +19,8 @@ impl Rewritten {
     }
 }
 
-/// The text of `source` in `world`. The names in `strip` are bounds that the blocking header loses; what is in parentheses,
-/// brackets or braces is not the header.
+/// Rewrites `source` for `world`. `strip` names the bounds to remove from the blocking header, which excludes all
+/// delimited groups.
 pub fn rewrite(source: TokenStream, world: World, strip: &[String]) -> Rewritten {
     let mut rewriter = Rewriter {
         world,
@@ -38,13 +38,13 @@ struct Rewriter {
     mistakes: Option<Error>,
 }
 
-/// What becomes of an attribute.
+/// The action for an attribute.
 enum Verdict {
     Keep(Group),
     Drop,
-    /// It goes, and what it stands before as well.
+    /// Remove it and its item.
     DropItem,
-    /// It goes, and the blocking header of what it stands before loses these bounds.
+    /// Remove it, and these bounds from its item's blocking header.
     Strip(Vec<String>),
 }
 

@@ -1,4 +1,4 @@
-//! Each rule as text to text.
+//! Tests of each rewrite rule of `#[twin]`.
 
 use proc_macro2::TokenStream;
 

@@ -1,4 +1,4 @@
-//! Names and documentation lines of the blocking world, from those of the async world.
+//! The renaming rules of `#[twin]`: blocking identifiers and doc lines from async ones.
 
 use proc_macro2::Ident;
 
@@ -24,7 +24,7 @@ pub fn blocking_ident(ident: Ident) -> Ident {
     }
 }
 
-/// What a documentation attribute says in `world`: `None` if all of its lines belong to the other one.
+/// Rewrites a doc attribute for `world`. Returns `None` if all its lines belong to the other one.
 pub fn doc_text(text: &str, world: World) -> Option<String> {
     let lines: Vec<String> = text
         .split('\n')

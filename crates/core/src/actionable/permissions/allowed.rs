@@ -1,20 +1,20 @@
-//! The actions allowed on one resource: names, sorted, of which none is the beginning of another.
+//! The actions allowed on one resource: a sorted, prefix-free set of action names.
 //!
-//! Both invariants hold after [`AllowedActions::compile`]. They make a lookup a narrowing search: of the names that
-//! share the segments seen so far, either the first one ends here and is the only one, or all of them go on.
+//! Both invariants hold after [`AllowedActions::compile`]. A lookup narrows the candidates segment by segment: either
+//! the first candidate ends at this depth and is the only one, or all of them are longer.
 
 use std::ops::ControlFlow;
 
 use crate::actionable::{Action, ActionName, ActionNameList};
 
-/// A set of action names that covers whatever begins with one of them.
+/// A set of action names. It covers every action that has one of them as a prefix.
 #[derive(Default)]
 pub(super) struct AllowedActions {
     names: Vec<ActionName>,
 }
 
 impl AllowedActions {
-    /// Adds what `list` allows. [`compile`](Self::compile) is due afterwards.
+    /// Adds the actions of `list`. Call [`compile`](Self::compile) afterwards.
     pub fn extend(&mut self, list: ActionNameList) {
         match list {
             ActionNameList::List(names) => self.names.extend(names),
@@ -22,7 +22,7 @@ impl AllowedActions {
         }
     }
 
-    /// Brings about the invariants.
+    /// Restores the invariants.
     pub fn compile(&mut self) {
         self.names.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         // The names that a name covers follow it directly.
@@ -30,7 +30,7 @@ impl AllowedActions {
             .dedup_by(|later, kept| later.0.starts_with(&kept.0));
     }
 
-    /// Returns whether a name in the set is the beginning of `action`'s.
+    /// Returns whether a name in the set is a prefix of `action`'s name.
     pub fn allows(&self, action: &impl Action) -> bool {
         let mut candidates = &self.names[..];
         let mut depth = 0;
@@ -73,7 +73,7 @@ impl AllowedActions {
     }
 }
 
-/// Returns whether the candidates have come down to one name of `depth` segments.
+/// Returns whether the only candidate is a name of `depth` segments.
 fn ends_at(candidates: &[ActionName], depth: usize) -> bool {
     candidates.first().is_some_and(|name| name.0.len() == depth)
 }

@@ -1,7 +1,7 @@
-//! Many statements, compiled so that a check is a short walk without an allocation.
+//! `Permissions`: statements compiled into a trie, for allocation-free checks on every request.
 //!
-//! Who calls this: sessions, on every request. What must stay true: statements are additive, so an action is
-//! allowed exactly if at least one statement allows it, in whatever order they came.
+//! Invariant: statements are additive. An action is allowed exactly if at least one statement allows it, regardless of
+//! their order.
 
 mod allowed;
 #[cfg(test)]
@@ -17,13 +17,13 @@ use serde::{Deserialize, Serialize};
 use self::tree::Tree;
 use super::{Action, Configuration, Identifier, PermissionDenied, ResourceName, Statement};
 
-/// What a session may do: any number of [`Statement`]s. The default allows nothing.
+/// The permissions of a session: any number of [`Statement`]s. The default allows nothing.
 ///
 /// An action on a resource is allowed if at least one statement
 ///
 /// - names the resource itself or something above it, where [`Identifier::Any`] in the statement stands for any one
 ///   segment, so that [`ResourceName::any()`] covers every resource whose name is not empty; and
-/// - allows all actions, or an action whose name is the beginning of the name of the action in question.
+/// - allows all actions, or an action whose name is a prefix of this action's name.
 ///
 /// Cloning is cheap. A check allocates nothing unless it denies, and takes time in proportion to the depth of
 /// the names, not to the number of statements, as long as few of the statements use [`Identifier::Any`].
@@ -39,7 +39,7 @@ impl Permissions {
         Self::from(Statement::allow_all_for_any_resource())
     }
 
-    /// Returns permissions that allow whatever at least one of `permissions` allows.
+    /// Returns the union of `permissions`.
     ///
     /// If several of them configure the same key for the same resource, the last one is kept.
     #[must_use]
@@ -101,8 +101,8 @@ impl Permissions {
 
     /// Returns the value that statements attach to the resource under `key`.
     ///
-    /// Of several, the one for the more specific resource is taken: from the left, a segment that is named goes
-    /// before [`Identifier::Any`], and a longer name before a shorter one. For the same resource the last counts.
+    /// The most specific resource wins: from the left, a named segment beats [`Identifier::Any`], and a longer name
+    /// beats a shorter one. For the same resource, the last value wins.
     pub fn get<'a, R: AsRef<[Identifier<'a>]>>(
         &self,
         resource_name: R,
@@ -119,7 +119,7 @@ impl Permissions {
     }
 }
 
-/// Equal if they say the same of the same resources, in whatever order.
+/// Compares the compiled statements per resource, ignoring their order.
 impl PartialEq for Permissions {
     fn eq(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.tree, &other.tree) || self.tree.by_resource() == other.tree.by_resource()
@@ -135,7 +135,7 @@ impl Hash for Permissions {
             statement.resources.hash(&mut hasher);
             hasher.finish()
         };
-        // A sum, as they have no order.
+        // A sum is independent of the order.
         let hashes = self.tree.statements().map(hash);
         hashes.fold(0, u64::wrapping_add).hash(state);
     }

@@ -1,4 +1,4 @@
-//! Each rule of matching by itself, then random statements against an evaluator that reads them one by one.
+//! Tests of permission matching: each rule alone, then random statements against a naive evaluator.
 
 use proptest::collection::{hash_map, vec};
 use proptest::option;

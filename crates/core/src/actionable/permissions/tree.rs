@@ -1,12 +1,12 @@
-//! Statements by resource: a tree whose edges are the segments of resource names.
+//! The trie of permission statements, whose edges are the segments of resource names.
 //!
 //! 1. Node 0 is the root, the resource without a name.
 //! 2. Every other node is either `any` of its parent or one of its `named` children, under the bytes of its
 //!    identifier.
 //! 3. A node's parent has a lower index than the node.
 //!
-//! Nodes lie in one vector and point by index, and the walks keep no stack: names from elsewhere may be
-//! thousands of segments deep without harm.
+//! Nodes live in one vector and link by index, and traversals use no stack, so untrusted names may be thousands of
+//! segments deep.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -15,7 +15,7 @@ use crate::actionable::{Action, Configuration, Identifier, ResourceName, Stateme
 
 const ROOT: usize = 0;
 
-/// What statements say, by resource.
+/// Allowed actions and configured values, by resource.
 pub(super) struct Tree {
     nodes: Vec<Node>,
 }
@@ -97,14 +97,14 @@ impl Tree {
             })
     }
 
-    /// Returns these statements by their resources, of which each has one.
+    /// Returns one statement per resource.
     pub fn by_resource(&self) -> HashMap<ResourceName<'static>, Statement> {
         let statements = self.statements();
         let by_resource = statements.map(|statement| (statement.resources[0].clone(), statement));
         by_resource.collect()
     }
 
-    /// Adds what `statements` say. [`compile`](Self::compile) is due afterwards.
+    /// Adds `statements`. Call [`compile`](Self::compile) afterwards.
     pub fn extend(&mut self, statements: impl IntoIterator<Item = Statement>) {
         for statement in statements {
             for resource in &statement.resources {
@@ -127,9 +127,9 @@ impl Tree {
         }
     }
 
-    /// Returns the first answer that `judge` gives about a node which covers `resource`.
+    /// Returns the first `Some` that `judge` returns for a node that covers `resource`.
     ///
-    /// The most specific node is judged first: a named child goes before `any`, and every node after its children.
+    /// The most specific node comes first: a named child before `any`, and every node after its children.
     fn find<'tree, T>(
         &'tree self,
         resource: &[Identifier<'_>],
@@ -142,7 +142,7 @@ impl Tree {
                 at = child;
                 depth += 1;
             }
-            // Back up to the nearest node of which only the named child was visited, and go on with `any`.
+            // Backtrack to the nearest node whose `any` child is unvisited.
             loop {
                 if let Some(answer) = judge(&self.nodes[at]) {
                     return Some(answer);
@@ -172,7 +172,7 @@ impl Tree {
         named.copied().or(node.any)
     }
 
-    /// Returns the node for the resource of a statement, making it if need be.
+    /// Returns the node for a statement's resource, and creates it if needed.
     fn node_for(&mut self, resource: &ResourceName<'static>) -> usize {
         let mut at = ROOT;
         for identifier in resource.as_ref() {

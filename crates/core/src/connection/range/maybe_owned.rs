@@ -1,5 +1,5 @@
-//! `MaybeOwned`: a key that is owned, or borrowed in its borrowed form (`String` or `&str`).
-//! Unlike `Cow` it works for types which do not say by `ToOwned` how the two belong together.
+//! `MaybeOwned`: a key in owned or borrowed form, such as `String` or `&str`. Unlike `Cow`, it does not require
+//! `ToOwned`.
 
 use std::borrow::{Borrow, Cow};
 use std::cmp::Ordering;
@@ -113,7 +113,7 @@ where
     fn next_value(&self) -> Result<Self, NextValueError> {
         let next = match self {
             Self::Owned(value) => value.next_value(),
-            // Only the owned form knows what is next, and this is the one way to it.
+            // Only the owned form has a next value, and only encoding and decoding converts to it.
             Self::Borrowed(value) => value
                 .as_ord_bytes()
                 .and_then(|bytes| TOwned::from_ord_bytes(ByteSource::Ephemeral(&bytes)))

@@ -1,8 +1,6 @@
-//! `RangeRef`: a range whose bounds are owned or borrowed, with its conversions from the ranges of
-//! the language.
+//! `RangeRef`: a key range with owned or borrowed bounds, and its conversions from Rust's ranges.
 //!
-//! Which conversions exist, and from owned or borrowed values, decides what callers may leave for
-//! the compiler to infer; see `tests/key_ranges.rs`.
+//! The set of conversions determines which calls the compiler can infer; see `tests/key_ranges.rs`.
 
 use std::borrow::Borrow;
 use std::ops;
@@ -20,9 +18,9 @@ where
     TBorrowed: PartialEq + ?Sized,
     TOwned: Borrow<TBorrowed> + PartialEq<TBorrowed>,
 {
-    /// Where the range starts.
+    /// The lower bound.
     pub start: BoundRef<'a, TOwned, TBorrowed>,
-    /// Where the range ends.
+    /// The upper bound.
     pub end: BoundRef<'a, TOwned, TBorrowed>,
 }
 
@@ -36,9 +34,9 @@ where
 {
     /// The range has no end on this side.
     Unbounded,
-    /// The range ends at this value, which belongs to it.
+    /// An inclusive bound.
     Included(MaybeOwned<'a, TOwned, TBorrowed>),
-    /// The range ends at this value, which does not belong to it.
+    /// An exclusive bound.
     Excluded(MaybeOwned<'a, TOwned, TBorrowed>),
 }
 
@@ -63,7 +61,7 @@ where
         }
     }
 
-    /// Returns a range of what `map` returns for each value.
+    /// Applies a fallible `map` to both bounds.
     ///
     /// # Errors
     ///
@@ -118,7 +116,7 @@ where
         }
     }
 
-    /// Returns a bound at what `map` returns for the value.
+    /// Applies a fallible `map` to the value.
     ///
     /// # Errors
     ///
@@ -272,8 +270,7 @@ impl_from_borrowed_range! {
     ops::RangeInclusive<&'a TBorrowed>,
 }
 
-// By value it is the borrowed form that exists: with both, neither could be inferred, as a `&T`
-// may be an owned value too.
+// Only the borrowed form converts by value. With both, inference would fail, since a `&T` may also be an owned value.
 impl<'a, TOwned, TBorrowed> From<ops::RangeToInclusive<&'a TBorrowed>>
     for RangeRef<'a, TOwned, TBorrowed>
 where
@@ -285,7 +282,7 @@ where
     }
 }
 
-/// Text is borrowed as `str`, which no range of owned keys could be taken for.
+/// Implements ranges of `&str`, which cannot be confused with ranges of owned keys.
 macro_rules! impl_from_text_range {
     ($($range:ty),+ $(,)?) => {$(
         impl<'a> From<$range> for RangeRef<'a, String, str> {

@@ -1,4 +1,4 @@
-//! Streams that leave out some of their items.
+//! Client-side filtering of a stream, which keeps its page token available.
 
 use std::fmt::{self, Debug};
 #[cfg(feature = "async")]
@@ -9,7 +9,7 @@ use super::AsyncStream;
 use super::Stream;
 use crate::Error;
 
-/// A stream that leaves out items, from [`Stream::filter`] or [`AsyncStream::filter`].
+/// A filtered stream, from [`Stream::filter`] or [`AsyncStream::filter`].
 #[must_use]
 pub struct Filtered<S, F> {
     stream: S,
@@ -22,13 +22,13 @@ impl<S, F> Filtered<S, F> {
     }
 }
 
-/// Whether `item` is not left out. Errors never are.
+/// Returns whether `item` passes the filter. Errors always do.
 fn passes<T>(item: &Result<T, Error>, filter: &mut impl FnMut(&T) -> bool) -> bool {
     item.as_ref().map_or(true, filter)
 }
 
 impl<T, F> Filtered<Stream<T>, F> {
-    /// Returns the text by which `after` goes on behind the last item that was looked at. See [`Stream::token`].
+    /// Returns the page token of the last item examined. See [`Stream::token`].
     #[must_use]
     pub fn token(&self) -> String {
         self.stream.token()
@@ -45,7 +45,7 @@ impl<T, F: FnMut(&T) -> bool> Iterator for Filtered<Stream<T>, F> {
 
 #[cfg(feature = "async")]
 impl<T, F> Filtered<AsyncStream<T>, F> {
-    /// Returns the text by which `after` goes on behind the last item that was looked at. See [`AsyncStream::token`].
+    /// Returns the page token of the last item examined. See [`AsyncStream::token`].
     #[must_use]
     pub fn token(&self) -> String {
         self.stream.token()
@@ -54,7 +54,7 @@ impl<T, F> Filtered<AsyncStream<T>, F> {
 
 #[cfg(feature = "async")]
 impl<T, F: FnMut(&T) -> bool> Filtered<AsyncStream<T>, F> {
-    /// Returns the next item that is not left out. Nothing is lost when the future is dropped.
+    /// Returns the next item that passes the filter. This method is cancel safe.
     pub async fn next(&mut self) -> Option<Result<T, Error>> {
         loop {
             let item = self.stream.next().await?;
@@ -65,7 +65,7 @@ impl<T, F: FnMut(&T) -> bool> Filtered<AsyncStream<T>, F> {
     }
 }
 
-/// What `filter` holds is never pinned.
+/// The filter is never pinned.
 impl<S, F> Unpin for Filtered<S, F> {}
 
 #[cfg(feature = "async")]

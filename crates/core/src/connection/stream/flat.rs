@@ -1,22 +1,22 @@
-//! The documents of a page in one buffer, which spares an embedded stream an allocation for each.
+//! A page of documents in one buffer, which saves an embedded stream one allocation per document.
 
 use std::collections::VecDeque;
 
 use crate::document::Header;
 
-/// Documents in the order in which they are taken.
+/// A queue of documents that share one buffer.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct FlatDocuments {
-    /// Each with the end of its contents.
+    /// Each header, with the end offset of its contents.
     headers: VecDeque<(Header, usize)>,
     contents: Vec<u8>,
-    /// Where the contents of the next one begin.
+    /// The start offset of the next document's contents.
     start: usize,
 }
 
 impl FlatDocuments {
-    /// Returns an empty one with room for so many bytes of contents.
+    /// Returns an empty queue with capacity for `bytes` of contents.
     pub fn with_capacity(bytes: usize) -> Self {
         Self {
             headers: VecDeque::with_capacity(bytes / 256),
@@ -29,7 +29,7 @@ impl FlatDocuments {
     ///
     /// # Errors
     ///
-    /// That of `append`. Nothing is added then.
+    /// The error of `append`. Nothing is added then.
     #[inline]
     pub fn push<E>(
         &mut self,

@@ -1,5 +1,5 @@
-//! From pages to what programs take: documents, mappings, or both. Each item is decoded when its turn comes, so that an
-//! unreadable one is an error of its own and the next ones follow it. So is a damaged one.
+//! The cursor over the items of a stream's pages. Items are decoded lazily, so an unreadable or damaged one is a single
+//! error, and the stream continues.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -14,20 +14,20 @@ use crate::schema::view::map::{
 };
 use crate::schema::{SerializedCollection, SerializedView};
 
-/// Takes the next item out of a page, with its place.
+/// Removes and decodes the next item of a page.
 pub(crate) type Take<T> = fn(&mut Rest) -> Taken<T>;
 
-/// An item and its place, or nothing at the end of the page.
+/// An item and its position, or `None` at the end of the page.
 type Taken<T> = Option<(Token, Result<T, Error>)>;
 
-/// What is left of a page.
+/// The unread part of a page.
 #[derive(Debug, Default)]
 pub(crate) struct Rest {
     mappings: VecDeque<Serialized>,
     documents: VecDeque<OwnedDocument>,
     flat: FlatDocuments,
     damaged: VecDeque<DamagedDocument>,
-    /// How many documents of the page were taken.
+    /// The number of documents consumed.
     taken: usize,
 }
 
@@ -59,7 +59,7 @@ impl Rest {
             .map(|damaged| (Token::Document(damaged.id), Err(damaged.error)))
     }
 
-    /// Takes the next mapping whose document is there, and returns the number of that, or the error if it is damaged.
+    /// Takes the next mapping whose document exists, with the document's index, or its error if it is damaged.
     fn mapping_with_document(&mut self) -> Option<(Serialized, Result<usize, Error>)> {
         loop {
             let mapping = self.mappings.pop_front()?;
@@ -75,11 +75,11 @@ impl Rest {
     }
 }
 
-/// The items of one page after the other.
+/// The items of consecutive pages.
 pub(super) struct Items<T> {
     rest: Rest,
     take: Take<T>,
-    /// Where the program goes on, unless it has taken something.
+    /// The initial token, valid until the first item is consumed.
     begin: String,
     last: Option<Token>,
     source: Source,
@@ -87,7 +87,7 @@ pub(super) struct Items<T> {
 }
 
 impl<T> Items<T> {
-    /// `after` is the position that the token `begin` stands for, if it is of a view.
+    /// For a view, `after` is the decoded position of the token `begin`.
     pub fn new(
         take: Take<T>,
         begin: String,

@@ -1,7 +1,7 @@
-//! Streams: the documents of a list or the mappings of a query one by one, with one page of them in memory.
+//! Result streams: the documents of a list or the mappings of a query, with one page in memory.
 //!
-//! A [`Selection`] says what is read, as data; a connection answers with [`AsyncPages`]; [`items`] makes documents and
-//! mappings of a page, and [`token`] says where a program goes on. What is here joins them.
+//! A [`Selection`] describes the read, a connection returns [`Pages`], [`items`] iterates over them, and [`token`]
+//! encodes the position to resume from.
 
 mod filtered;
 mod flat;
@@ -35,7 +35,7 @@ use crate::Error;
 use crate::connection::AsyncLowLevelConnection;
 use crate::connection::LowLevelConnection;
 
-/// The items of a list or a query, one after the other, from the state of the moment when it began.
+/// The items of a list or a query, read from one MVCC snapshot.
 ///
 /// @blocking It is an iterator. `stream` of [`SerializedCollection::all`](crate::schema::SerializedCollection::all) and
 /// @blocking `list`, and of [`Connection::view`](crate::connection::Connection::view), returns one.
@@ -43,14 +43,14 @@ use crate::connection::LowLevelConnection;
 /// @async method. `stream` of [`SerializedCollection::all_async`](crate::schema::SerializedCollection::all_async) and
 /// @async `list_async`, and of [`AsyncConnection::view`](crate::connection::AsyncConnection::view), returns one.
 ///
-/// Some 64 KiB of documents are in memory at a time, or one that is longer, and over a network some 256 KiB beside them.
-/// The stream borrows nothing: it can be returned, stored, or handed to another task.
+/// About 64 KiB of documents, or one larger document, are in memory at a time; a network connection buffers about 256
+/// KiB more. The stream borrows nothing: it can be returned, stored, or moved to another task.
 ///
-/// - **What is written meanwhile does not show**, however long it takes. The space of what is overwritten or deleted meanwhile cannot be used
-///   again before the stream has ended or is dropped, on a server neither.
-/// - **A document that cannot be read is one error**, which names it. The stream goes on behind it if it is asked to.
-/// - **After any other error it has ended**, such as that of a lost connection: another connection cannot go on in the state of that moment.
-///   The program can go on in a newer one, behind the last item, by its [`token`](Self::token).
+/// - **Concurrent writes are invisible.** The space of documents overwritten or deleted meanwhile cannot be reused
+///   until the stream ends or is dropped, also on a server.
+/// - **An unreadable document is one error**, which names it. The stream can continue after it.
+/// - **Any other error ends the stream**, such as a lost connection, since the snapshot is gone. Use the
+///   [`token`](Self::token) to resume after the last item in a newer snapshot.
 ///
 /// @blocking ```
 /// @blocking # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -114,17 +114,17 @@ use crate::connection::LowLevelConnection;
 #[twin(optional)]
 pub struct AsyncStream<T> {
     items: Items<T>,
-    /// Nothing after the last page.
+    /// `None` after the last page.
     #[only(async)]
     reading: Option<polling::Reading>,
-    /// Nothing after the last page.
+    /// `None` after the last page.
     #[only(blocking)]
     pages: Option<Box<dyn Pages>>,
 }
 
 #[twin(optional)]
 impl<T> AsyncStream<T> {
-    /// Begins, and waits for the first page. `token` is where the selection begins.
+    /// Opens the stream, and waits for the first page. The selection starts after `token`.
     pub(crate) async fn begin<C: AsyncLowLevelConnection>(
         connection: &C,
         selection: Selection,
@@ -150,18 +150,18 @@ impl<T> AsyncStream<T> {
         })
     }
 
-    /// Returns the text by which `after` of a list or a query goes on behind the last item that was taken. It has letters,
-    /// digits and dots alone, so that it fits into an address.
+    /// Returns the page token of the last item consumed, for `after` of a list or a query. It contains only letters,
+    /// digits and dots, so it is safe in a URL.
     ///
-    /// If nothing was taken, it is the one that the stream has begun with, or an empty one, which is the beginning. It tells the id of a document, and the key
-    /// of a mapping, to those who can read it, and shows them no more than the list or query that it is given to.
+    /// Before the first item, it is the token that the stream started with, which may be empty. A token reveals a
+    /// document id and a mapping's key. It grants no access beyond the list or query that it is passed to.
     #[must_use]
     pub fn token(&self) -> String {
         self.items.token()
     }
 
-    /// Leaves out items for which `filter` returns false. They are read all the same: where a view can select them, its
-    /// keys are the better way. Errors are not left out.
+    /// Skips the items for which `filter` returns false, but never errors. Skipped items are still read, so prefer a
+    /// view's keys where possible.
     pub const fn filter<F: FnMut(&T) -> bool>(self, filter: F) -> Filtered<Self, F> {
         Filtered::new(self, filter)
     }

@@ -1,4 +1,4 @@
-//! Documents and mappings in pages: what a connection hands to the streams of a program.
+//! Paged reads: the selection that a stream requests, and the pages that a connection returns.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -17,7 +17,7 @@ use crate::document::{DocumentId, Header, OwnedDocument};
 use crate::schema::CollectionName;
 use crate::schema::view::map::{MappedSerializedDocuments, Serialized};
 
-/// What is read in pages, as data.
+/// The target of a paged read.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Selection {
     /// Documents of a collection.
@@ -35,7 +35,7 @@ pub enum Selection {
     },
     /// Mappings of a view.
     Mappings {
-        /// Which ones.
+        /// The query.
         query: ViewQuery,
         /// Whether their documents come with them.
         with_documents: bool,
@@ -81,14 +81,14 @@ impl Selection {
     }
 }
 
-/// Some of the documents or mappings that were selected.
+/// A batch of the selected documents or mappings.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Page {
-    /// The mappings, if a view was asked.
+    /// The mappings, if a view was queried.
     pub mappings: Vec<Serialized>,
-    /// The documents in the order that was asked for; or those of the mappings, each once, by ascending id.
+    /// The documents in the requested order; for a view, those of the mappings, each once, by ascending id.
     pub documents: Vec<OwnedDocument>,
-    /// Those that are damaged, in the same order.
+    /// The damaged documents, in the same order.
     pub damaged: Vec<DamagedDocument>,
     /// The [epoch](crate::connection::TransactionsAfter::epoch) of the database, or 0 if the connection does not know it.
     pub epoch: u64,
@@ -107,9 +107,9 @@ pub struct Page {
 pub struct DamagedDocument {
     /// Its id.
     pub id: DocumentId,
-    /// How many of the documents of its page come before it.
+    /// The number of documents that precede it in its page.
     pub after: usize,
-    /// What a program gets in its place.
+    /// The error that the stream yields for it.
     pub error: Error,
 }
 
@@ -176,11 +176,11 @@ impl TryFrom<Page> for MappedSerializedDocuments {
     }
 }
 
-/// What was selected, page by page, from the state of one moment. Dropping it ends the reading.
+/// A cursor over the pages of one snapshot. Dropping it releases the snapshot.
 #[twin(optional)]
 #[async_trait]
 pub trait AsyncPages: Send {
-    /// Returns the next page, or nothing after the last one. After an error there are no more.
+    /// Returns the next page, or `None` after the last one. No page follows an error.
     ///
     /// # Errors
     ///

@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 use super::{AsyncPages, AsyncStream, Page};
 use crate::Error;
 
-/// What reads the next page. It stays with the stream when a call of `next` is given up, so nothing is lost then.
+/// The future of the next page. The stream owns it, which makes `next` cancel safe.
 pub(super) type Reading =
     Pin<Box<dyn Future<Output = Result<Option<(Page, Box<dyn AsyncPages>)>, Error>> + Send>>;
 
@@ -19,7 +19,7 @@ pub(super) fn read(mut pages: Box<dyn AsyncPages>) -> Reading {
 }
 
 impl<T> AsyncStream<T> {
-    /// Returns the next item, or nothing after the last one. Nothing is lost when the future is dropped.
+    /// Returns the next item, or `None` after the last one. This method is cancel safe.
     pub async fn next(&mut self) -> Option<Result<T, Error>> {
         poll_fn(|context| self.poll_item(context)).await
     }

@@ -15,19 +15,20 @@ use crate::document::DocumentId;
 use crate::hex;
 use crate::schema::view::map::Serialized;
 
-/// The place of a mapping in its view.
+/// The position of a mapping in its view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
     /// The encoded key.
     pub key: Bytes,
     /// The document that emitted it.
     pub id: DocumentId,
-    /// How many of the mappings that the document emitted under the key are passed: 1, unless it emitted the key several times.
+    /// The number of consumed mappings with this key and document: 1, unless the document emitted the key several
+    /// times.
     pub taken: u32,
 }
 
 impl Position {
-    /// Counts the mappings that `previous` has passed, if it is of the same key and document.
+    /// Adds the count of `previous`, if it has the same key and document.
     pub fn count_after(&mut self, previous: &Self) {
         if self.id == previous.id && self.key == previous.key {
             self.taken = self.taken.saturating_add(previous.taken);
@@ -53,7 +54,7 @@ impl Position {
     }
 }
 
-/// The item that a program has taken last.
+/// The position of the last item consumed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Token {
     Document(DocumentId),
@@ -76,7 +77,7 @@ impl Display for Token {
     }
 }
 
-/// What tells the tokens of a collection or view from others: a hash of the name.
+/// A hash of the name of the collection or view that a token belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Source([u8; 4]);
 
@@ -91,7 +92,7 @@ impl Source {
         format!("{token}.{epoch:x}.{:08x}", u32::from_be_bytes(self.0))
     }
 
-    /// Returns the token without what tells it from others, if it is one of this source.
+    /// Returns the position part of the token, if it belongs to this source.
     fn strip(self, token: &str) -> Option<&str> {
         let (token, source) = token.rsplit_once('.')?;
         let (token, _epoch) = token.rsplit_once('.')?;
@@ -99,7 +100,7 @@ impl Source {
     }
 }
 
-/// Leaves out the documents up to the token's.
+/// Narrows the range to the ids after the token.
 pub(crate) fn ids_after(
     token: &str,
     source: Source,
@@ -216,7 +217,7 @@ mod tests {
         assert!(position(&of_notes(&format!("m{too_long}..1")), source()).is_err());
     }
 
-    /// Otherwise, a program that is given a list of a few documents could make it one of others.
+    /// Otherwise a forged token could reach documents outside of the range.
     #[test]
     fn a_token_from_elsewhere_does_not_widen_a_range() {
         let range = || Range::default().start_at(id(b"c")).before(id(b"f"));

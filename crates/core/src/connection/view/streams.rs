@@ -1,4 +1,4 @@
-//! The mappings of a view one by one, and queries that begin behind one of them.
+//! Streaming and paging of view queries.
 
 use std::borrow::Borrow;
 
@@ -21,7 +21,7 @@ use crate::schema::view::map::{
 };
 use crate::schema::{SerializedCollection, SerializedView};
 
-/// Streams, and going on behind their last item.
+/// Streaming and paging.
 #[twin(optional)]
 impl<Cn, V, Key> AsyncView<'_, Cn, V, Key>
 where
@@ -30,36 +30,35 @@ where
     Key: KeyEncoding<V::Key> + PartialEq + ?Sized,
     Cn: AsyncLowLevelConnection,
 {
-    /// Begins behind the mapping where an earlier query of the same order has ended, by the
-    /// @async [token](AsyncStream::token) of that.
-    /// @blocking [token](Stream::token) of that.
-    /// An empty one is the beginning. Among the documents of one key, their ids are the order.
+    /// Resumes after the last mapping of an earlier query in the same order, given its
+    /// @async [token](AsyncStream::token).
+    /// @blocking [token](Stream::token).
+    /// An empty token means the beginning. Mappings with equal keys are ordered by document id.
     pub fn after(mut self, token: &str) -> Self {
         token.clone_into(&mut self.after);
         self
     }
 
-    /// Returns the mappings one by one, however many there are, in the state of this moment.
+    /// Streams the mappings from one snapshot, in bounded memory.
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query).
+    /// The errors of [`query`](Self::query).
     pub async fn stream(self) -> Result<AsyncStream<ViewMapping<V>>, Error> {
         self.stream_of(false, stream::mapping::<V>).await
     }
 
-    /// Returns the mappings one by one, each with its document, both of the same moment, as
-    /// [`query_with_docs`](Self::query_with_docs) does.
+    /// Streams the mappings with their documents, from one snapshot, like [`query_with_docs`](Self::query_with_docs).
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query).
+    /// The errors of [`query`](Self::query).
     pub async fn stream_with_docs(self) -> Result<AsyncStream<MappingWithDocument<V>>, Error> {
         self.stream_of(true, stream::mapping_with_document::<V>)
             .await
     }
 
-    /// Returns the mappings one by one, each with its deserialized document, both of the same moment.
+    /// Streams the mappings with their deserialized documents, from one snapshot.
     /// @blocking
     /// @blocking ```
     /// @blocking # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -92,7 +91,7 @@ where
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query).
+    /// The errors of [`query`](Self::query).
     pub async fn stream_with_collection_docs(
         self,
     ) -> Result<AsyncStream<MappingWithCollectionDocument<V>>, Error>
@@ -134,7 +133,7 @@ where
         })
     }
 
-    /// Returns the query for an operation without pages, after checking that its token is of this database.
+    /// Returns the query for an unpaged operation, and checks the token's epoch.
     pub(super) async fn checked_query(&self) -> Result<ViewQuery, Error> {
         let query = self.to_query()?;
         if query.after.is_some() {

@@ -1,4 +1,4 @@
-//! Reads composite keys, field by field.
+//! The decoder of composite keys.
 
 use std::io::{self, ErrorKind};
 use std::ops::Range;
@@ -69,7 +69,7 @@ where
         T::from_ord_bytes(field).map_err(CompositeKeyError::new)
     }
 
-    /// Takes the bytes of the next field, which has `length` bytes if all of its type have as many.
+    /// Consumes the next field. `length` is the fixed length of its type, if any.
     pub(in crate::key) fn field(
         &mut self,
         length: Option<usize>,
@@ -82,7 +82,7 @@ where
             .decode_nulls_if_needed(self.slice(escaped))
     }
 
-    /// How many bytes were taken.
+    /// Returns the number of bytes consumed.
     pub(in crate::key) const fn taken(&self) -> usize {
         self.offset
     }

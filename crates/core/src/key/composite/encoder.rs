@@ -1,4 +1,4 @@
-//! Writes composite keys, field by field, into one buffer.
+//! The encoder of composite keys.
 
 use std::borrow::Cow;
 
@@ -87,11 +87,11 @@ where
         value: &T,
     ) -> Result<(), CompositeKeyError> {
         let field = value.as_ord_bytes().map_err(CompositeKeyError::new)?;
-        // The length of the key type counts, since it is what decoding knows.
+        // Use the key type's length, since the decoder knows only that.
         self.append(field, <K as KeyEncoding<K>>::LENGTH)
     }
 
-    /// Appends the bytes of a field, which has `length` bytes if all of its type have as many.
+    /// Appends an encoded field. `length` is the fixed length of its type, if any.
     pub(in crate::key) fn append(
         &mut self,
         field: Cow<'_, [u8]>,

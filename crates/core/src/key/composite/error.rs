@@ -1,4 +1,4 @@
-//! What can go wrong with a composite key, with the error of the field as its source.
+//! The errors of encoding and decoding composite keys.
 
 use std::io;
 use std::num::TryFromIntError;

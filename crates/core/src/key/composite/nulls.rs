@@ -1,6 +1,5 @@
-//! What happens to null bytes in fields of variable length. A null byte ends such a field, so one
-//! inside it must be written differently, and reading must turn it back. See the
-//! [table](super) for the bytes.
+//! Escaping of null bytes in the variable-length fields of composite keys, which a null byte terminates. See the
+//! [table](super).
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind};
@@ -8,14 +7,14 @@ use std::io::{self, ErrorKind};
 use super::{CompositeKeyError, CompositeKeyFieldContainsNullByte};
 use crate::key::ByteSource;
 
-/// Stands before an escaped byte.
+/// The prefix of an escaped byte.
 const ESCAPE: u8 = 1;
-/// The largest byte that needs to be escaped: itself and the null byte do.
+/// The largest byte that needs an escape.
 const LAST_ESCAPED: u8 = ESCAPE;
 
 /// A rule for null bytes in the variable-length fields of a composite key.
 pub trait CompositeKeyNullHandler {
-    /// Makes the bytes of a field ready for being ended by a null byte.
+    /// Escapes a field, so that a null byte can terminate it.
     ///
     /// # Errors
     ///
@@ -32,7 +31,7 @@ pub trait CompositeKeyNullHandler {
         encoded: ByteSource<'b, 'e>,
     ) -> Result<ByteSource<'b, 'e>, CompositeKeyError>;
 
-    /// Appends to `key` what [`handle_nulls`](Self::handle_nulls) makes of `field`.
+    /// Appends `field` to `key`, escaped by [`handle_nulls`](Self::handle_nulls).
     ///
     /// # Errors
     ///
@@ -59,9 +58,8 @@ pub struct AllowNullBytes;
 
 /// Rejects fields that contain null bytes.
 ///
-/// What passes is encoded as by the other rules (a byte `01` still needs its escape), so the three
-/// write the same bytes for the same fields, and decode each other's. Decoding does not reject
-/// null bytes: a key written before the rule was chosen stays readable.
+/// Accepted fields are encoded as by the other rules (`01` is still escaped), so all three are interchangeable.
+/// Decoding accepts null bytes, so keys written under another rule stay readable.
 #[derive(Default, Debug, Clone, Copy)]
 pub struct DenyNullBytes;
 

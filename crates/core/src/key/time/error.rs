@@ -1,4 +1,4 @@
-//! What can go wrong with times.
+//! The errors of time conversions.
 
 use std::io;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// A time could not be converted, encoded or decoded.
 #[derive(thiserror::Error, Debug, Clone, Serialize, Deserialize)]
 pub enum TimeError {
-    /// The time is before or after everything that the target type can hold.
+    /// The time is outside the range of the target type.
     #[error("the time cannot be represented by the target type")]
     DeltaNotRepresentable,
     /// The bytes or the text are not a time.
@@ -15,7 +15,7 @@ pub enum TimeError {
     InvalidValue,
 }
 
-/// A time is before or after everything that the target type can hold.
+/// A time is outside the range of the target type.
 #[derive(thiserror::Error, Debug)]
 #[error("the time cannot be represented by the target type")]
 pub struct DeltaNotRepresentable;

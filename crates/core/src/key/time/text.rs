@@ -1,4 +1,4 @@
-//! Times as text, for readers that know no types: moments as in RFC 3339, durations as seconds.
+//! Formatting and parsing of time keys: timestamps in RFC 3339, durations in seconds.
 
 use std::time::Duration;
 
@@ -35,8 +35,8 @@ fn fraction(nanos: u128) -> String {
     digits.trim_end_matches(['0', '.']).to_owned()
 }
 
-/// Year, month and day of the Gregorian calendar, given in days since 1970. Years begin in March here, so
-/// that the leap day is the last one.
+/// Converts days since 1970 to a Gregorian year, month and day, as Howard Hinnant's `civil_from_days` does. Years begin
+/// in March, so the leap day comes last.
 fn date(days: i128) -> (i128, i128, i128) {
     let days = days + FROM_MARCH_OF_YEAR_0_TO_1970;
     let (era, day) = (
@@ -83,7 +83,7 @@ pub(in crate::key) fn parse_moment(text: &str) -> Option<i128> {
     Some(seconds * NANOS_PER_SECOND + second)
 }
 
-/// Numbers without signs, with something between them.
+/// Parses `N` unsigned numbers separated by `between`.
 fn numbers<const N: usize>(text: &str, between: char) -> Option<[i128; N]> {
     let numbers = text.split(between).map(|number| {
         let is_number = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
@@ -93,7 +93,7 @@ fn numbers<const N: usize>(text: &str, between: char) -> Option<[i128; N]> {
     numbers.collect::<Option<Vec<_>>>()?.try_into().ok()
 }
 
-/// Seconds with up to nine digits behind a point, in nanoseconds.
+/// Parses seconds with up to nine decimal places into nanoseconds.
 fn parse_seconds(text: &str) -> Option<i128> {
     let (seconds, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -105,7 +105,7 @@ fn parse_seconds(text: &str) -> Option<i128> {
     Some(seconds * NANOS_PER_SECOND + fraction)
 }
 
-/// The day of a date, if there is such a date.
+/// Converts a date to days since 1970, if it is valid.
 fn days_since_1970(year: i128, month: i128, day: i128) -> Option<i128> {
     if !(1..=12).contains(&month) {
         return None;

@@ -1,5 +1,5 @@
-//! What can be done. The name of an action is the path of its variants, such as `Database.Document.Get`; the names
-//! are part of the interface, since administrators write statements about them.
+//! The built-in actions of permissions. An action's name is the path of its variants, such as `Database.Document.Get`.
+//! The names are stable, since stored statements refer to them.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,17 +8,17 @@ use super::*;
 use crate::connection::AuthenticationMethod;
 use crate::permissions::Action;
 
-/// Everything that can be done in BonsaiDb.
+/// Any built-in action.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 #[action(actionable = crate::actionable)]
 pub enum BonsaiAction {
-    /// Something done to the storage or server as a whole.
+    /// An action on the storage or server.
     Server(ServerAction),
-    /// Something done to a database.
+    /// An action on a database.
     Database(DatabaseAction),
 }
 
-/// What can be done to a storage or server as a whole.
+/// An action on a storage or server as a whole.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 #[action(actionable = crate::actionable)]
 pub enum ServerAction {
@@ -49,26 +49,26 @@ pub enum ServerAction {
     ModifyUserRoles,
 }
 
-/// What can be done to a database.
+/// An action on a database.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 #[action(actionable = crate::actionable)]
 pub enum DatabaseAction {
     /// Compacting files. Checked against [`database_resource_name`], [`collection_resource_name`] or
     /// [`kv_resource_name`], whatever is compacted.
     Compact,
-    /// Something done to documents.
+    /// An action on documents.
     Document(DocumentAction),
-    /// Something done through a view.
+    /// An action on a view.
     View(ViewAction),
-    /// Something done to the list of executed transactions.
+    /// An action on the log of executed transactions.
     Transaction(TransactionAction),
-    /// Something done with messages.
+    /// A pub/sub action.
     PubSub(PubSubAction),
-    /// Something done to the key-value store.
+    /// An action on the key-value store.
     KeyValue(KeyValueAction),
 }
 
-/// What can be done to documents.
+/// An action on documents.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 #[action(actionable = crate::actionable)]
 pub enum DocumentAction {
@@ -90,7 +90,7 @@ pub enum DocumentAction {
     Delete,
 }
 
-/// What can be done through a view. Checked against [`view_resource_name`].
+/// An action on a view. Checked against [`view_resource_name`].
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 #[action(actionable = crate::actionable)]
 pub enum ViewAction {
@@ -102,17 +102,17 @@ pub enum ViewAction {
     DeleteDocs,
 }
 
-/// What can be done to the list of executed transactions. Checked against [`database_resource_name`].
+/// An action on the log of executed transactions. Checked against [`database_resource_name`].
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 #[action(actionable = crate::actionable)]
 pub enum TransactionAction {
     /// Listing executed transactions.
     ListExecuted,
-    /// Asking for the id of the last transaction.
+    /// Reading the id of the last transaction.
     GetLastId,
 }
 
-/// What can be done with messages.
+/// A pub/sub action.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 #[action(actionable = crate::actionable)]
 pub enum PubSubAction {
@@ -126,7 +126,7 @@ pub enum PubSubAction {
     UnsubscribeFrom,
 }
 
-/// What can be done to the key-value store.
+/// An action on the key-value store.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 #[action(actionable = crate::actionable)]
 pub enum KeyValueAction {
@@ -134,7 +134,7 @@ pub enum KeyValueAction {
     ExecuteOperation,
 }
 
-/// What can be done with an encryption key. Checked against [`encryption_key_resource_name`].
+/// A use of an encryption key. Checked against [`encryption_key_resource_name`].
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
 #[action(actionable = crate::actionable)]
 pub enum EncryptionKeyAction {

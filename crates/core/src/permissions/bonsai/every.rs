@@ -1,4 +1,4 @@
-//! All actions, for tools in which people write their names. One that is missing here does not compile.
+//! The list of all built-in actions, for tools that parse their names. The compiler checks that it is complete.
 
 use super::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction, ServerAction,
@@ -9,7 +9,7 @@ use crate::connection::AuthenticationMethod;
 macro_rules! every_action {
     ($([$($action:tt)*])*) => {
         impl BonsaiAction {
-/// Returns the actions on what is in databases, beginning with that of getting a document.
+/// Returns the actions on the contents of databases, starting with `Document.Get`.
 pub fn of_databases() -> impl Iterator<Item = Self> {
 let get = Self::Database(DatabaseAction::Document(DocumentAction::Get));
 let all = Self::EVERY.iter().copied().filter(|action| matches!(action, Self::Database(_)));

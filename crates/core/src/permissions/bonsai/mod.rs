@@ -1,7 +1,7 @@
 //! The resources and actions of BonsaiDb.
 //!
-//! Each function below makes the name of a resource, each variant of [`BonsaiAction`] is something that can be done
-//! to one. The documentation of an action says which resource it is checked against.
+//! The functions build resource names, and [`BonsaiAction`] lists the actions. Each action documents the resource that
+//! it is checked against.
 
 mod actions;
 mod every;

@@ -1,4 +1,4 @@
-//! Actions and resources as people write them: as errors have them, such as `Database.Document.Get` on `bonsaidb.shop.orders`.
+//! Parsing and formatting of action and resource names, such as `Database.Document.Get` on `bonsaidb.shop.orders`.
 
 use std::fmt::Write;
 
@@ -11,16 +11,17 @@ use crate::permissions::{Action, ActionName, Identifier, ResourceName};
 use crate::schema::SchemaSummary;
 use crate::serialization::to_identifier;
 
-/// Reads the name of an action. Those that do not begin with `Server` or `Database` are of programs, and can be any.
+/// Parses an action name. Names that do not start with `Server` or `Database` belong to the program, and are not
+/// validated.
 ///
 /// # Errors
 ///
-/// What there is, for people to read.
+/// A message that lists the valid names.
 pub fn parse_action_name(text: &str) -> Result<ActionName, String> {
     let segments = text.split('.').map(|segment| segment.to_owned().into());
     let name = ActionName(segments.collect());
     let known = || BonsaiAction::EVERY.iter().map(Action::name);
-    // How much of it there is.
+    // The length of the common prefix.
     let common = |other: &ActionName| {
         let pairs = other.0.iter().zip(&name.0);
         pairs.take_while(|(one, other)| one == other).count()
@@ -48,7 +49,7 @@ fn is_nearly_ours(text: &str) -> bool {
 ///
 /// # Errors
 ///
-/// What is wrong with it, for people to read.
+/// A message that describes the mistake.
 pub fn parse_resource_name(text: &str) -> Result<ResourceName<'static>, String> {
     let segments = segments(text);
     if segments.iter().skip(1).any(String::is_empty) && !segments.contains(&"keyvalue".to_owned()) {
@@ -85,7 +86,7 @@ pub fn parse_resource_name(text: &str) -> Result<ResourceName<'static>, String> 
         [kind, topic @ ..] if kind == "pubsub" && !topic.is_empty() => {
             vec![identifier(kind), topic_identifier(&topic.join("."))?]
         }
-        // Of a user, a role, the vault.
+        // A user, a role or the vault.
         [first, ..] if is_number(first) || ["*", "key", "pubsub"].contains(&&**first) => {
             below.iter().map(|part| identifier(part)).collect()
         }
@@ -98,7 +99,7 @@ pub fn parse_resource_name(text: &str) -> Result<ResourceName<'static>, String> 
     Ok(parts.into_iter().fold(name, ResourceName::and))
 }
 
-/// The name of a collection is one segment, with its authority, and so is all that stands behind `document` or `view`.
+/// The collection name with its authority is one segment, and so is everything after `document` or `view`.
 fn in_collection(segments: &[String]) -> Vec<String> {
     let is_kind = |segment: &String| ["document", "view"].contains(&&**segment);
     let end = segments.iter().position(is_kind);

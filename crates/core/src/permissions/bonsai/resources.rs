@@ -1,5 +1,4 @@
-//! The names of the resources: what stands where in them is part of the interface, since administrators write
-//! statements about them.
+//! The built-in resource names of permissions. Their structure is stable, since stored statements refer to them.
 
 use crate::document::{DocumentId, KeyId};
 use crate::permissions::{Identifier, ResourceName};
@@ -96,8 +95,7 @@ pub fn authentication_token_resource_name<'a>(token_id: u64) -> ResourceName<'a>
         .and(token_id)
 }
 
-/// The text of the collection's name as `Display` writes it, made in one go: this is on the way of every request
-/// of a session.
+/// Formats the collection name like `Display`, but faster: every request of a session calls this.
 fn collection_text(collection: &CollectionName) -> String {
     let (authority, name): (&str, &str) = (collection.authority.as_ref(), collection.name.as_ref());
     [authority, name].join(".")

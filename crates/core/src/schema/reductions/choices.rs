@@ -1,4 +1,4 @@
-//! Reductions that choose one of their values.
+//! The reductions that select one value: `Min`, `Max`, `First` and `Last`.
 
 use std::cmp::Ordering;
 use std::fmt::{self, Display};
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Reduction, display};
 
-/// A value in an envelope: formats write `Some(None)` as `None`.
+/// A wrapped value, because some formats write `Some(None)` as `None`.
 type Kept<T> = (T,);
 
 /// Declares a reduction that chooses one of its values.
@@ -64,11 +64,11 @@ macro_rules! choice {
 }
 
 choice! {
-    /// The smallest value. What cannot be compared, such as not-a-number, is left out.
+    /// The smallest value. Unordered values, such as NaN, are ignored.
     Min: PartialOrd, |kept, next| next < kept
 }
 choice! {
-    /// The greatest value. What cannot be compared, such as not-a-number, is left out.
+    /// The greatest value. Unordered values, such as NaN, are ignored.
     Max: PartialOrd, |kept, next| next > kept
 }
 choice! {
@@ -80,7 +80,7 @@ choice! {
     Last: Sized, |_kept, _next| true
 }
 
-/// Returns the value if it has a place in an order.
+/// Returns the value, unless it is unordered like NaN.
 fn comparable<T: PartialOrd>(value: T) -> Option<Kept<T>> {
     (value.partial_cmp(&value) == Some(Ordering::Equal)).then_some((value,))
 }

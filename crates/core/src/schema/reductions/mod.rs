@@ -1,4 +1,4 @@
-//! Values of views that know how they are reduced: counts, sums, extremes, averages, the first and the last.
+//! Built-in aggregates for views: count, sum, minimum, maximum, average, first and last.
 //!
 //! A view whose `value` is one of them, or a tuple of several, needs no `reduce` function: the flag `reduce` of its
 //! derive is enough. The indexes of a [`Collection`](crate::schema::Collection) have them by name.
@@ -57,15 +57,15 @@ pub use self::choices::{First, Last, Max, Min};
 pub use self::shape::Shape;
 pub use self::sums::{Average, FloatSum, Number, Sum, Summand};
 
-/// A value that is reduced by itself.
+/// A view value that defines its own reduction.
 ///
-/// The default is what nothing is reduced to. However values are grouped, as long as their order is kept, the result
-/// is the same.
+/// It must be a monoid: [`append`](Self::append) is associative, and the default is its identity. It need not be
+/// commutative.
 pub trait Reduction: Clone + Default + Send + Sync + 'static {
-    /// Takes in `next`, which is about mappings behind those of `self`.
+    /// Merges `next`, which covers the mappings after those of `self`.
     fn append(&mut self, next: &Self);
 
-    /// Returns how tools find the result in the serialized value.
+    /// Returns the shape of the serialized value, for tools.
     #[must_use]
     fn shape() -> Shape {
         Shape::Plain
@@ -80,7 +80,7 @@ pub trait Reduction: Clone + Default + Send + Sync + 'static {
     }
 }
 
-/// How many mappings there are.
+/// The number of mappings.
 #[derive(
     Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd, Hash, Default, Serialize, Deserialize,
 )]
@@ -103,7 +103,7 @@ impl Reduction for Count {
     }
 }
 
-/// What mappings are reduced to if they are counted: a [`Count`], or several reductions of which it is the first.
+/// A reduction that counts mappings: a [`Count`], or a tuple that starts with one.
 #[diagnostic::on_unimplemented(
     message = "the view is reduced to `{Self}`, and does not count its mappings",
     label = "no `Count`",
@@ -248,7 +248,7 @@ mod tests {
         }
     }
 
-    /// The newest of several errors was once that of an older document, when the last one had none.
+    /// Regression: `Last` returned an older document's value when the last value was `None`.
     #[test]
     fn a_value_that_is_nothing_is_stored_as_one() {
         let last = Last::reduce([Some(1), None].map(Last::of).iter());

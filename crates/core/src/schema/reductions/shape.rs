@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// How the result of a [`Reduction`](super::Reduction) follows from its serialized state.
+/// The shape of a [`Reduction`](super::Reduction)'s serialized state, from which tools compute its result.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Shape {

@@ -1,4 +1,4 @@
-//! Sums and averages.
+//! The reductions `Sum` and `Average`.
 
 use std::fmt::{self, Display};
 
@@ -7,25 +7,25 @@ use serde::{Deserialize, Serialize};
 
 use super::{Reduction, Shape, display};
 
-/// A number, or something else that can be summed up. Integers have sums of twice their size, so that none overflows.
+/// A type that can be summed. Integers accumulate in a wider type, so that sums do not overflow.
 pub trait Summand: Clone + fmt::Debug + PartialEq + Send + Sync + 'static {
-    /// The sum of some of them.
+    /// The accumulator.
     type Sum: Clone + Default + PartialEq + fmt::Debug + Serialize + DeserializeOwned + Send + Sync;
-    /// What is told as the sum.
+    /// The result type.
     type Total;
 
-    /// How tools find the total in the serialized sum.
+    /// The shape of the serialized accumulator, for tools.
     const SHAPE: Shape = Shape::Plain;
 
-    /// Returns the sum of this one alone.
+    /// Returns an accumulator of this one value.
     fn into_sum(self) -> Self::Sum;
     /// Adds one sum to another one.
     fn add(sum: &mut Self::Sum, other: &Self::Sum);
-    /// Returns what a sum comes to.
+    /// Returns the result of an accumulator.
     fn total(sum: &Self::Sum) -> Self::Total;
 }
 
-/// What values come to together.
+/// The sum of values.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Sum<T: Summand>(T::Sum);
@@ -97,8 +97,7 @@ mod integers {
     }
 }
 
-/// A sum of floating-point numbers together with what rounding took from it, so that the order in which they are
-/// added hardly matters.
+/// A compensated floating-point sum: the rounded sum and its rounding error. The order of additions hardly affects it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FloatSum(f64, f64);
 
@@ -118,7 +117,7 @@ impl FloatSum {
     }
 }
 
-/// Returns the rounded sum, and what is missing from it.
+/// Returns the rounded sum and its rounding error (the 2Sum algorithm of Møller and Knuth).
 fn two_sum(a: f64, b: f64) -> (f64, f64) {
     let sum = a + b;
     let b_in_sum = sum - a;
@@ -170,7 +169,7 @@ impl<T: Summand> Summand for Option<T> {
     }
 }
 
-/// What can be averaged: every number.
+/// A number that can be averaged.
 pub trait Number {
     /// Returns the nearest floating-point number.
     fn to_f64(self) -> f64;
@@ -206,7 +205,7 @@ impl Average {
         (self.1 > 0).then(|| self.0.0 / self.1 as f64)
     }
 
-    /// Returns how many values it is the mean of.
+    /// Returns the number of values.
     #[must_use]
     pub const fn count(&self) -> u64 {
         self.1

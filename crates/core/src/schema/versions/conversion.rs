@@ -1,11 +1,11 @@
-//! From contents of a previous version to the present type, one version after the other. For the derive alone.
+//! The chain of conversions from a previous document version to the current type. Only the derive uses it.
 #![allow(clippy::missing_errors_doc)]
 
 use transmog::OwnedDeserializer;
 
 use super::VersionError;
 
-/// What the derive knows of the previous versions of a collection.
+/// The previous versions of a collection. The derive implements it.
 pub trait Previous<F>: Sized {
     /// Reads contents of a previous version, and converts them.
     fn convert(stored: Stored<'_, F>) -> Result<Self, VersionError>;
@@ -76,7 +76,7 @@ impl<'a, F> Stored<'a, F> {
     }
 }
 
-/// Contents on their way to the present version, if they are of `version` or an older one.
+/// A conversion in progress. It holds a value if the stored version is `version` or older.
 pub struct Conversion<'a, F, T> {
     stored: Stored<'a, F>,
     version: u16,
@@ -84,7 +84,7 @@ pub struct Conversion<'a, F, T> {
 }
 
 impl<'a, F, T> Conversion<'a, F, T> {
-    /// Goes on to the next version.
+    /// Converts to the next version.
     pub fn then<Next>(self, convert: fn(T) -> Next) -> Result<Conversion<'a, F, Next>, VersionError>
     where
         F: OwnedDeserializer<Next>,
@@ -101,7 +101,7 @@ impl<'a, F, T> Conversion<'a, F, T> {
         })
     }
 
-    /// Arrives at the present version.
+    /// Converts to the current version.
     pub fn last<C>(self, convert: fn(T) -> C) -> Result<C, VersionError> {
         let contents = self.contents.map(convert);
         contents.ok_or_else(|| self.stored.forgotten())

@@ -1,4 +1,4 @@
-//! Documents whose type has changed. They are converted when they are read, by `From`, one version after the other.
+//! Schema evolution: versioned documents, which are converted on read by a chain of `From` implementations.
 //!
 //! ```
 //! # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -46,9 +46,8 @@
 //! built anew from the converted documents when the version of a collection changes.
 //! The guide `docs/guide/migrations.md` in the repository also renames fields and collections.
 //!
-//! Contents begin with a marker and the version. Those without are of version 1, so a collection gets its first
-//! previous version without a change of its documents. What a newer program wrote is an error that names both versions, and
-//! is never read as something else.
+//! Contents start with a marker and the version. Contents without a marker have version 1, so adding the first previous
+//! version changes no document. A document from a newer program is an error that names both versions.
 
 mod conversion;
 
@@ -62,7 +61,7 @@ use transmog::{Format, OwnedDeserializer};
 pub use self::conversion::{Conversion, IntoNext, Previous, Stored, convert};
 use crate::schema::Collection;
 
-/// No text and no Pot begins with it, and hardly anything else.
+/// The prefix of versioned contents. Neither UTF-8 nor Pot can start with it.
 const MARKER: [u8; 4] = *b"\xffver";
 
 /// Returns the version of serialized contents, and what follows it.
@@ -76,7 +75,7 @@ pub fn split(contents: &[u8]) -> (u16, &[u8]) {
     marked().unwrap_or((1, contents))
 }
 
-/// A format `F` behind the version of the contents.
+/// The format `F`, prefixed by the version of the contents.
 #[derive(Clone, Debug)]
 pub struct Versioned<F>(F);
 
@@ -133,7 +132,7 @@ where
     }
 }
 
-/// Why contents with a version could not be read or written.
+/// An error of reading or writing versioned contents.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct VersionError(String);

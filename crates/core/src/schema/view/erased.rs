@@ -1,4 +1,4 @@
-//! A view without its types: what backends keep and call.
+//! The type-erased view interface, through which backends call `map` and `reduce`.
 
 use std::any::TypeId;
 
@@ -18,7 +18,7 @@ pub trait Serialized: Send + Sync {
     fn collection(&self) -> CollectionName;
     /// Returns the description of the view's keys.
     fn key_description(&self) -> KeyDescription;
-    /// Returns what the bytes of the view's keys mean.
+    /// Returns the layout of the view's keys.
     fn key_layout(&self) -> KeyLayout {
         KeyLayout::Other(format!("the key of `{}`", self.view_name()))
     }
@@ -26,12 +26,12 @@ pub trait Serialized: Send + Sync {
     fn value_format(&self) -> Option<&'static str> {
         None
     }
-    /// Returns how tools show values.
+    /// Returns the shape of the values, for tools.
     fn value_shape(&self) -> Shape {
         Shape::Plain
     }
 
-    /// Returns when the view is brought up to date.
+    /// Returns the update policy.
     fn update_policy(&self) -> ViewUpdatePolicy;
     /// Returns the version of the view's functions.
     fn version(&self) -> u64;
@@ -39,7 +39,7 @@ pub trait Serialized: Send + Sync {
     fn is_approximate(&self) -> bool {
         false
     }
-    /// Returns what is known about the functions of the view.
+    /// Returns the kind of the view's functions.
     #[doc(hidden)]
     fn kind(&self) -> ViewKind {
         ViewKind::Custom
@@ -52,10 +52,10 @@ pub trait Serialized: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::KeySerialization`], [`Error::Core`] of whatever the map function answers with.
+    /// [`Error::KeySerialization`], or [`Error::Core`] with the map function's error.
     fn map(&self, document: &BorrowedDocument<'_>) -> Result<Vec<map::Serialized>, Error>;
 
-    /// Fails if `document` cannot be read, whatever the map function would make of it.
+    /// Fails if `document` does not decode, independently of the map function.
     ///
     /// # Errors
     ///
@@ -69,7 +69,7 @@ pub trait Serialized: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::KeySerialization`], [`Error::Core`] of whatever the reduce function answers with.
+    /// [`Error::KeySerialization`], or [`Error::Core`] with the reduce function's error.
     fn reduce(&self, mappings: &[(&[u8], &[u8])], rereduce: bool) -> Result<Vec<u8>, Error>;
 }
 

@@ -1,4 +1,4 @@
-//! The functions of a view.
+//! The traits for a view's `map` and `reduce` functions.
 
 use crate::Error;
 use crate::document::{BorrowedDocument, CollectionDocument};
@@ -6,37 +6,34 @@ use crate::schema::view::map::{MappedValue, Mappings, ViewMappedValue};
 use crate::schema::view::{View, ViewSchema};
 use crate::schema::{SerializedCollection, SerializedView};
 
-/// What a map function returns.
+/// The result of a map function.
 pub type ViewMapResult<'doc, V> = Result<
     Mappings<<V as ViewSchema>::MappedKey<'doc>, <<V as ViewSchema>::View as View>::Value>,
     Error,
 >;
 
-/// What a reduce function returns.
+/// The result of a reduce function.
 pub type ReduceResult<V> = Result<<V as View>::Value, Error>;
 
 /// The functions of a view over documents as bytes.
 ///
-/// They may read the database, but a query that would have to wait for an index is an error in
-/// them: that index could be waiting for the function.
+/// They may read the database, but a query that would wait for an index fails inside them, since it could deadlock.
 ///
 /// # The law of `reduce`
 ///
-/// With `rereduce = false`, `reduce` may be called on any contiguous, in-order grouping of the
-/// values of one key; with `rereduce = true`, on any in-order grouping of earlier results. Every
-/// way of grouping must give the same answer. A sum obeys this; an average of averages, or the
-/// number of mappings in a rereduce, does not. In a rereduce the key of a mapping is the first key
-/// that the earlier result covers, and the result must not depend on it. How often and with which
-/// groups `reduce` is called is not promised.
+/// `reduce` must be associative. With `rereduce = false`, it may be called on any contiguous, in-order grouping of the
+/// values of one key; with `rereduce = true`, on any in-order grouping of earlier results. Every grouping must give the
+/// same result. A sum obeys this; an average of averages, or the slice length in a rereduce, does not. In a rereduce, a
+/// mapping's key is the first key that the earlier result covers, and the result must not depend on it. The number of
+/// calls and their groups are unspecified.
 ///
-/// An empty slice with `rereduce = true` asks for the answer when nothing matched.
+/// An empty slice with `rereduce = true` requests the result for no matches.
 ///
-/// A function that breaks the law would give right answers as long as a view is small. So a few mappings are reduced in
-/// several groupings, and if that makes a difference, reduces of the view fail with both results in the message. Debug builds
-/// of a program do so at every reduce, others when there are the first mappings, and before partial results are stored. What
-/// differs by the rounding of floats alone, or in the order of a set or map, counts as the same. Views whose results may differ,
-/// as those of sketches do, are [approximate](ViewSchema::is_approximate). See [`CollectionMapReduce`] for an
-/// average that keeps the law.
+/// A function that breaks the law would seem correct while the view is small. So the database reduces a few mappings in
+/// several groupings. If the results differ, the view's reduces fail with both in the message. Debug builds check on
+/// every reduce; release builds check the first mappings, and before they store partial results. Floating-point
+/// rounding and the order of sets and maps are ignored. Mark views such as sketches as
+/// [approximate](ViewSchema::is_approximate). See [`CollectionMapReduce`] for a correct average.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` has no `map` function",
     label = "neither `CollectionMapReduce` nor `MapReduce`",
@@ -47,18 +44,18 @@ pub trait MapReduce: ViewSchema {
     ///
     /// # Errors
     ///
-    /// Whatever goes wrong; it fails the query or transaction that mapped.
+    /// Any error fails the query or transaction that updates the view.
     fn map<'doc>(&self, document: &'doc BorrowedDocument<'_>) -> ViewMapResult<'doc, Self>;
 
-    /// Fails if the document cannot be read at all, so that it is not the fault of [`map`](Self::map).
+    /// Fails if the document does not decode, in which case [`map`](Self::map) is not at fault.
     ///
-    /// This is asked when `map` fails for a document that is there already. One that cannot be read is left out of the index,
-    /// rather than that all queries fail for its sake.
+    /// The indexer calls this when `map` fails for a stored document. It leaves an unreadable document out of the
+    /// index, and continues.
     ///
     /// # Errors
     ///
-    /// The reason. Documents that are not serialized can be read, unless this says otherwise. A `map` that reads them by
-    /// [`Document::contents`](crate::document::Document::contents) need not say it: its error does.
+    /// The decoding error. The default accepts every document. A `map` that uses
+    /// [`Document::contents`](crate::document::Document::contents) need not override it: those failures are recognized.
     #[allow(unused_variables)]
     fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<(), Error> {
         Ok(())
@@ -79,8 +76,8 @@ pub trait MapReduce: ViewSchema {
     }
 }
 
-/// The functions of a view over deserialized documents. See [`MapReduce`] for the law of `reduce`.
-/// A reduced value that is not a sum carries what it takes to go on from it:
+/// The functions of a view over deserialized documents. See [`MapReduce`] for the law of `reduce`. A reduced value must
+/// carry enough state to be reduced again:
 ///
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -154,7 +151,7 @@ where
     ///
     /// # Errors
     ///
-    /// Whatever goes wrong; it fails the query or transaction that mapped.
+    /// Any error fails the query or transaction that updates the view.
     fn map<'doc>(
         &self,
         document: CollectionDocument<<Self::View as View>::Collection>,

@@ -1,7 +1,7 @@
 //! Views: indexes over the documents of a collection, made by a map and a reduce function.
 //!
-//! How a view is defined, its trait [`View`] shows. It is asked through the builder that
-//! [`Connection::view`](crate::connection::Connection::view) returns:
+//! The trait [`View`] shows how to define one. Query it with the builder from
+//! [`Connection::view`](crate::connection::Connection::view):
 //!
 //! ```
 //! # fn main() -> Result<(), bonsaidb_local::Error> {

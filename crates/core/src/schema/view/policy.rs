@@ -1,11 +1,11 @@
-//! When a view is brought up to date.
+//! View update policies: lazy, eager and unique.
 
 use std::fmt::{self, Debug, Display};
 
 use serde::{Deserialize, Serialize};
 
-/// When a view is brought up to date with its documents.
-/// A unique view refuses the second document of a key, whichever transaction writes it:
+/// The point at which a view's index is updated. A unique view refuses a second document with the same key, in any
+/// transaction:
 ///
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -44,17 +44,16 @@ use serde::{Deserialize, Serialize};
 /// ```
 #[derive(Debug, Copy, Clone, Eq, PartialEq, Default, Serialize, Deserialize)]
 pub enum ViewUpdatePolicy {
-    /// When it is queried.
+    /// On the next query.
     #[default]
     Lazy,
     /// In the transaction that changes a document.
     Eager,
     /// In the transaction that changes a document; and no two documents may emit the same key.
     ///
-    /// If there are documents already that do when the view is added, queries of the view and
-    /// writes to its collection fail with
-    /// [`Error::UniqueKeyViolation`](crate::Error::UniqueKeyViolation), which names two of them;
-    /// all but transactions that only delete from the collection.
+    /// If existing documents collide when the view is added, its queries and writes to its collection fail with
+    /// [`Error::UniqueKeyViolation`](crate::Error::UniqueKeyViolation), which names two of them. Transactions that only
+    /// delete from the collection are still accepted.
     Unique,
 }
 

@@ -1,4 +1,4 @@
-//! Views whose values can be stored.
+//! `SerializedView`: the serialization format of a view's values.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -18,7 +18,7 @@ use crate::serialization::DefaultFormat;
     note = "derive it: `#[derive(Clone, View, ViewSchema)]` and `#[view(collection = .., key = .., value = ..)]`"
 )]
 pub trait SerializedView: View {
-    /// How values become bytes. Keys have an encoding of their own.
+    /// The serialization format of values. Keys use the key encoding.
     type Format: OwnedDeserializer<Self::Value>;
 
     /// Returns the format.

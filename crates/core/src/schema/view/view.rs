@@ -71,9 +71,9 @@ use crate::schema::{Collection, Name, ViewName};
 pub trait View: Sized + Send + Sync + 'static {
     /// The collection whose documents are mapped.
     type Collection: Collection;
-    /// What the mappings are ordered and found by.
+    /// The key by which mappings are sorted and queried.
     type Key: for<'k> Key<'k> + PartialEq + 'static;
-    /// What a mapping holds, and what mappings are reduced to.
+    /// The value of a mapping, and the result of a reduce.
     type Value: Send + Sync;
 
     /// Returns the name, unique within the collection.
@@ -87,7 +87,7 @@ pub trait View: Sized + Send + Sync + 'static {
         }
     }
 
-    /// Reduces values where the functions of the view do not say how. The derive's flag `reduce` has values reduced that
+    /// The fallback for a view without a `reduce` function. The derive's flag `reduce` implements it for values that
     /// are a [`Reduction`](crate::schema::reductions::Reduction).
     ///
     /// # Errors
@@ -103,15 +103,16 @@ pub trait View: Sized + Send + Sync + 'static {
         Err(Error::ReduceUnimplemented)
     }
 
-    /// Returns how tools show values. The derive's flag `reduce` has it from the [`Reduction`](crate::schema::reductions::Reduction).
+    /// Returns the shape of the values, for tools. The derive's flag `reduce` takes it from the
+    /// [`Reduction`](crate::schema::reductions::Reduction).
     #[must_use]
     fn value_shape() -> Shape {
         Shape::Plain
     }
 }
 
-/// How a view is kept. Often implemented by the view itself.
-/// The derive takes the [policy](ViewUpdatePolicy) and the version:
+/// The index settings of a view, often implemented by the view itself. The derive takes the [policy](ViewUpdatePolicy)
+/// and the version:
 ///
 /// ```
 /// use bonsaidb_core::schema::view::ViewUpdatePolicy;
@@ -148,7 +149,7 @@ pub trait ViewSchema: Send + Sync + 'static {
     /// `Cow<'doc, str>` for `String`.
     type MappedKey<'doc>: Key<'doc>;
 
-    /// Returns when the view is brought up to date.
+    /// Returns the update policy.
     fn update_policy(&self) -> ViewUpdatePolicy {
         ViewUpdatePolicy::default()
     }
@@ -156,14 +157,13 @@ pub trait ViewSchema: Send + Sync + 'static {
     /// Returns the version of the map and reduce functions, and of the type of the values. When it changes, the
     /// index is rebuilt.
     ///
-    /// Another type of keys or another format of values is noticed without it, and the index is rebuilt. Another
-    /// type of values, or another field in it, is not: stored values that cannot be read as the new type are
-    /// errors of the query, which name the view, and the others are taken as they are.
+    /// A changed key type or value format is detected, and rebuilds the index without a new version. A changed value
+    /// type is not detected: stored values that do not decode fail the query, and the others are used as they are.
     fn version(&self) -> u64 {
         0
     }
 
-    /// Returns what is known about the functions of the view.
+    /// Returns the kind of the view's functions.
     #[doc(hidden)]
     fn kind(&self) -> ViewKind {
         ViewKind::Custom
@@ -175,22 +175,22 @@ pub trait ViewSchema: Send + Sync + 'static {
         false
     }
 
-    /// Returns whether the results of `reduce` may depend a little on how mappings are grouped, as those of sketches and
-    /// digests do. Then nothing looks whether it keeps its [law](crate::schema::MapReduce). In a sharded database, they must not
-    /// depend on the order of mappings either.
+    /// Returns whether the results of `reduce` may depend slightly on the grouping, as with sketches and digests. This
+    /// disables the check of its [law](crate::schema::MapReduce). In a sharded database, results must also be
+    /// independent of the order of mappings.
     fn is_approximate(&self) -> bool {
         false
     }
 }
 
-/// What a storage may assume about the functions of a view.
+/// The kind of a view's functions, which permits optimizations.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ViewKind {
-    /// Nothing: they are written by hand.
+    /// Hand-written functions.
     Custom,
-    /// They are those of an `#[index(..)]`, which is mostly read with its documents.
+    /// An `#[index(..)]`, which is mostly read with its documents.
     Index,
-    /// Also, each entry has the value `Count::ONE`.
+    /// An index in which every entry has the value `Count::ONE`.
     CountingIndex,
 }

@@ -1,4 +1,4 @@
-//! What is written in `#[index(..)]`, and what is wrong with it.
+//! Parsing and validation of the arguments of `#[index(..)]`.
 
 use syn::ext::IdentExt;
 use syn::parse::{Parse, ParseStream};
@@ -8,7 +8,7 @@ use syn::{
     parenthesized, token,
 };
 
-/// What is written in one attribute.
+/// The arguments of one attribute.
 #[derive(Default)]
 pub struct Arguments {
     pub keys: Vec<Key>,
@@ -25,13 +25,13 @@ pub struct Key {
     pub is_each: bool,
 }
 
-/// What the mappings of an index are reduced to.
+/// One reduction of an index.
 pub struct Value {
     pub reduction: Ident,
     pub field: Option<Ident>,
 }
 
-/// The reductions, with the names of their types, and whether they are of a field.
+/// Each reduction's name, its type, and whether it takes a field.
 pub const REDUCTIONS: [(&str, &str, bool); 7] = [
     ("count", "Count", false),
     ("sum", "Sum", true),
@@ -124,7 +124,7 @@ fn set<T>(slot: &mut Option<T>, name: &Ident, value: T) -> Result<()> {
 }
 
 impl Key {
-    /// Tells what the compiler would say in other words.
+    /// Reports mistakes for which the compiler's own errors would be obscure.
     pub fn check(&self, fields: &[&Field], is_unique: bool) -> Result<()> {
         let name = &self.field;
         let ty = &field_named(fields, name)?.ty;
@@ -215,7 +215,7 @@ pub fn field_named<'a>(fields: &[&'a Field], name: &Ident) -> Result<&'a Field> 
     })
 }
 
-/// How many values a type has, as far as its name tells.
+/// The cardinality of a type, guessed from its name.
 enum Written {
     One,
     Several,

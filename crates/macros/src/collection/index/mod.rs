@@ -33,7 +33,7 @@ pub fn fields(input: &DeriveInput) -> Vec<&Field> {
     }
 }
 
-/// Returns the indexes that are written right, and the mistakes in the others.
+/// Returns the valid indexes, and the errors of the others.
 pub fn find<'a>(
     input: &'a DeriveInput,
     fields: &'a [&'a Field],
@@ -158,7 +158,7 @@ impl<'a> Index<'a> {
                     reduction.span(),
                 );
                 let ty = self.type_of(field);
-                // Nothing is no number, and neither the smallest nor the greatest.
+                // `None` counts neither as a number nor as an extreme.
                 let inner = match last_word(ty) {
                     Some((word, Some(inner)))
                         if word == "Option" && ["Min", "Max", "Average"].iter().any(|one| name == one) =>
@@ -185,10 +185,10 @@ impl<'a> Index<'a> {
         (tuple(types), tuple(values))
     }
 
-    /// What the entries of the index are made of, in words that are the same in every program.
+    /// Returns a canonical text of everything that determines the index's entries.
     fn definition(&self) -> String {
         let is_serde = |attribute: &&Attribute| attribute.path().is_ident("serde");
-        // They say what a field is read from.
+        // Serde attributes affect how a field is deserialized.
         let field = |name: &Ident| {
             let field = self.field(name);
             let serde = field.attrs.iter().filter(is_serde);
@@ -202,7 +202,7 @@ impl<'a> Index<'a> {
             let of = value.field.as_ref().map(field).unwrap_or_default();
             format!("{} {of}", value.reduction)
         });
-        // Those of the type rename fields and supply defaults.
+        // The type's serde attributes rename fields and supply defaults.
         let of_type = self
             .collection
             .attrs
@@ -215,7 +215,7 @@ impl<'a> Index<'a> {
             .join(", ")
     }
 
-    /// What the map function does with `header` and `contents`.
+    /// The body of the map function, with `header` and `contents` in scope.
     fn emissions(&self, core: &Path, value: &TokenStream) -> TokenStream {
         let keys = &self.arguments.keys;
         let fields = keys.iter().map(|key| &key.field);
@@ -278,7 +278,7 @@ impl<'a> Index<'a> {
             None | Some([Value { field: None, .. }]) => quote!(CountingIndex),
             Some(_) => quote!(Index),
         };
-        // With another definition, the index is built anew.
+        // A changed definition rebuilds the index.
         let definition = hash(&self.definition());
         let version = self.arguments.version.iter();
         let docs = format!("The index `{name}` of [`{}`].", collection.unraw());
@@ -367,7 +367,7 @@ fn tuple<T: ToTokens>(items: impl IntoIterator<Item = T>) -> TokenStream {
     }
 }
 
-/// The FNV-1a hash of a text but for its whitespace, which is the same in every version of the compiler.
+/// Returns the FNV-1a hash of a text without whitespace, so that it is stable across compiler versions.
 fn hash(text: &str) -> u64 {
     let bytes = text.bytes().filter(|byte| !byte.is_ascii_whitespace());
     bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {

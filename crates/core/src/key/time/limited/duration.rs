@@ -42,7 +42,7 @@ where
     }
 }
 
-// Derives would ask the resolution for the traits, not its representation.
+// Derives would put the bounds on the resolution instead of its representation.
 
 impl<Resolution: TimeResolution> Clone for LimitedResolutionDuration<Resolution> {
     fn clone(&self) -> Self {

@@ -1,4 +1,4 @@
-//! The moments that timestamps count from, and what is common to all timestamps.
+//! Timestamp epochs, and the trait common to all timestamps.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

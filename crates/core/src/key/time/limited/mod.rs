@@ -1,5 +1,4 @@
-//! Times that count whole units. What is smaller than the unit is dropped, always toward the past,
-//! so that converting keeps the order of times.
+//! Durations and timestamps of limited resolution. Conversions round toward the past, which preserves order.
 
 mod duration;
 mod epoch;

@@ -1,4 +1,4 @@
-//! The units of time that limited times can count, from nanoseconds to weeks.
+//! Time resolutions, from nanoseconds to weeks.
 
 use std::fmt::{Debug, Display};
 use std::hash::Hash;
@@ -31,7 +31,7 @@ pub trait TimeResolution: Debug + Send + Sync {
         + Debug
         + Default;
 
-    /// What follows the number of units in text.
+    /// The unit's suffix in text, such as `ms`.
     const FORMAT_SUFFIX: &'static str;
 
     /// Returns the duration of `value` units.
@@ -90,7 +90,7 @@ impl_resolutions! {
     Nanoseconds(i64), "ns", "nanoseconds" = 1;
 }
 
-/// The layout of times that count these units; moments do so from `epoch` on.
+/// Returns the key layout for this resolution. Timestamps have an `epoch`.
 pub(super) fn layout<Resolution: TimeResolution>(epoch: Option<Duration>) -> KeyLayout {
     let unit = || {
         let one = Resolution::Representation::first_value()

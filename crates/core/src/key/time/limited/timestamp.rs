@@ -153,8 +153,8 @@ where
     }
 }
 
-/// Reads the seconds since the Unix epoch, optionally with a fraction of up to nine digits. What
-/// is finer than the resolution is dropped.
+/// Parses seconds since the Unix epoch, with an optional fraction of up to nine digits, and truncates to the
+/// resolution.
 impl<Resolution, Epoch> FromStr for LimitedResolutionTimestamp<Resolution, Epoch>
 where
     Resolution: TimeResolution,
@@ -284,7 +284,7 @@ where
     }
 }
 
-// Derives would ask the resolution and the epoch for the traits.
+// Derives would put the bounds on the resolution and the epoch.
 
 impl<Resolution: TimeResolution, Epoch: TimeEpoch> Clone
     for LimitedResolutionTimestamp<Resolution, Epoch>

@@ -1,4 +1,4 @@
-//! Mappings: what map functions emit, and what queries answer with.
+//! Mappings: the view entries that map functions emit and queries return.
 
 mod documents;
 mod mappings;
@@ -55,7 +55,7 @@ pub type MappingWithDocument<V> = (ViewMapping<V>, OwnedDocument);
 pub type MappingWithCollectionDocument<V> =
     (ViewMapping<V>, CollectionDocument<<V as View>::Collection>);
 
-/// The mappings a query answers with.
+/// The mappings that a query returns.
 pub type ViewMappings<V> = Vec<ViewMapping<V>>;
 
 /// A key and a value.

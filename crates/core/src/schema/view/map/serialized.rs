@@ -1,4 +1,4 @@
-//! Mappings as bytes: what backends answer with.
+//! Serialized mappings, as backends return them.
 
 use std::collections::BTreeMap;
 
@@ -69,7 +69,7 @@ fn decoded_key<View: SerializedView>(key: &[u8]) -> Result<View::Key, view::Erro
     View::Key::from_ord_bytes(ByteSource::Borrowed(key)).map_err(view::Error::key_serialization)
 }
 
-/// An error names the type of the view: its name takes a value of it, and there is none here.
+/// Deserializes a view's value. An error names the view's Rust type, since its name requires an instance.
 pub(crate) fn decoded_value<View: SerializedView>(value: &[u8]) -> Result<View::Value, Error> {
     View::deserialize(value).map_err(|error| {
         error.context(|| {
