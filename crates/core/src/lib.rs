@@ -3,6 +3,9 @@
 //! This crate does no I/O and needs no runtime. A library that defines collections, views or key types needs no other.
 //! Backends implement [`connection::Connection`] or [`connection::AsyncConnection`].
 
+// The public modules `connection`, `document` and `schema` hold the typed API, whose traits refer to each other. They re-export
+// the untyped layers below them under the paths of BonsaiDb 0.5. `Cargo.toml` lists the layers.
+
 // The derive macros name this crate by its own name, also inside of it.
 extern crate self as bonsaidb_core;
 
@@ -17,7 +20,12 @@ pub use {num_traits, transmog_pot};
 pub mod __forgotten;
 pub mod actionable;
 pub mod admin;
+mod any_error;
 pub mod api;
+mod auth;
+#[cfg(feature = "async")]
+mod awaitable;
+mod catalog;
 pub mod circulate;
 mod clock;
 pub mod connection;
@@ -33,21 +41,28 @@ pub mod json;
 pub mod key;
 pub mod keyvalue;
 pub mod limits;
+mod mapping;
+mod names;
 pub mod networking;
 #[doc(hidden)]
 pub mod opaque;
 pub mod permissions;
 pub mod pubsub;
+mod query;
+mod record;
 pub mod request;
 pub mod schema;
 pub mod serialization;
 pub mod transaction;
+mod untyped_key;
+mod view_macros;
 
+pub use any_error::AnyError;
 #[doc(hidden)]
 pub use bonsaidb_macros::boxed;
 #[doc(hidden)]
 pub use error::shown;
-pub use error::{AnyError, Error, IncompleteView, StorageErrorKind};
+pub use error::{Error, IncompleteView, StorageErrorKind};
 
 /// True if this build can encrypt at rest: with the feature `encryption`.
 pub const ENCRYPTION_ENABLED: bool = cfg!(feature = "encryption");

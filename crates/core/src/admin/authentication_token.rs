@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use transmog::Format;
 
-use super::verifier;
 use crate::Error;
+use crate::auth::verifier;
 use crate::connection::{IdentityId, SensitiveString};
 use crate::key::time::TimestampAsNanoseconds;
 use crate::schema::{Collection, SerializedCollection};
@@ -65,12 +65,10 @@ impl SerializedCollection for AuthenticationToken {
 }
 
 #[cfg(feature = "token-authentication")]
-pub(crate) use challenge::request_hash;
-
-#[cfg(feature = "token-authentication")]
-mod challenge {
+mod login {
     use super::{AuthenticationToken, Duration, SensitiveString, TimestampAsNanoseconds, verifier};
     use crate::Error;
+    use crate::auth::challenge::{self, is_equal, request_hash};
     use crate::connection::{
         AsyncConnection, Connection, IdentityReference, TokenChallengeAlgorithm,
     };
@@ -95,10 +93,7 @@ mod challenge {
             hash: &[u8],
         ) -> Result<(), Error> {
             let TokenChallengeAlgorithm::Blake3 = algorithm;
-            let response = <[u8; 32]>::try_from(hash).map_err(|_| Error::InvalidCredentials)?;
-            let stored_key = verifier::stored_key(&self.token);
-            let client_key = masked(response, &stored_key, nonce, server_timestamp);
-            is_equal(stored_key.into(), &verifier::hash(&client_key))
+            challenge::verify(&self.token, nonce, server_timestamp, hash)
         }
 
         /// Returns the response to a challenge: the client key of the secret, masked as in SCRAM (RFC 5802, section 3).
@@ -107,8 +102,7 @@ mod challenge {
             nonce: &[u8],
             timestamp: TimestampAsNanoseconds,
         ) -> blake3::Hash {
-            let client_key = verifier::client_key(token);
-            masked(client_key, &verifier::hash(&client_key), nonce, timestamp).into()
+            challenge::respond(token, nonce, timestamp)
         }
 
         /// Fails unless `request_time_check` was made with `token`, which is a secret or its verifier. The time is not compared
@@ -221,41 +215,12 @@ mod challenge {
         }
     }
 
-    /// Masks or unmasks a client key with a pad that only fits one challenge.
-    fn masked(
-        key: [u8; 32],
-        stored_key: &[u8; 32],
-        nonce: &[u8],
-        timestamp: TimestampAsNanoseconds,
-    ) -> [u8; 32] {
-        let context = format!("bonsaidb {timestamp} token-challenge");
-        let pad = blake3::keyed_hash(&blake3::derive_key(&context, stored_key), nonce);
-        std::array::from_fn(|at| key[at] ^ pad.as_bytes()[at])
-    }
-
     fn random_id() -> Result<u64, Error> {
         getrandom::u64().map_err(Error::no_entropy)
     }
 
     const fn is_taken(error: &Error) -> bool {
         matches!(error, Error::DocumentConflict(..))
-    }
-
-    /// Returns a hash that binds the request time to the token.
-    pub fn request_hash(now: TimestampAsNanoseconds, token: &SensitiveString) -> blake3::Hash {
-        let context = format!("bonsaidb {now} token-authentication");
-        let key = blake3::derive_key(&context, &verifier::stored_key(token));
-        blake3::keyed_hash(&key, &now.representation().to_be_bytes())
-    }
-
-    /// Compares in constant time.
-    fn is_equal(expected: blake3::Hash, hash: &[u8]) -> Result<(), Error> {
-        let hash = <[u8; 32]>::try_from(hash).map_err(|_| Error::InvalidCredentials)?;
-        if expected == hash {
-            Ok(())
-        } else {
-            Err(Error::InvalidCredentials)
-        }
     }
 
     #[cfg(test)]

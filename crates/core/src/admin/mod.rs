@@ -35,21 +35,19 @@ pub mod authentication_token;
 pub mod database;
 mod grant;
 pub mod group;
+mod identity;
+mod resource_id;
 pub mod role;
 pub mod user;
-mod verifier;
 
+pub use crate::names::ADMIN_DATABASE_NAME;
+use crate::schema::Schema;
 pub use authentication_token::AuthenticationToken;
 pub use database::Database;
 pub use grant::Grant;
 pub use group::PermissionGroup;
 pub use role::Role;
 pub use user::User;
-
-use crate::schema::Schema;
-
-/// The name of the administration database.
-pub const ADMIN_DATABASE_NAME: &str = "_admin";
 
 /// The schema of the administration database.
 #[derive(Debug, Schema)]

@@ -18,10 +18,10 @@
 
 use std::fmt::{Debug, Display};
 
-pub use bonsaidb_macros::Api;
 use serde::{Deserialize, Serialize};
 
-pub use crate::schema::names::ApiName;
+pub use crate::names::ApiName;
+pub use bonsaidb_macros::Api;
 
 /// The request type of a custom API.
 pub trait Api: Serialize + for<'de> Deserialize<'de> + Send + Sync + Debug + 'static {

@@ -3,99 +3,13 @@
 use std::collections::VecDeque;
 
 use bonsaidb_macros::twin;
-use serde::{Deserialize, Serialize};
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::Connection;
+use crate::query::ChangesError;
 use crate::schema::{Collection, CollectionName};
 use crate::transaction::Executed;
-
-/// One batch of the change feed: the executed transactions after a given id.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct TransactionsAfter {
-    /// The transactions, by ascending id. With a collection filter, only those that changed the collection.
-    pub executed: Vec<Executed>,
-    /// The last id scanned. The next request starts after it.
-    pub last_id: u64,
-    /// The id of the oldest retained transaction.
-    pub oldest_kept: u64,
-    /// The id of the newest transaction. If it equals the requested id, there is nothing new.
-    pub newest: u64,
-    /// The time at which the database was created, by a restore or otherwise, in microseconds since 1970. Its transaction ids count
-    /// on from there, so no two histories share an id. It is 0 for a database of an earlier format.
-    pub epoch: u64,
-}
-
-impl TransactionsAfter {
-    /// Checks that these transactions continue from the id `after` without a gap. 0 stands for the beginning of the database.
-    ///
-    /// # Errors
-    ///
-    /// [`ChangesError::OtherHistory`], [`ChangesError::Ahead`], [`ChangesError::Trimmed`].
-    pub fn check(&self, after: u64) -> Result<(), ChangesError> {
-        let Self {
-            oldest_kept,
-            newest,
-            epoch,
-            ..
-        } = *self;
-        if (1..epoch).contains(&after) {
-            Err(ChangesError::OtherHistory { after })
-        } else if after > newest {
-            Err(ChangesError::Ahead { after, newest })
-        } else if after.max(epoch) + 1 < oldest_kept {
-            Err(ChangesError::Trimmed { after, oldest_kept })
-        } else {
-            Ok(())
-        }
-    }
-}
-
-/// An error of the change feed.
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum ChangesError {
-    /// The next transactions are no longer retained. Read the documents again, and follow the changes from now on.
-    #[error(
-        "the transactions after {after} are not all kept any more: the oldest one that is has the id {oldest_kept}"
-    )]
-    Trimmed {
-        /// The last id that was seen.
-        after: u64,
-        /// The oldest retained id.
-        oldest_kept: u64,
-    },
-    /// The id is ahead of the database, which was replaced by an older state, perhaps from a backup.
-    #[error("the database has no transaction {after} yet: its newest one has the id {newest}")]
-    Ahead {
-        /// The last id that was seen.
-        after: u64,
-        /// The newest id.
-        newest: u64,
-    },
-    /// The id belongs to another database, or to this one before it was restored or recreated. Read the documents
-    /// again, and follow the changes from now on.
-    #[error(
-        "transaction {after} is of another database, or of this one before it was restored or created again"
-    )]
-    OtherHistory {
-        /// The last id that was seen.
-        after: u64,
-    },
-    /// The connection failed. A retry resumes at the same position.
-    #[error(transparent)]
-    Connection(#[from] Error),
-}
-
-impl From<ChangesError> for Error {
-    fn from(error: ChangesError) -> Self {
-        match error {
-            ChangesError::Connection(error) => error,
-            other => Self::expired(other),
-        }
-    }
-}
 
 /// The change feed of a database: its transactions in commit order, without gaps or duplicates.
 ///

@@ -5,14 +5,15 @@ use std::marker::PhantomData;
 
 use bonsaidb_macros::twin;
 
-use crate::Error;
-use crate::connection::stream::{self, Source, Take};
 #[cfg(feature = "async")]
-use crate::connection::{AsyncLowLevelConnection, AsyncStream, Running, awaitable};
-use crate::connection::{LowLevelConnection, Range, RangeRef, Selection, Sort, Stream};
+use crate::awaitable::{Running, awaitable};
+#[cfg(feature = "async")]
+use crate::connection::{AsyncLowLevelConnection, AsyncStream};
+use crate::connection::{LowLevelConnection, Range, RangeRef, Selection, Sort, Stream, stream};
 use crate::document::{DocumentId, Header, OwnedDocument};
 use crate::key::KeyEncoding;
-use crate::schema;
+use crate::query::stream::{Source, Take, ids_after};
+use crate::{Error, schema};
 
 /// Lists documents of the collection `Cl`, from
 /// [`AsyncCollection::list`](crate::connection::AsyncCollection::list).
@@ -150,7 +151,7 @@ where
     fn ids_after(&mut self) -> Result<Range<DocumentId>, Error> {
         let ids = std::mem::replace(&mut self.ids, Ok(Range::default()));
         let source = Source::new(&Cl::collection_name());
-        stream::ids_after(&self.after, source, ids?, self.sort)
+        ids_after(&self.after, source, ids?, self.sort)
     }
 
     pub(crate) async fn stream_of<T>(mut self, take: Take<T>) -> Result<AsyncStream<T>, Error> {
@@ -161,7 +162,7 @@ where
             limit: self.limit,
             with_contents: true,
         };
-        AsyncStream::begin(self.connection, selection, self.after, take).await
+        stream::open_async(self.connection, selection, self.after, take).await
     }
 }
 

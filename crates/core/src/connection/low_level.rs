@@ -13,7 +13,7 @@ use crate::connection::AsyncPages;
 use crate::connection::ViewQuery;
 use crate::connection::{
     AccessPolicy, HasSchema, HasSession, Pages, QueryKey, Range, RangeRef, Selection,
-    SerializedQueryKey, Sort, stream,
+    SerializedQueryKey, Sort, unpaged,
 };
 use crate::document::{
     CollectionDocument, CollectionHeader, Document, DocumentId, HasHeader, Header, OwnedDocument,
@@ -235,7 +235,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// Those of the list or query. They may come with the first page.
     async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>, Error> {
-        stream::read_at_once_async(self, selection).await
+        unpaged::read_at_once_async(self, selection).await
     }
 
     /// Stores `contents` as a new document of `C`; without an `id` the next free one is assigned.

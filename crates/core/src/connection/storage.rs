@@ -6,7 +6,7 @@ use bonsaidb_macros::twin;
 
 use crate::Error;
 #[cfg(feature = "token-authentication")]
-use crate::admin::AuthenticationToken;
+use crate::auth::challenge;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::{self, Connection, HasSession, IdentityReference};
@@ -217,8 +217,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         else {
             return Err(Error::InvalidCredentials);
         };
-        let response =
-            AuthenticationToken::compute_challenge_response_blake3(token, nonce, *server_timestamp);
+        let response = challenge::respond(token, nonce, *server_timestamp);
         let response = response.as_bytes()[..].into();
         challenged
             .authenticate(Authentication::TokenChallengeResponse(response))

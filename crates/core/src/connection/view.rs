@@ -12,7 +12,6 @@ use crate::Error;
 use crate::connection::AsyncLowLevelConnection;
 use crate::connection::{
     AccessPolicy, GroupedReductions, LowLevelConnection, MaybeOwned, QueryKey, RangeRef, Sort,
-    key_error,
 };
 use crate::document::{CollectionDocument, OwnedDocument};
 use crate::key::{CompositeKey, IntoPrefixRange, KeyEncoding};
@@ -142,7 +141,7 @@ where
         First: KeyEncoding<<V::Key as CompositeKey>::First> + ?Sized,
     {
         let start = V::Key::start(first).map(Bytes);
-        self.filtered::<V::Key>(QueryKey::Start(start.map_err(key_error)))
+        self.filtered::<V::Key>(QueryKey::Start(start.map_err(Error::key_serialization)))
     }
 
     /// Sets the staleness allowed for a lazy view.

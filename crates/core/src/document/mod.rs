@@ -1,21 +1,14 @@
 //! Documents: an id, a revision and contents.
 
-mod borrowed;
 mod collection;
-#[doc(hidden)]
-pub mod decode_failure;
-mod emit;
-mod header;
-mod id;
-mod key_id;
-mod owned;
-mod revision;
+mod traits;
 
-pub use borrowed::{BorrowedDocument, Document};
+pub use crate::mapping::Emit;
+#[doc(hidden)]
+pub use crate::record::decode_failure;
+pub use crate::record::{
+    AnyHeader, BorrowedDocument, CollectionHeader, DocumentId, HasHeader, Header,
+    InvalidHexadecimal, KeyId, OwnedDocument, Revision,
+};
 pub use collection::CollectionDocument;
-pub use emit::Emit;
-pub use header::{AnyHeader, CollectionHeader, HasHeader, Header};
-pub use id::{DocumentId, InvalidHexadecimal};
-pub use key_id::KeyId;
-pub use owned::{OwnedDocument, OwnedDocuments};
-pub use revision::Revision;
+pub use traits::{Document, OwnedDocuments};

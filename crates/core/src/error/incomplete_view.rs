@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use serde::{Deserialize, Serialize};
 
 use super::shown;
-use crate::document::DocumentId;
-use crate::schema::ViewName;
+use crate::names::ViewName;
+use crate::record::DocumentId;
 
 /// The maximum number of ids in the message.
 const SHOWN_MAX: usize = 10;

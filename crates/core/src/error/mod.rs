@@ -1,30 +1,22 @@
 //! The error type of all connections. `docs/reference/errors.md` lists its messages.
 
 mod incomplete_view;
+mod insert;
 #[doc(hidden)]
 pub mod shown;
-
-pub use self::incomplete_view::IncompleteView;
 
 use std::fmt::Display;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::incomplete_view::IncompleteView;
+pub use self::insert::InsertError;
 use crate::actionable::PermissionDenied;
-use crate::api::ApiName;
-use crate::connection::HasSchema;
-use crate::document::{DocumentId, Header, InvalidHexadecimal};
 use crate::key::NextValueError;
 use crate::key::time::TimeError;
+use crate::names::{ApiName, CollectionName, InvalidNameError, SchemaName, ViewName};
 use crate::networking;
-use crate::schema::{
-    self, CollectionName, InsertError, InvalidNameError, SchemaName, ViewName, view,
-};
-
-/// A thread-safe error, as keys, formats and backup locations return.
-pub trait AnyError: std::error::Error + Send + Sync + 'static {}
-
-impl<T: std::error::Error + Send + Sync + 'static> AnyError for T {}
+use crate::record::{DocumentId, Header, InvalidHexadecimal};
 
 /// An error of an operation on a connection. Each message names the thing at fault.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
@@ -279,7 +271,7 @@ impl Error {
         Self::Internal(format!("cannot generate random numbers: {error}"))
     }
 
-    /// A key could not be encoded or decoded. The API of 0.5 prescribes this origin and the next two.
+    /// A key could not be encoded or decoded. The API of 0.5 prescribes this origin and the next three.
     pub(crate) fn key_serialization(error: impl Display) -> Self {
         Self::other("key serialization", error)
     }
@@ -287,6 +279,11 @@ impl Error {
     /// Contents or a view's value could not be serialized or deserialized.
     pub(crate) fn serialization(error: impl Display) -> Self {
         Self::other("serialization", error)
+    }
+
+    /// A key of a view could not be encoded or decoded.
+    pub(crate) fn view(error: impl Display) -> Self {
+        Self::other("view", error)
     }
 
     /// A value of the key-value store could not be converted.
@@ -366,32 +363,6 @@ impl Error {
         }
         self
     }
-
-    /// Returns true if this is a [`UniqueKeyViolation`](Self::UniqueKeyViolation) of `View` as
-    /// `connection`'s schema knows it.
-    pub fn is_unique_key_error<View: schema::View, C: HasSchema>(&self, connection: &C) -> bool {
-        match self {
-            Self::UniqueKeyViolation { view, .. } => connection
-                .schematic()
-                .view::<View>()
-                .is_ok_and(|registered| registered.view_name() == *view),
-            _ => false,
-        }
-    }
-
-    /// Returns the stored document's header if this is a
-    /// [`DocumentConflict`](Self::DocumentConflict) in `Collection`.
-    #[must_use]
-    pub fn conflicting_document<Collection: schema::Collection>(&self) -> Option<Header> {
-        match self {
-            Self::DocumentConflict(collection, header)
-                if *collection == Collection::collection_name() =>
-            {
-                Some((**header).clone())
-            }
-            _ => None,
-        }
-    }
 }
 
 impl From<crate::serialization::Error> for Error {
@@ -410,15 +381,6 @@ impl From<transmog_pot::pot::Error> for Error {
 impl<T> From<InsertError<T>> for Error {
     fn from(error: InsertError<T>) -> Self {
         error.error
-    }
-}
-
-impl From<view::Error> for Error {
-    fn from(error: view::Error) -> Self {
-        match error {
-            view::Error::Core(error) => error,
-            other @ view::Error::KeySerialization(_) => Self::other("view", other),
-        }
     }
 }
 

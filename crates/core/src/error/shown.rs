@@ -2,9 +2,9 @@
 
 use std::fmt::{self, Display};
 
-use crate::document::DocumentId;
 use crate::hex;
-use crate::schema::CollectionName;
+use crate::names::CollectionName;
+use crate::record::DocumentId;
 
 /// The origin of an error as a prefix. The names of our own crates are omitted.
 pub struct Origin<'a>(pub &'a str);
@@ -77,7 +77,7 @@ pub fn unreadable(collection: &CollectionName, id: &DocumentId) -> String {
 }
 
 /// The id in a header, which is blank for a session that may not get the document.
-pub(crate) struct IdOf<'a>(pub &'a crate::document::Header);
+pub(crate) struct IdOf<'a>(pub &'a crate::record::Header);
 
 impl std::fmt::Display for IdOf<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

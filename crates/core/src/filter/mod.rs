@@ -38,6 +38,7 @@ use serde::{Deserialize, Serialize};
 pub use self::evaluate::{Budget, BudgetExceeded};
 pub use self::number::Number;
 pub use self::parse::ParseError;
+pub use crate::json::Segment;
 
 /// The maximum nesting of parentheses and negations in a filter's text.
 const DEPTH_MAX: usize = 32;
@@ -54,15 +55,6 @@ pub enum Filter {
     Not(Box<Self>),
     /// The value at a path passes a test. The empty path is the document itself.
     Field(Vec<Segment>, Test),
-}
-
-/// A step of a path.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Segment {
-    /// A field of a struct, a key of a map, or a variant of an enum.
-    Name(String),
-    /// An element of a list. -1 is the last one.
-    Index(i64),
 }
 
 /// A condition on one value.

@@ -16,6 +16,16 @@ mod dropped;
 mod node;
 mod patch;
 mod read;
+
+/// A step of a path.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Segment {
+    /// A field of a struct, a key of a map, or a variant of an enum.
+    Name(String),
+    /// An element of a list. -1 is the last one.
+    Index(i64),
+}
+
 #[cfg(test)]
 mod tests;
 mod write;
@@ -31,7 +41,7 @@ use self::patch::Absent;
 use self::read::{Mode, Reading};
 use self::write::Writer;
 use crate::Error;
-use crate::filter::Segment;
+use serde::Deserialize;
 
 /// A deserialized value, and the input fields that it ignored.
 #[derive(Clone, Debug, PartialEq, Eq)]

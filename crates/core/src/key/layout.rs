@@ -162,7 +162,7 @@ impl KeyLayout {
 }
 
 /// Whether keys of an enum are discriminants and nothing else.
-pub(super) fn is_plain(variants: &[KeyVariant]) -> bool {
+pub(crate) fn is_plain(variants: &[KeyVariant]) -> bool {
     variants.iter().all(|variant| variant.fields.is_empty())
 }
 

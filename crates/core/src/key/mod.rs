@@ -26,9 +26,7 @@
 
 mod bytes;
 mod composite;
-mod decode;
 mod describe;
-mod encode;
 #[cfg(feature = "compat")]
 mod enum_key;
 mod format;
@@ -37,11 +35,12 @@ mod layout;
 mod non_zero;
 mod option;
 mod prefix;
-mod published;
+pub(crate) mod range;
 mod result;
 mod source;
 mod text;
 pub mod time;
+pub(crate) mod timestamp;
 mod traits;
 mod tuple;
 mod unit;
@@ -57,7 +56,6 @@ pub use self::composite::{
     AllowNullBytes, CompositeKeyDecoder, CompositeKeyEncoder, CompositeKeyError,
     CompositeKeyFieldContainsNullByte, CompositeKeyNullHandler, DenyNullBytes, EscapeNullBytes,
 };
-pub use self::decode::UnknownEnumVariant;
 pub use self::describe::{
     CompositeKeyDescription, CompositeKind, KeyAttibuteValue, KeyDescription, KeyKind, KeyVisitor,
 };
@@ -65,11 +63,13 @@ pub use self::describe::{
 pub use self::enum_key::EnumKey;
 pub use self::format::KeyFormat;
 pub use self::integer::IncorrectByteLength;
+pub(crate) use self::layout::is_plain;
 pub use self::layout::{KeyField, KeyLayout, KeyVariant};
 pub use self::non_zero::NonZeroKeyError;
 pub use self::prefix::IntoPrefixRange;
 pub(crate) use self::prefix::after_bytes;
 pub use self::source::ByteSource;
+pub use self::traits::UnknownEnumVariant;
 pub use self::traits::{Key, KeyEncoding, NextValueError};
 pub use self::tuple::CompositeKey;
 #[allow(deprecated)]

@@ -6,7 +6,7 @@ use std::borrow::{Borrow, Cow};
 use arc_bytes::ArcBytes;
 use arc_bytes::serde::{Bytes, CowBytes};
 
-use crate::connection::{BoundRef, MaybeOwned, RangeRef};
+use crate::key::range::{BoundRef, MaybeOwned, RangeRef};
 
 /// A prefix that can be searched for.
 pub trait IntoPrefixRange<'a, TOwned>: PartialEq

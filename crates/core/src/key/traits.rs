@@ -169,3 +169,8 @@ where
         KE::as_ord_bytes(self)
     }
 }
+
+/// The number in the key of an enum does not belong to any variant.
+#[derive(Debug, thiserror::Error)]
+#[error("the number of an enum key does not belong to any variant")]
+pub struct UnknownEnumVariant;

@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 use crate::Error;
 #[cfg(feature = "async")]
-use crate::connection::{Running, awaitable};
+use crate::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;

@@ -6,7 +6,7 @@ use bonsaidb_macros::twin;
 
 use crate::Error;
 #[cfg(feature = "async")]
-use crate::connection::{Running, awaitable};
+use crate::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;

@@ -13,16 +13,15 @@ mod numeric;
 mod operation;
 pub mod set;
 mod target;
-mod timestamp;
 mod transaction;
 mod value;
 
+pub use crate::key::timestamp::Timestamp;
 #[cfg(feature = "async")]
 pub use keyvalue::AsyncKeyValue;
 pub use keyvalue::KeyValue;
 pub use list::KeyRange;
 pub use numeric::{IncompatibleTypeError, Numeric};
 pub use operation::{Command, KeyCheck, KeyOperation, KeyStatus, Output, SetCommand};
-pub use timestamp::Timestamp;
 pub use transaction::{AppliedWithKeys, KeyCondition, KeyTransaction};
 pub use value::Value;

@@ -5,7 +5,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::keyvalue::{Numeric, Timestamp, Value};
+use crate::key::timestamp::Timestamp;
+use crate::keyvalue::{Numeric, Value};
 
 /// One atomic operation on one key.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -10,11 +10,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 #[cfg(feature = "async")]
-use crate::connection::{Running, awaitable};
+use crate::awaitable::{Running, awaitable};
+use crate::key::timestamp::Timestamp;
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;
-use crate::keyvalue::{KeyCheck, KeyStatus, KeyValue, Output, SetCommand, Timestamp, Value};
+use crate::keyvalue::{KeyCheck, KeyStatus, KeyValue, Output, SetCommand, Value};
 
 /// Sets a key, from [`AsyncKeyValue::set_key`], [`AsyncKeyValue::set_binary_key`] or
 /// [`AsyncKeyValue::set_numeric_key`].

@@ -1,9 +1,9 @@
 //! The permissions that a request needs, and their check against a session. Without a session, a check costs nothing.
 
 use crate::Error;
-use crate::connection::Session;
-use crate::document::DocumentId;
+use crate::auth::Session;
 use crate::keyvalue::{KeyOperation, KeyTransaction};
+use crate::names::{CollectionName, ViewName};
 use crate::permissions::ResourceName;
 use crate::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction, ServerAction,
@@ -11,7 +11,7 @@ use crate::permissions::bonsai::{
     document_resource_name, keyvalue_key_resource_name, kv_resource_name,
     pubsub_topic_resource_name, user_resource_name, view_resource_name,
 };
-use crate::schema::{CollectionName, NamedReference, ViewName};
+use crate::record::{DocumentId, NamedReference};
 use crate::transaction::{Command, Transaction};
 
 /// The actions an operation needs, and on what.

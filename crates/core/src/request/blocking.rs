@@ -7,7 +7,7 @@ use std::thread::{self, Thread};
 
 use super::{AsyncService, Request, Response, Service};
 use crate::Error;
-use crate::connection::{AsyncPages, Page, Pages, Selection};
+use crate::query::{AsyncPages, Page, Pages, Selection};
 
 /// The blocking form of an [`AsyncService`], or of its pages.
 #[derive(Debug)]

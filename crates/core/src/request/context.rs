@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::connection::{Bookmark, ReadLevel};
+use crate::query::{Bookmark, ReadLevel};
 use crate::transaction::WriteToken;
 
 /// The options that accompany a [`Request`](super::Request) through the layers.

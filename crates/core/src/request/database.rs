@@ -7,14 +7,15 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{Effect, Needs, Resource};
-use crate::connection::{Range, Selection, ViewQuery};
-use crate::document::DocumentId;
+use crate::key::range::Range;
 use crate::keyvalue::{Command, KeyOperation, KeyRange, KeyTransaction};
+use crate::names::CollectionName;
 use crate::permissions::bonsai::DatabaseAction::{self, Document, KeyValue, View};
 use crate::permissions::bonsai::{
     DocumentAction, KeyValueAction, PubSubAction, TransactionAction, ViewAction,
 };
-use crate::schema::CollectionName;
+use crate::query::{Selection, ViewQuery};
+use crate::record::DocumentId;
 use crate::transaction::{Operation, Transaction};
 
 /// An operation on a database. Each variant names the [`Response`](super::Response) that it gets.

@@ -4,11 +4,12 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::connection::{Database, Page, TransactionsAfter};
-use crate::document::OwnedDocument;
-use crate::keyvalue::{AppliedWithKeys, Output, Timestamp};
-use crate::schema::SchemaSummary;
-use crate::schema::view::map::MappedSerializedValue;
+use crate::catalog::{Database, SchemaSummary};
+use crate::key::timestamp::Timestamp;
+use crate::keyvalue::{AppliedWithKeys, Output};
+use crate::mapping::MappedSerializedValue;
+use crate::query::{Page, TransactionsAfter};
+use crate::record::OwnedDocument;
 use crate::transaction::{Executed, OperationResult};
 
 macro_rules! responses {

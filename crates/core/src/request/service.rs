@@ -7,8 +7,8 @@ use bonsaidb_macros::twin;
 use super::{Request, Response};
 use crate::Error;
 #[cfg(feature = "async")]
-use crate::connection::AsyncPages;
-use crate::connection::{Pages, Selection};
+use crate::query::AsyncPages;
+use crate::query::{Pages, Selection};
 
 /// The page size of streams, in bytes: large enough to amortize a seek, and small enough not to delay other requests.
 pub const PAGE_BYTES: usize = 64 << 10;

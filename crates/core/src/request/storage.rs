@@ -6,9 +6,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Effect, Needs, Resource};
-use crate::connection::SensitiveString;
+use crate::auth::SensitiveString;
+use crate::names::SchemaName;
 use crate::permissions::bonsai::ServerAction;
-use crate::schema::{NamedReference, SchemaName};
+use crate::record::NamedReference;
 
 /// A user, group or role, by name or id.
 type Named = NamedReference<'static, u64>;

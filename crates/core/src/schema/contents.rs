@@ -1,13 +1,10 @@
 //! Type-erased checks of a document's contents: that they decode, and which natural id they hold.
 
 use crate::Error;
+pub use crate::catalog::Decode;
 use crate::document::DocumentId;
-use crate::schema::SerializedCollection;
-use crate::schema::checked;
 use crate::schema::json::Probe;
-
-/// Decodes contents as the type of a collection, and returns their natural id if they have one.
-pub type Decode = fn(&[u8]) -> Result<Option<DocumentId>, Error>;
+use crate::schema::{SerializedCollection, checked};
 
 /// Returns the encoded natural id of `contents`.
 pub(crate) fn natural_id<C: SerializedCollection>(

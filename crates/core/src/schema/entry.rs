@@ -3,9 +3,11 @@
 use bonsaidb_macros::twin;
 
 use crate::Error;
-use crate::connection::Connection;
 #[cfg(feature = "async")]
-use crate::connection::{AsyncConnection, Running};
+use crate::awaitable::Running;
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::Connection;
 use crate::document::CollectionDocument;
 use crate::schema::{NamedCollection, NamedReference, SerializedCollection};
 

@@ -5,9 +5,11 @@ use std::borrow::Borrow;
 use bonsaidb_macros::twin;
 
 use crate::Error;
+#[cfg(feature = "async")]
+use crate::awaitable::{Running, awaitable};
 use crate::connection::{self, LowLevelConnection, Stream};
 #[cfg(feature = "async")]
-use crate::connection::{AsyncLowLevelConnection, AsyncStream, Running, awaitable};
+use crate::connection::{AsyncLowLevelConnection, AsyncStream};
 use crate::document::{CollectionDocument, Header, OwnedDocuments};
 use crate::key::KeyEncoding;
 use crate::schema::SerializedCollection;

@@ -9,6 +9,8 @@ use crate::Error;
 use crate::connection::AsyncConnection;
 use crate::connection::Connection;
 use crate::document::{CollectionDocument, OwnedDocument};
+use crate::key::Key;
+use crate::record::DocumentId;
 #[cfg(feature = "async")]
 use crate::schema::AsyncEntry;
 use crate::schema::{
@@ -149,5 +151,49 @@ pub trait NamedCollection: Collection + Unpin {
             .delete_docs()
             .await?;
         Ok(deleted > 0)
+    }
+}
+
+#[twin(methods, optional)]
+impl<Id: for<'k> Key<'k>> NamedReference<'_, Id> {
+    /// Returns the primary key. A name is looked up and may be unknown; whether an id or key
+    /// exists is not checked.
+    ///
+    /// # Errors
+    ///
+    /// The errors of a query, [`Error::Other`] of origin `key serialization`.
+    pub async fn id_async<Col, Cn>(&self, connection: &Cn) -> Result<Option<Col::PrimaryKey>, Error>
+    where
+        Col: NamedCollection<PrimaryKey = Id>,
+        Cn: AsyncConnection,
+    {
+        match self {
+            Self::Name(name) => {
+                let mappings = connection
+                    .view::<Col::ByNameView>()
+                    .with_key::<str>(name)
+                    .query()
+                    .await?;
+                Ok(mappings.into_iter().next().map(|mapping| mapping.source.id))
+            }
+            Self::Id(id) => id.deserialize::<Id>().map(Some),
+            Self::Key(key) => Ok(Some(key.clone())),
+        }
+    }
+}
+
+impl<'a, C: SerializedCollection> TryFrom<&'a CollectionDocument<C>>
+    for NamedReference<'a, C::PrimaryKey>
+{
+    type Error = Error;
+
+    fn try_from(document: &'a CollectionDocument<C>) -> Result<Self, Error> {
+        DocumentId::try_from(document).map(Self::Id)
+    }
+}
+
+impl<'a, C: SerializedCollection> Nameable<'a, C::PrimaryKey> for &'a CollectionDocument<C> {
+    fn name(self) -> Result<NamedReference<'a, C::PrimaryKey>, Error> {
+        NamedReference::try_from(self)
     }
 }

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::document::DocumentId;
-use crate::schema::CollectionName;
+use crate::names::CollectionName;
+use crate::record::DocumentId;
 
 /// An executed transaction.
 /// ```

@@ -4,10 +4,9 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::document::{CollectionHeader, DocumentId, HasHeader, Header, Revision};
-use crate::key::KeyEncoding;
-use crate::schema::contents::serialize_for;
-use crate::schema::{Collection, CollectionName, SerializedCollection};
+use crate::catalog::Collection;
+use crate::names::CollectionName;
+use crate::record::{DocumentId, HasHeader, Header, Revision};
 
 /// One operation on one document.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -94,34 +93,6 @@ impl Operation {
         }
     }
 
-    /// Inserts a document of `C`. To use its natural id, see [`push_serialized`](Self::push_serialized).
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Other`] of origin `serialization` or `key serialization`.
-    pub fn insert_serialized<C: SerializedCollection>(
-        id: Option<&C::PrimaryKey>,
-        contents: &C::Contents,
-    ) -> Result<Self, Error> {
-        let id = id
-            .map(DocumentId::new::<C::PrimaryKey, C::PrimaryKey>)
-            .transpose()?;
-        let contents = match &id {
-            Some(id) => serialize_for::<C>(id, contents)?,
-            None => C::serialize(contents)?,
-        };
-        Ok(Self::insert(C::collection_name(), id, contents))
-    }
-
-    /// Inserts a document of `C` under its natural id, or the next free one.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Other`] of origin `serialization` or `key serialization`.
-    pub fn push_serialized<C: SerializedCollection>(contents: &C::Contents) -> Result<Self, Error> {
-        Self::insert_serialized::<C>(C::natural_id(contents).as_ref(), contents)
-    }
-
     /// Replaces the contents of the document of `header`, if it still has that revision.
     pub fn update(collection: CollectionName, header: Header, contents: impl Into<Bytes>) -> Self {
         Self {
@@ -131,20 +102,6 @@ impl Operation {
                 contents: contents.into(),
             },
         }
-    }
-
-    /// Replaces the contents of a document of `C`, if it still has the revision of `header`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Other`] of origin `serialization` or `key serialization`.
-    pub fn update_serialized<C: SerializedCollection>(
-        header: CollectionHeader<C::PrimaryKey>,
-        contents: &C::Contents,
-    ) -> Result<Self, Error> {
-        let header = Header::try_from(header)?;
-        let contents = serialize_for::<C>(&header.id, contents)?;
-        Ok(Self::update(C::collection_name(), header, contents))
     }
 
     /// Stores `contents` under `id`, and replaces any existing document.
@@ -160,23 +117,6 @@ impl Operation {
                 contents: contents.into(),
             },
         }
-    }
-
-    /// Stores a document of `C` under `id`, and replaces any existing one.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Other`] of origin `serialization` or `key serialization`.
-    pub fn overwrite_serialized<C: SerializedCollection, Key>(
-        id: &Key,
-        contents: &C::Contents,
-    ) -> Result<Self, Error>
-    where
-        Key: KeyEncoding<C::PrimaryKey> + ?Sized,
-    {
-        let id = DocumentId::new::<C::PrimaryKey, Key>(id)?;
-        let contents = serialize_for::<C>(&id, contents)?;
-        Ok(Self::overwrite(C::collection_name(), id, contents))
     }
 
     /// Deletes the document of `header`, if it still has that revision.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Command, Operation, Transaction};
-use crate::document::DocumentId;
+use crate::record::DocumentId;
 
 impl DocumentId {
     /// Returns the shard, from 1 to `shards`, that has the documents with this id, in all collections. It never changes.

@@ -1,16 +1,11 @@
 //! `Transaction`: an atomic batch of document operations.
 
 use arc_bytes::serde::Bytes;
-use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
-#[cfg(feature = "async")]
-use crate::connection::AsyncLowLevelConnection;
-use crate::connection::LowLevelConnection;
-use crate::document::{DocumentId, Header};
-use crate::schema::CollectionName;
-use crate::transaction::{Operation, OperationResult};
+use crate::names::CollectionName;
+use crate::record::{DocumentId, Header};
+use crate::transaction::Operation;
 
 /// Operations on any collections of one database, executed atomically and in order.
 /// ```
@@ -97,23 +92,6 @@ impl Transaction {
     /// Returns the transaction of one [`Operation::delete`].
     pub fn delete(collection: CollectionName, header: Header) -> Self {
         Self::from(Operation::delete(collection, header))
-    }
-}
-
-#[twin(methods, optional)]
-impl Transaction {
-    /// Executes every operation, or none, and returns one result per operation in order.
-    ///
-    /// # Errors
-    ///
-    /// The error of the first operation that failed: [`Error::DocumentConflict`],
-    /// [`Error::DocumentNotFound`], [`Error::UniqueKeyViolation`], [`Error::DocumentPush`],
-    /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
-    pub async fn apply_async<Connection: AsyncLowLevelConnection>(
-        self,
-        db: &Connection,
-    ) -> Result<Vec<OperationResult>, Error> {
-        db.apply_transaction(self).await
     }
 }
 

@@ -8,13 +8,12 @@ use bonsaidb_macros::twin;
 use super::AsyncView;
 use super::View;
 use crate::Error;
-use crate::connection::ViewQuery;
-use crate::connection::stream::{self, Source, Take};
 #[cfg(feature = "async")]
 use crate::connection::{AsyncLowLevelConnection, AsyncStream};
-use crate::connection::{LowLevelConnection, QueryKey, Selection, Stream};
+use crate::connection::{LowLevelConnection, QueryKey, Selection, Stream, ViewQuery, stream};
 use crate::document::OwnedDocument;
 use crate::key::KeyEncoding;
+use crate::query::stream::{Source, Take, position};
 use crate::schema::view::map::{
     MappedDocuments, MappedSerializedDocuments, MappingWithCollectionDocument, MappingWithDocument,
     Serialized, ViewMapping, ViewMappings,
@@ -112,7 +111,7 @@ where
             query,
             with_documents,
         };
-        AsyncStream::begin(self.connection, selection, self.after, take).await
+        stream::open_async(self.connection, selection, self.after, take).await
     }
 
     pub(super) fn to_query(&self) -> Result<ViewQuery, Error> {
@@ -120,7 +119,7 @@ where
         let view = self.connection.schematic().view::<V>()?.view_name();
         let after = match &*self.after {
             "" => None,
-            token => Some(stream::position(token, Source::new(&view))?),
+            token => Some(position(token, Source::new(&view))?),
         };
         Ok(ViewQuery {
             view,

@@ -70,7 +70,7 @@ where
     }
 
     /// Consumes the next field. `length` is the fixed length of its type, if any.
-    pub(in crate::key) fn field(
+    pub(crate) fn field(
         &mut self,
         length: Option<usize>,
     ) -> Result<ByteSource<'key, '_>, CompositeKeyError> {
@@ -83,7 +83,7 @@ where
     }
 
     /// Returns the number of bytes consumed.
-    pub(in crate::key) const fn taken(&self) -> usize {
+    pub(crate) const fn taken(&self) -> usize {
         self.offset
     }
 

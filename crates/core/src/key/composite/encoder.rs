@@ -82,7 +82,7 @@ where
     }
 
     /// As [`encode`](Self::encode), also for types that are not a key for the lifetime of `value`.
-    pub(in crate::key) fn encode_field<K: KeyEncoding<K>, T: KeyEncoding<K> + ?Sized>(
+    pub(crate) fn encode_field<K: KeyEncoding<K>, T: KeyEncoding<K> + ?Sized>(
         &mut self,
         value: &T,
     ) -> Result<(), CompositeKeyError> {
@@ -92,7 +92,7 @@ where
     }
 
     /// Appends an encoded field. `length` is the fixed length of its type, if any.
-    pub(in crate::key) fn append(
+    pub(crate) fn append(
         &mut self,
         field: Cow<'_, [u8]>,
         length: Option<usize>,

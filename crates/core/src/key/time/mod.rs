@@ -18,7 +18,7 @@
 mod error;
 pub mod limited;
 mod standard;
-pub(super) mod text;
+pub(crate) mod text;
 
 use self::limited::{
     BonsaiEpoch, LimitedResolutionDuration, LimitedResolutionTimestamp, UnixEpoch,

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-pub(in crate::key) const NANOS_PER_SECOND: i128 = 1_000_000_000;
+pub(crate) const NANOS_PER_SECOND: i128 = 1_000_000_000;
 const SECONDS_PER_DAY: i128 = 24 * 60 * 60;
 const DAYS_IN_400_YEARS: i128 = 146_097;
 const FROM_MARCH_OF_YEAR_0_TO_1970: i128 = 719_468;
 
-pub(in crate::key) fn nanos(duration: Duration) -> i128 {
+pub(crate) fn nanos(duration: Duration) -> i128 {
     i128::from(duration.as_secs()) * NANOS_PER_SECOND + i128::from(duration.subsec_nanos())
 }
 
 /// A duration in seconds, such as `1.5s`.
-pub(in crate::key) fn duration(nanos: i128) -> String {
+pub(crate) fn duration(nanos: i128) -> String {
     let sign = if nanos < 0 { "-" } else { "" };
     let nanos = nanos.unsigned_abs();
     let second = NANOS_PER_SECOND.unsigned_abs();
@@ -20,7 +20,7 @@ pub(in crate::key) fn duration(nanos: i128) -> String {
 }
 
 /// A moment in UTC, such as `2031-03-20T04:31:47Z`, given in nanoseconds since 1970.
-pub(in crate::key) fn moment(nanos: i128) -> String {
+pub(crate) fn moment(nanos: i128) -> String {
     let seconds = nanos.div_euclid(NANOS_PER_SECOND);
     let (year, month, day) = date(seconds.div_euclid(SECONDS_PER_DAY));
     let second = seconds.rem_euclid(SECONDS_PER_DAY);
@@ -56,7 +56,7 @@ fn date(days: i128) -> (i128, i128, i128) {
 }
 
 /// Reads what [`duration`] writes.
-pub(in crate::key) fn parse_duration(text: &str) -> Option<i128> {
+pub(crate) fn parse_duration(text: &str) -> Option<i128> {
     let seconds = text.strip_suffix('s')?;
     match seconds.strip_prefix('-') {
         Some(seconds) => parse_seconds(seconds).map(|nanos| -nanos),
@@ -65,7 +65,7 @@ pub(in crate::key) fn parse_duration(text: &str) -> Option<i128> {
 }
 
 /// Reads what [`moment`] writes, a date alone too.
-pub(in crate::key) fn parse_moment(text: &str) -> Option<i128> {
+pub(crate) fn parse_moment(text: &str) -> Option<i128> {
     let (date, time) = text.split_once('T').unwrap_or((text, "00:00:00Z"));
     let (sign, date) = match date.strip_prefix('-') {
         Some(date) => (-1, date),

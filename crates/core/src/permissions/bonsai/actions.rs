@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 #[cfg(doc)]
 use super::*;
-use crate::connection::AuthenticationMethod;
+use crate::auth::AuthenticationMethod;
 use crate::permissions::Action;
 
 /// Any built-in action.

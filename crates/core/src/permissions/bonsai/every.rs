@@ -4,7 +4,7 @@ use super::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction, ServerAction,
     TransactionAction, ViewAction,
 };
-use crate::connection::AuthenticationMethod;
+use crate::auth::AuthenticationMethod;
 
 macro_rules! every_action {
     ($([$($action:tt)*])*) => {

@@ -1,8 +1,8 @@
 //! The built-in resource names of permissions. Their structure is stable, since stored statements refer to them.
 
-use crate::document::{DocumentId, KeyId};
+use crate::names::{CollectionName, ViewName};
 use crate::permissions::{Identifier, ResourceName};
-use crate::schema::{CollectionName, ViewName};
+use crate::record::{DocumentId, KeyId};
 
 /// Returns the name of everything: `bonsaidb`.
 pub fn bonsaidb_resource_name<'a>() -> ResourceName<'a> {

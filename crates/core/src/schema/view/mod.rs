@@ -41,19 +41,13 @@
 //! # }
 //! ```
 
-mod erased;
-mod error;
+mod definition;
 pub mod map;
 mod map_reduce;
-mod policy;
 mod serialized;
-#[allow(clippy::module_inception)] // the room's main trait
-mod view;
+mod settings;
 
-pub use erased::Serialized;
-pub(crate) use erased::ViewDefinition;
-pub use error::Error;
+pub use crate::catalog::{Error, Serialized, View, ViewKind, ViewUpdatePolicy};
 pub use map_reduce::{CollectionMapReduce, MapReduce, ReduceResult, ViewMapResult};
-pub use policy::ViewUpdatePolicy;
 pub use serialized::{DefaultViewSerialization, SerializedView};
-pub use view::{View, ViewKind, ViewSchema};
+pub use settings::ViewSchema;

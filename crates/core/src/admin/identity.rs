@@ -1,0 +1,28 @@
+//! Resolution of a user or role reference to its id, in the admin database.
+
+use bonsaidb_macros::twin;
+
+use crate::Error;
+use crate::admin::{Role, User};
+use crate::auth::{IdentityId, IdentityReference};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::Connection;
+
+#[twin(methods, optional)]
+impl IdentityReference<'_> {
+    /// Returns the id of the identity, or `None` if a name is unknown.
+    ///
+    /// # Errors
+    ///
+    /// The errors of a query of the administration database.
+    pub async fn resolve_async<C: AsyncConnection>(
+        &self,
+        admin: &C,
+    ) -> Result<Option<IdentityId>, Error> {
+        match self {
+            Self::User(user) => Ok(user.id_async::<User, C>(admin).await?.map(IdentityId::User)),
+            Self::Role(role) => Ok(role.id_async::<Role, C>(admin).await?.map(IdentityId::Role)),
+        }
+    }
+}

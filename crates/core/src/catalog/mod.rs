@@ -1,0 +1,31 @@
+//! The schema catalog: definitions of collections and views, independent of any connection.
+
+mod collection;
+mod conflicts;
+mod erased_view;
+mod json_codec;
+mod mapped_documents;
+pub mod reductions;
+mod schema;
+mod schematic;
+mod summary;
+mod update_policy;
+pub mod upgrade;
+pub mod versions;
+mod view;
+mod view_error;
+
+pub use collection::{Collection, Decode, DefaultSerialization};
+pub use erased_view::Serialized;
+#[cfg(feature = "json")]
+pub use json_codec::FromJson;
+pub use json_codec::JsonDocuments;
+pub use mapped_documents::{
+    MappedDocument, MappedDocuments, MappedDocumentsIter, ViewMapping, ViewMappings,
+};
+pub use schema::Schema;
+pub use schematic::{DescribedCollection, HasSchema, NextId, Schematic};
+pub use summary::{CollectionSummary, Database, SchemaSummary, ViewSummary};
+pub use update_policy::ViewUpdatePolicy;
+pub use view::{View, ViewKind};
+pub use view_error::Error;

@@ -1,0 +1,372 @@
+//! `Schematic`: the run-time catalog of a schema's collections and views, by name and by type.
+
+use std::any::TypeId;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashSet};
+use std::fmt::{self, Debug};
+
+use crate::Error;
+use crate::catalog::upgrade::BeginUpgrade;
+use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
+use crate::key::{Key, KeyDescription, KeyEncoding, KeyLayout, NextValueError};
+use crate::names::{CollectionName, SchemaName, ViewName};
+use crate::record::{BorrowedDocument, DocumentId, KeyId};
+
+/// The collections and views of a schema.
+pub struct Schematic {
+    /// The name of the schema.
+    pub name: SchemaName,
+    collection_types: HashSet<TypeId>,
+    collections: BTreeMap<CollectionName, CollectionDefinition>,
+    view_types: BTreeMap<TypeId, ViewName>,
+    views: BTreeMap<ViewName, Box<dyn Serialized>>,
+    /// In the order of their definition, also of collections that are not defined yet: a collection
+    /// may define views of another.
+    views_by_collection: BTreeMap<CollectionName, Vec<ViewName>>,
+    upgrades: Vec<BeginUpgrade>,
+}
+
+#[derive(Clone)]
+struct CollectionDefinition {
+    key: KeyDescription,
+    layout: KeyLayout,
+    format: Option<&'static str>,
+    version: u16,
+    encryption_key: Option<KeyId>,
+    next_id: NextId,
+    json: Option<JsonDocuments>,
+    decode: Option<Decode>,
+    decode_id: fn(&DocumentId) -> Result<(), Error>,
+    has_natural_id: bool,
+}
+
+/// The stored description of a collection, for a program without its type.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct DescribedCollection {
+    pub name: CollectionName,
+    pub layout: KeyLayout,
+    pub format: Option<&'static str>,
+    pub version: u16,
+}
+
+/// Returns the id after this one, or the first.
+#[doc(hidden)]
+pub type NextId = fn(Option<DocumentId>) -> Result<DocumentId, Error>;
+
+impl Schematic {
+    /// Returns the definition of `S`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::CollectionAlreadyDefined`], [`Error::ViewAlreadyRegistered`].
+    pub fn from_schema<S: Schema + ?Sized>() -> Result<Self, Error> {
+        let mut schematic = Self::empty(S::schema_name());
+        S::define_collections(&mut schematic)?;
+        Ok(schematic)
+    }
+
+    /// Builds a read-only catalog from a database's stored description.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn described(
+        name: SchemaName,
+        collections: Vec<DescribedCollection>,
+        views: Vec<Box<dyn Serialized>>,
+    ) -> Self {
+        let collections = collections.into_iter().map(|described| {
+            let definition = CollectionDefinition {
+                key: KeyDescription::Other(Cow::Owned(described.layout.to_string())),
+                layout: described.layout,
+                format: described.format,
+                version: described.version,
+                encryption_key: None,
+                next_id: |_| Err(Error::unsupported("new ids take the types of the program")),
+                json: None,
+                decode: None,
+                decode_id: |_| Ok(()),
+                has_natural_id: false,
+            };
+            (described.name, definition)
+        });
+        let mut schematic = Self::empty(name);
+        schematic.collections = collections.collect();
+        for view in views {
+            schematic.insert_view(view);
+        }
+        schematic
+    }
+
+    /// Returns the same collections, without views.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_views(&self) -> Self {
+        Self {
+            collection_types: self.collection_types.clone(),
+            collections: self.collections.clone(),
+            upgrades: self.upgrades.clone(),
+            ..Self::empty(self.name.clone())
+        }
+    }
+
+    /// Adds an upgrade for the backups of BonsaiDb 0.5.
+    #[doc(hidden)]
+    pub fn define_upgrade(&mut self, upgrade: BeginUpgrade) {
+        self.upgrades.push(upgrade);
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn upgrades(&self) -> &[BeginUpgrade] {
+        &self.upgrades
+    }
+
+    /// Adds the collection `C` and its views.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::CollectionAlreadyDefined`] if the name is in use, [`Error::ViewAlreadyRegistered`].
+    pub fn define_collection<C: Collection + 'static>(&mut self) -> Result<(), Error> {
+        let name = C::collection_name();
+        if self.collections.contains_key(&name) {
+            return Err(Error::CollectionAlreadyDefined);
+        }
+        self.collections.insert(
+            name,
+            CollectionDefinition {
+                key: KeyDescription::for_key::<C::PrimaryKey>(),
+                layout: C::PrimaryKey::layout(),
+                format: C::format_name(),
+                version: C::version(),
+                encryption_key: C::encryption_key(),
+                next_id: next_id::<C>,
+                json: C::json_documents(),
+                decode: C::decoder(),
+                decode_id: |id| id.deserialize::<C::PrimaryKey>().map(drop),
+                has_natural_id: C::has_natural_id(),
+            },
+        );
+        self.collection_types.insert(TypeId::of::<C>());
+        C::define_views(self)
+    }
+
+    /// Adds the erased form of the view with the type `type_id`.
+    pub(crate) fn add_view(
+        &mut self,
+        type_id: TypeId,
+        view: Box<dyn Serialized>,
+    ) -> Result<(), Error> {
+        let name = view.view_name();
+        if self.views.contains_key(&name) {
+            return Err(Error::ViewAlreadyRegistered(name));
+        }
+        self.view_types.insert(type_id, name);
+        self.insert_view(view);
+        Ok(())
+    }
+
+    fn insert_view(&mut self, view: Box<dyn Serialized>) {
+        let name = view.view_name();
+        let of_collection = self.views_by_collection.entry(name.collection.clone());
+        of_collection.or_default().push(name.clone());
+        self.views.insert(name, view);
+    }
+
+    fn empty(name: SchemaName) -> Self {
+        Self {
+            name,
+            collection_types: HashSet::new(),
+            collections: BTreeMap::new(),
+            view_types: BTreeMap::new(),
+            views: BTreeMap::new(),
+            views_by_collection: BTreeMap::new(),
+            upgrades: Vec::new(),
+        }
+    }
+
+    /// Returns true if the type `C` was defined.
+    pub fn contains_collection<C: Collection + 'static>(&self) -> bool {
+        self.collection_types.contains(&TypeId::of::<C>())
+    }
+
+    /// Returns the description of a collection's primary key, or `None` for an unknown collection.
+    pub fn collection_primary_key_description<'a>(
+        &'a self,
+        collection: &CollectionName,
+    ) -> Option<&'a KeyDescription> {
+        Some(&self.collections.get(collection)?.key)
+    }
+
+    /// Returns the layout of a collection's ids, or `None` for an unknown collection.
+    pub fn collection_key_layout(&self, collection: &CollectionName) -> Option<&KeyLayout> {
+        Some(&self.collections.get(collection)?.layout)
+    }
+
+    /// Returns the name of a collection's serialization format, if it declares one.
+    pub fn collection_format_name(&self, collection: &CollectionName) -> Option<&'static str> {
+        self.collections.get(collection)?.format
+    }
+
+    /// Returns the version of a collection's documents, or `None` for an unknown collection.
+    pub fn collection_version(&self, collection: &CollectionName) -> Option<u16> {
+        Some(self.collections.get(collection)?.version)
+    }
+
+    /// Returns a collection's JSON codec, if it has one.
+    pub fn json_documents(&self, collection: &CollectionName) -> Option<JsonDocuments> {
+        self.collections.get(collection)?.json
+    }
+
+    /// Returns the function that finds the natural id in contents, if the collection has one.
+    #[doc(hidden)]
+    pub fn natural_id_function(&self, collection: &CollectionName) -> Option<Decode> {
+        let definition = self.collections.get(collection)?;
+        definition.decode.filter(|_| definition.has_natural_id)
+    }
+
+    /// Fails if `id` or `contents` do not decode as the types of the collection, as far as these are known.
+    #[doc(hidden)]
+    pub fn check_document(
+        &self,
+        collection: &CollectionName,
+        id: Option<&DocumentId>,
+        contents: &[u8],
+    ) -> Result<(), Error> {
+        let Some(definition) = self.collections.get(collection) else {
+            return Ok(());
+        };
+        id.map_or(Ok(()), definition.decode_id)?;
+        if let Some(decode) = definition.decode {
+            return decode(contents).map(drop);
+        }
+        // A collection that is not derived shows its type only to its views.
+        let id = id.cloned().map_or_else(|| (definition.next_id)(None), Ok);
+        let Ok(id) = id else {
+            return Ok(());
+        };
+        let mut views = self.views_in_collection(collection).peekable();
+        if views.peek().is_none() {
+            return Ok(());
+        }
+        let document = BorrowedDocument::new(id, contents);
+        Ok(views.try_for_each(|view| view.check_document(&document))?)
+    }
+
+    /// Returns the id after `id`, or the first one.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::CollectionNotFound`], [`Error::DocumentPush`] if the primary key has no next
+    /// value.
+    pub fn next_id_for_collection(
+        &self,
+        collection: &CollectionName,
+        id: Option<DocumentId>,
+    ) -> Result<DocumentId, Error> {
+        self.next_id_function(collection)?(id)
+    }
+
+    /// Returns the function behind [`next_id_for_collection`](Self::next_id_for_collection), which saves a lookup per
+    /// document.
+    #[doc(hidden)]
+    pub fn next_id_function(&self, collection: &CollectionName) -> Result<NextId, Error> {
+        let definition = self.collections.get(collection);
+        let definition = definition.ok_or(Error::CollectionNotFound)?;
+        Ok(definition.next_id)
+    }
+
+    /// Returns the view of this name.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::ViewNotFound`].
+    pub fn view_by_name(&self, name: &ViewName) -> Result<&dyn Serialized, Error> {
+        self.views
+            .get(name)
+            .map(|view| &**view)
+            .ok_or(Error::ViewNotFound)
+    }
+
+    /// Returns the view of this type.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::ViewNotFound`].
+    pub fn view<V: View + 'static>(&self) -> Result<&dyn Serialized, Error> {
+        let name = self
+            .view_types
+            .get(&TypeId::of::<V>())
+            .ok_or(Error::ViewNotFound)?;
+        self.view_by_name(name)
+    }
+
+    /// Iterates over all views, in no particular order.
+    pub fn views(&self) -> impl Iterator<Item = &dyn Serialized> {
+        self.views.values().map(|view| &**view)
+    }
+
+    /// Iterates over the views of a collection, in the order of their definition.
+    pub fn views_in_collection<'a>(
+        &'a self,
+        collection: &CollectionName,
+    ) -> impl Iterator<Item = &'a dyn Serialized> + use<'a> {
+        self.views_by_collection
+            .get(collection)
+            .filter(|_| self.collections.contains_key(collection))
+            .into_iter()
+            .flatten()
+            .filter_map(|name| self.view_by_name(name).ok())
+    }
+
+    /// Iterates over the eager and unique views of a collection, in the order of their definition.
+    pub fn eager_views_in_collection<'a>(
+        &'a self,
+        collection: &CollectionName,
+    ) -> impl Iterator<Item = &'a dyn Serialized> + use<'a> {
+        self.views_in_collection(collection)
+            .filter(|view| view.update_policy().is_eager())
+    }
+
+    /// Returns the key a collection is encrypted with, if it is.
+    pub fn encryption_key_for_collection(&self, collection: &CollectionName) -> Option<&KeyId> {
+        self.collections.get(collection)?.encryption_key.as_ref()
+    }
+
+    /// Iterates over the names of all collections, in no particular order.
+    pub fn collections(&self) -> impl Iterator<Item = &CollectionName> {
+        self.collections.keys()
+    }
+}
+
+impl Debug for Schematic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Schematic")
+            .field("name", &self.name)
+            .field("collections", &self.collections.keys())
+            .field("views", &self.views.keys())
+            .finish_non_exhaustive()
+    }
+}
+
+fn next_id<C: Collection>(id: Option<DocumentId>) -> Result<DocumentId, Error> {
+    let failed = |error: NextValueError| Error::DocumentPush(C::collection_name(), error);
+    let last = match id {
+        Some(id) => id.deserialize::<C::PrimaryKey>().map_err(|error| {
+            error.context(|| {
+                format!(
+                    "the greatest id: {}",
+                    crate::shown::Document(&C::collection_name(), &id)
+                )
+            })
+        })?,
+        None => C::PrimaryKey::first_value().map_err(failed)?,
+    };
+    let next = last.next_value().map_err(failed)?;
+    DocumentId::new::<C::PrimaryKey, C::PrimaryKey>(&next)
+}
+
+/// A handle that knows the schema of its database.
+pub trait HasSchema {
+    /// Returns the schema's definition.
+    fn schematic(&self) -> &Schematic;
+}

@@ -1,0 +1,34 @@
+//! Upgrades of the documents that our own crates stored in another layout in BonsaiDb 0.5. A restore runs them on its backups.
+
+use crate::Error;
+use crate::names::CollectionName;
+use crate::record::DocumentId;
+
+/// A document in the present layout: its collection, id and contents.
+pub type Upgraded = (CollectionName, DocumentId, Vec<u8>);
+
+/// Begins an upgrade.
+pub type BeginUpgrade = fn() -> Box<dyn Upgrade>;
+
+/// The upgrade of some collections of one database.
+pub trait Upgrade {
+    /// Returns the names that the collections have in the backup, in the order in which they are read. Their ids are unsigned integers.
+    fn sources(&self) -> Vec<CollectionName>;
+
+    /// Converts one document. The documents of a source arrive in id order.
+    ///
+    /// # Errors
+    ///
+    /// Fails if it is not a valid document of the source.
+    fn document(
+        &mut self,
+        source: &CollectionName,
+        id: DocumentId,
+        contents: Vec<u8>,
+    ) -> Result<Vec<Upgraded>, Error>;
+
+    /// Returns the documents that are derived from all others.
+    fn finish(self: Box<Self>) -> Vec<Upgraded> {
+        Vec::new()
+    }
+}

@@ -1,0 +1,158 @@
+//! Schema evolution: versioned documents, which are converted on read by a chain of `From` implementations.
+//!
+//! ```
+//! # fn main() -> Result<(), bonsaidb_local::Error> {
+//! # let folder = tempfile::tempdir()?;
+//! # use bonsaidb_core::schema::{Collection, SerializedCollection};
+//! # use bonsaidb_local::Database;
+//! # use bonsaidb_local::config::{Builder, StorageConfiguration};
+//! # use serde::{Deserialize, Serialize};
+//! /// What the first program stored.
+//! #[derive(Serialize, Deserialize)]
+//! # #[derive(Collection)]
+//! # #[collection(name = "notes")]
+//! struct NoteV1 {
+//!     text: String,
+//! }
+//!
+//! #[derive(Debug, Serialize, Deserialize, Collection)]
+//! #[collection(name = "notes", previous = [NoteV1])]
+//! struct Note {
+//!     lines: Vec<String>,
+//! }
+//!
+//! impl From<NoteV1> for Note {
+//!     fn from(note: NoteV1) -> Self {
+//!         Self { lines: note.text.lines().map(str::to_owned).collect() }
+//!     }
+//! }
+//!
+//! # let db = Database::open::<NoteV1>(StorageConfiguration::new(folder.path()))?;
+//! # NoteV1 { text: "one\ntwo".to_owned() }.push_into(&db)?;
+//! # drop(db);
+//! let db = Database::open::<Note>(StorageConfiguration::new(folder.path()))?;
+//! let note = Note::get(&1, &db)?.expect("stored by the first program");
+//! assert_eq!(note.contents.lines, ["one", "two"]);
+//!
+//! // For good, in small transactions. It may be interrupted and repeated.
+//! let migrated = Note::migrate(&db).run()?;
+//! assert_eq!(migrated.converted, 1);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! A third version lists `previous = [NoteV1, NoteV2]`, and needs `From<NoteV2>`; the first conversion then makes a `NoteV2`.
+//! When there are no documents of the first version any more, `previous = [_, NoteV2]` does without its type. Views are
+//! built anew from the converted documents when the version of a collection changes.
+//! The guide `docs/guide/migrations.md` in the repository also renames fields and collections.
+//!
+//! Contents start with a marker and the version. Contents without a marker have version 1, so adding the first previous
+//! version changes no document. A document from a newer program is an error that names both versions.
+
+mod conversion;
+
+use std::cmp::Ordering;
+use std::fmt::Display;
+use std::io::{self, Read, Write};
+
+use transmog::{Format, OwnedDeserializer};
+
+#[doc(hidden)]
+pub use self::conversion::{Conversion, IntoNext, Previous, Stored, convert};
+use crate::catalog::Collection;
+
+/// The prefix of versioned contents. Neither UTF-8 nor Pot can start with it.
+const MARKER: [u8; 4] = *b"\xffver";
+
+/// Returns the version of serialized contents, and what follows it.
+#[must_use]
+#[inline]
+pub fn split(contents: &[u8]) -> (u16, &[u8]) {
+    let marked = || {
+        let (version, rest) = contents.strip_prefix(&MARKER)?.split_first_chunk()?;
+        Some((u16::from_le_bytes(*version), rest))
+    };
+    marked().unwrap_or((1, contents))
+}
+
+/// The format `F`, prefixed by the version of the contents.
+#[derive(Clone, Debug)]
+pub struct Versioned<F>(F);
+
+impl<F> Versioned<F> {
+    /// Returns the format.
+    pub const fn new(format: F) -> Self {
+        Self(format)
+    }
+}
+
+impl<'a, C, F> Format<'a, C> for Versioned<F>
+where
+    C: Collection,
+    F: Format<'a, C>,
+{
+    type Error = VersionError;
+
+    fn serialized_size(&self, contents: &C) -> Result<Option<usize>, VersionError> {
+        let size = self.0.serialized_size(contents);
+        let size = size.map_err(VersionError::new)?;
+        Ok(size.map(|size| MARKER.len() + size_of::<u16>() + size))
+    }
+
+    fn serialize_into<W: Write>(&self, contents: &C, mut writer: W) -> Result<(), VersionError> {
+        writer.write_all(&MARKER)?;
+        writer.write_all(&C::version().to_le_bytes())?;
+        let written = self.0.serialize_into(contents, writer);
+        written.map_err(VersionError::new)
+    }
+}
+
+impl<C, F> OwnedDeserializer<C> for Versioned<F>
+where
+    C: Collection + Previous<F>,
+    F: OwnedDeserializer<C>,
+{
+    fn deserialize_owned(&self, contents: &[u8]) -> Result<C, VersionError> {
+        let (version, data) = split(contents);
+        match version.cmp(&C::version()) {
+            Ordering::Less => C::convert(Stored {
+                format: &self.0,
+                version,
+                data,
+            }),
+            Ordering::Equal => self.0.deserialize_owned(data).map_err(VersionError::new),
+            Ordering::Greater => Err(VersionError::newer::<C>(version)),
+        }
+    }
+
+    fn deserialize_from<R: Read>(&self, mut reader: R) -> Result<C, VersionError> {
+        let mut contents = Vec::new();
+        reader.read_to_end(&mut contents)?;
+        self.deserialize_owned(&contents)
+    }
+}
+
+/// An error of reading or writing versioned contents.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct VersionError(String);
+
+impl VersionError {
+    fn new(error: impl Display) -> Self {
+        Self(error.to_string())
+    }
+
+    /// Contents of a version that `C` does not have yet.
+    pub(crate) fn newer<C: Collection + ?Sized>(version: u16) -> Self {
+        let known = C::version();
+        Self(format!(
+            "a newer program wrote it, as version {version}; this program reads versions up to {known} and leaves it as it is"
+        ))
+    }
+}
+
+impl From<io::Error> for VersionError {
+    fn from(error: io::Error) -> Self {
+        Self::new(error)
+    }
+}

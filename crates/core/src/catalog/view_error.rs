@@ -1,0 +1,43 @@
+//! The errors of a view's functions.
+
+use crate::AnyError;
+
+/// An error of a view's functions, or of the keys they emit.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// A key could not be encoded or decoded.
+    #[error("a key of a view cannot be encoded or decoded: {0}")]
+    KeySerialization(Box<dyn AnyError>),
+    /// Anything else.
+    #[error("{0}")]
+    Core(#[from] crate::Error),
+}
+
+impl Error {
+    /// Returns [`KeySerialization`](Self::KeySerialization) of `error`.
+    pub fn key_serialization<E: AnyError>(error: E) -> Self {
+        Self::KeySerialization(Box::new(error))
+    }
+}
+
+impl From<crate::serialization::Error> for Error {
+    fn from(error: crate::serialization::Error) -> Self {
+        Self::Core(error.into())
+    }
+}
+
+#[cfg(feature = "compat")]
+impl From<transmog_pot::pot::Error> for Error {
+    fn from(error: transmog_pot::pot::Error) -> Self {
+        Self::Core(error.into())
+    }
+}
+
+impl From<Error> for crate::Error {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Core(error) => error,
+            other @ Error::KeySerialization(_) => Self::view(other),
+        }
+    }
+}

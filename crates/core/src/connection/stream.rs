@@ -1,0 +1,111 @@
+//! Opening a result stream on a connection, and the decoders of its items.
+
+use bonsaidb_macros::twin;
+
+use crate::Error;
+#[cfg(feature = "async")]
+use crate::connection::AsyncLowLevelConnection;
+use crate::connection::LowLevelConnection;
+use crate::document::{CollectionDocument, OwnedDocument};
+use crate::query::stream::{Items, Rest, Take, Taken, Token, check_epoch};
+#[cfg(feature = "async")]
+use crate::query::{AsyncPages, AsyncStream};
+use crate::query::{Page, Pages, Position, Selection, Stream};
+use crate::schema::view::map::{
+    MappingWithCollectionDocument, MappingWithDocument, Serialized, ViewMapping,
+};
+use crate::schema::{SerializedCollection, SerializedView};
+
+/// Opens a stream, and waits for the first page. The selection starts after `token`.
+#[twin(optional)]
+pub(crate) async fn open_async<T, C: AsyncLowLevelConnection>(
+    connection: &C,
+    selection: Selection,
+    token: String,
+    take: Take<T>,
+) -> Result<AsyncStream<T>, Error> {
+    let source = selection.source();
+    let after = match &selection {
+        Selection::Mappings { query, .. } => query.after.clone(),
+        Selection::Documents { .. } => None,
+    };
+    let (first, pages) = first_page_async(connection, selection, &token).await?;
+    let epoch = first.as_ref().map_or(0, |page| page.epoch);
+    let mut items = Items::new(take, token, after, (source, epoch));
+    let has_more = first.is_some();
+    items.fill(first.unwrap_or_default());
+    Ok(AsyncStream::new(items, has_more.then_some(pages)))
+}
+
+/// Opens a selection that starts after `token`, and returns the first page and the rest.
+///
+/// Fails if the token is of another history of the database.
+#[twin(optional)]
+pub(crate) async fn first_page_async<C: AsyncLowLevelConnection>(
+    connection: &C,
+    selection: Selection,
+    token: &str,
+) -> Result<(Option<Page>, Box<dyn AsyncPages>), Error> {
+    let mut pages = connection.read_in_pages(selection).await?;
+    let first = pages.next_page().await?;
+    if let Some(first) = &first {
+        check_epoch(token, first.epoch)?;
+    }
+    Ok((first, pages))
+}
+
+pub(crate) fn document(page: &mut Rest) -> Taken<OwnedDocument> {
+    page.document(|header, contents| {
+        Ok(OwnedDocument {
+            header: header.clone(),
+            contents: contents.into_owned().into(),
+        })
+    })
+}
+
+pub(crate) fn collection_document<C: SerializedCollection>(
+    page: &mut Rest,
+) -> Taken<CollectionDocument<C>> {
+    page.document(|header, contents| CollectionDocument::decode(header, &contents))
+}
+
+pub(crate) fn mapping<V: SerializedView>(page: &mut Rest) -> Taken<ViewMapping<V>> {
+    let mapping = page.mappings.pop_front()?;
+    let decoded = mapping.deserialized_mapping::<V>();
+    Some((token(mapping), decoded))
+}
+
+pub(crate) fn mapping_with_document<V: SerializedView>(
+    page: &mut Rest,
+) -> Taken<MappingWithDocument<V>> {
+    let (mapping, number) = page.mapping_with_document()?;
+    let decoded = number.and_then(|number| {
+        let decoded = mapping.deserialized_mapping::<V>()?;
+        Ok((decoded, page.documents[number].clone()))
+    });
+    Some((token(mapping), decoded))
+}
+
+pub(crate) fn mapping_with_collection_document<V>(
+    page: &mut Rest,
+) -> Taken<MappingWithCollectionDocument<V>>
+where
+    V: SerializedView,
+    V::Collection: SerializedCollection,
+{
+    let (mapping, number) = page.mapping_with_document()?;
+    let decoded = number.and_then(|number| {
+        let decoded = mapping.deserialized_mapping::<V>()?;
+        let document = CollectionDocument::try_from(&page.documents[number])?;
+        Ok((decoded, document))
+    });
+    Some((token(mapping), decoded))
+}
+
+fn token(mapping: Serialized) -> Token {
+    Token::Mapping(Position {
+        key: mapping.key,
+        id: mapping.source.id,
+        taken: 1,
+    })
+}

@@ -1,0 +1,92 @@
+//! The fallback for connections without paged reads: the whole result as one page.
+
+#[cfg(feature = "async")]
+use async_trait::async_trait;
+use bonsaidb_macros::twin;
+
+use crate::Error;
+#[cfg(feature = "async")]
+use crate::connection::AsyncLowLevelConnection;
+use crate::connection::{LowLevelConnection, ViewQuery};
+#[cfg(feature = "async")]
+use crate::query::AsyncPages;
+use crate::query::{Page, Pages, Selection};
+
+/// One page with everything.
+struct SinglePage(Option<Page>);
+
+#[twin(optional)]
+#[async_trait]
+impl AsyncPages for SinglePage {
+    async fn next_page(&mut self) -> Result<Option<Page>, Error> {
+        Ok(self.0.take())
+    }
+}
+
+/// Reads everything by the operations that every connection has.
+#[twin(optional)]
+pub(crate) async fn read_at_once_async<C: AsyncLowLevelConnection + ?Sized>(
+    connection: &C,
+    selection: Selection,
+) -> Result<Box<dyn AsyncPages>, Error> {
+    let page = match selection {
+        Selection::Documents {
+            collection,
+            ids,
+            order,
+            limit,
+            with_contents,
+        } => {
+            let mut page = Page::default();
+            if with_contents {
+                page.documents = connection
+                    .list_from_collection(ids, order, limit, &collection)
+                    .await?;
+            } else {
+                page.headers = connection
+                    .list_headers_from_collection(ids, order, limit, &collection)
+                    .await?;
+            }
+            page
+        }
+        Selection::Mappings {
+            query,
+            with_documents,
+        } => {
+            let ViewQuery {
+                view,
+                key,
+                after,
+                order,
+                limit,
+                access_policy,
+                skip_unreadable,
+            } = query;
+            if skip_unreadable {
+                return Err(Error::unsupported(
+                    "this connection cannot skip unreadable documents",
+                ));
+            }
+            // The number of mappings before the position is unknown.
+            let fetched = limit.filter(|_| after.is_none());
+            let mut page = if with_documents {
+                let found =
+                    connection.query_by_name_with_docs(&view, key, order, fetched, access_policy);
+                Page::from(found.await?)
+            } else {
+                let found = connection.query_by_name(&view, key, order, fetched, access_policy);
+                Page {
+                    mappings: found.await?,
+                    ..Page::default()
+                }
+            };
+            if let Some(after) = after {
+                let mappings = &mut page.mappings;
+                after.remove_up_to(mappings, order);
+                mappings.truncate(limit.map_or(usize::MAX, |limit| limit as usize));
+            }
+            page
+        }
+    };
+    Ok(Box::new(SinglePage(Some(page))))
+}

@@ -1,0 +1,19 @@
+//! Untyped reads: query options, key filters, pages and result streams.
+
+mod change_batch;
+mod options;
+mod query_key;
+mod read_level;
+pub(crate) mod stream;
+mod view_query;
+
+pub use change_batch::{ChangesError, TransactionsAfter};
+pub use options::{AccessPolicy, Sort};
+pub use query_key::{QueryKey, SerializedQueryKey};
+pub use read_level::{Bookmark, ReadLevel};
+#[cfg(feature = "async")]
+pub use stream::{AsyncPages, AsyncStream};
+pub use stream::{
+    DamagedDocument, Filtered, FlatDocuments, Page, Pages, Position, Selection, Stream,
+};
+pub use view_query::ViewQuery;

@@ -1,0 +1,141 @@
+//! The cursor over the items of a stream's pages. Items are decoded lazily, so an unreadable or damaged one is a single
+//! error, and the stream continues.
+
+use std::borrow::Cow;
+use std::collections::VecDeque;
+use std::fmt::{self, Debug};
+
+use super::token::{Source, Token};
+use super::{DamagedDocument, FlatDocuments, Page, Position};
+use crate::Error;
+use crate::mapping::Serialized;
+use crate::record::{Header, OwnedDocument};
+
+/// Removes and decodes the next item of a page.
+pub(crate) type Take<T> = fn(&mut Rest) -> Taken<T>;
+
+/// An item and its position, or `None` at the end of the page.
+pub(crate) type Taken<T> = Option<(Token, Result<T, Error>)>;
+
+/// The unread part of a page.
+#[derive(Debug, Default)]
+pub(crate) struct Rest {
+    pub mappings: VecDeque<Serialized>,
+    pub documents: VecDeque<OwnedDocument>,
+    flat: FlatDocuments,
+    damaged: VecDeque<DamagedDocument>,
+    /// The number of documents consumed.
+    taken: usize,
+}
+
+impl Rest {
+    /// Takes the next document, or the damaged one in its place.
+    #[inline]
+    pub fn document<T>(
+        &mut self,
+        decode: impl FnOnce(&Header, Cow<'_, [u8]>) -> Result<T, Error>,
+    ) -> Taken<T> {
+        let owned =
+            |document: OwnedDocument| (document.header, Cow::Owned(document.contents.into_vec()));
+        if self
+            .damaged
+            .front()
+            .is_none_or(|damaged| damaged.after > self.taken)
+            && let Some((header, contents)) = self
+                .flat
+                .pop()
+                .map(|(header, contents)| (header, Cow::Borrowed(contents)))
+                .or_else(|| self.documents.pop_front().map(owned))
+        {
+            self.taken += 1;
+            let decoded = decode(&header, contents);
+            return Some((Token::Document(header.id), decoded));
+        }
+        self.damaged
+            .pop_front()
+            .map(|damaged| (Token::Document(damaged.id), Err(damaged.error)))
+    }
+
+    /// Takes the next mapping whose document exists, with the document's index, or its error if it is damaged.
+    pub fn mapping_with_document(&mut self) -> Option<(Serialized, Result<usize, Error>)> {
+        loop {
+            let mapping = self.mappings.pop_front()?;
+            let id = &mapping.source.id;
+            let documents = &self.documents;
+            if let Ok(number) = documents.binary_search_by(|document| document.header.id.cmp(id)) {
+                return Some((mapping, Ok(number)));
+            }
+            if let Some(damaged) = self.damaged.iter().find(|damaged| damaged.id == *id) {
+                return Some((mapping, Err(damaged.error.clone())));
+            }
+        }
+    }
+}
+
+/// The items of consecutive pages.
+pub(crate) struct Items<T> {
+    rest: Rest,
+    take: Take<T>,
+    /// The initial token, valid until the first item is consumed.
+    begin: String,
+    last: Option<Token>,
+    source: Source,
+    epoch: u64,
+}
+
+impl<T> Items<T> {
+    /// For a view, `after` is the decoded position of the token `begin`.
+    pub fn new(
+        take: Take<T>,
+        begin: String,
+        after: Option<Position>,
+        (source, epoch): (Source, u64),
+    ) -> Self {
+        Self {
+            rest: Rest::default(),
+            take,
+            begin,
+            last: after.map(Token::Mapping),
+            source,
+            epoch,
+        }
+    }
+
+    pub fn fill(&mut self, page: Page) {
+        self.rest = Rest {
+            mappings: page.mappings.into(),
+            documents: page.documents.into(),
+            flat: page.flat,
+            damaged: page.damaged.into(),
+            taken: 0,
+        };
+    }
+
+    pub fn next(&mut self) -> Option<Result<T, Error>> {
+        let (mut token, item) = (self.take)(&mut self.rest)?;
+        if let (Token::Mapping(position), Some(Token::Mapping(previous))) = (&mut token, &self.last)
+        {
+            position.count_after(previous);
+        }
+        self.last = Some(token);
+        Some(item)
+    }
+
+    pub fn token(&self) -> String {
+        let last = self.last.as_ref();
+        last.map_or_else(
+            || self.begin.clone(),
+            |last| self.source.write(last, self.epoch),
+        )
+    }
+}
+
+impl<T> Debug for Items<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Items")
+            .field("mappings", &self.rest.mappings.len())
+            .field("documents", &self.rest.documents.len())
+            .field("token", &self.token())
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,195 @@
+//! Paged reads: the selection that a stream requests, and the pages that a connection returns.
+
+use std::collections::BTreeMap;
+use std::mem;
+
+#[cfg(feature = "async")]
+use async_trait::async_trait;
+use bonsaidb_macros::twin;
+use serde::{Deserialize, Serialize};
+
+use super::Source;
+use crate::Error;
+use crate::key::range::Range;
+use crate::mapping::{MappedSerializedDocuments, Serialized};
+use crate::names::CollectionName;
+use crate::query::{Sort, ViewQuery};
+use crate::record::{DocumentId, Header, OwnedDocument};
+
+/// The target of a paged read.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Selection {
+    /// Documents of a collection.
+    Documents {
+        /// The collection.
+        collection: CollectionName,
+        /// Their ids.
+        ids: Range<DocumentId>,
+        /// The order of their ids.
+        order: Sort,
+        /// The greatest number of documents.
+        limit: Option<u32>,
+        /// Whether pages have whole documents, instead of their headers.
+        with_contents: bool,
+    },
+    /// Mappings of a view.
+    Mappings {
+        /// The query.
+        query: ViewQuery,
+        /// Whether their documents come with them.
+        with_documents: bool,
+    },
+}
+
+impl ViewQuery {
+    /// Returns the selection of the first `limit` mappings in `order`, with or without their documents.
+    #[inline]
+    pub fn select(mut self, order: Sort, limit: Option<u32>, with_documents: bool) -> Selection {
+        (self.order, self.limit) = (order, limit);
+        Selection::Mappings {
+            query: self,
+            with_documents,
+        }
+    }
+}
+
+impl Selection {
+    /// Returns the selection of the first `limit` documents in `order`, or of their headers.
+    pub fn documents(
+        collection: &CollectionName,
+        ids: Range<DocumentId>,
+        order: Sort,
+        limit: Option<u32>,
+        with_contents: bool,
+    ) -> Self {
+        Self::Documents {
+            collection: collection.clone(),
+            ids,
+            order,
+            limit,
+            with_contents,
+        }
+    }
+
+    /// What tells its tokens from those of others.
+    pub(crate) fn source(&self) -> Source {
+        match self {
+            Self::Documents { collection, .. } => Source::new(collection),
+            Self::Mappings { query, .. } => Source::new(&query.view),
+        }
+    }
+}
+
+/// A batch of the selected documents or mappings.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Page {
+    /// The mappings, if a view was queried.
+    pub mappings: Vec<Serialized>,
+    /// The documents in the requested order; for a view, those of the mappings, each once, by ascending id.
+    pub documents: Vec<OwnedDocument>,
+    /// The damaged documents, in the same order.
+    pub damaged: Vec<DamagedDocument>,
+    /// The [epoch](crate::connection::TransactionsAfter::epoch) of the database, or 0 if the connection does not know it.
+    pub epoch: u64,
+    /// The headers, if documents were selected without their contents.
+    pub headers: Vec<Header>,
+    /// Whether another page follows.
+    pub has_more: bool,
+    /// Takes the place of `documents` in what [`Pages::next_flat_page`] returns.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub flat: super::FlatDocuments,
+}
+
+/// A document that was selected, and cannot be read because the file is damaged.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct DamagedDocument {
+    /// Its id.
+    pub id: DocumentId,
+    /// The number of documents that precede it in its page.
+    pub after: usize,
+    /// The error that the stream yields for it.
+    pub error: Error,
+}
+
+impl Page {
+    /// Joins all pages of a selection into one.
+    pub fn concat(pages: Vec<Self>) -> Self {
+        let mut whole = Self::default();
+        for mut page in pages {
+            page.damaged
+                .iter_mut()
+                .for_each(|damaged| damaged.after += whole.documents.len());
+            whole.epoch = page.epoch;
+            whole.mappings.extend(page.mappings);
+            whole.documents.extend(page.documents);
+            whole.damaged.extend(page.damaged);
+            whole.headers.extend(page.headers);
+        }
+        if !whole.mappings.is_empty() {
+            let by_id = whole
+                .documents
+                .into_iter()
+                .map(|document| (document.header.id.clone(), document));
+            whole.documents = by_id.collect::<BTreeMap<_, _>>().into_values().collect();
+        }
+        whole
+    }
+
+    /// Returns the documents, for an answer that has all of them or none.
+    ///
+    /// # Errors
+    ///
+    /// That of the first damaged document.
+    pub fn into_documents(self) -> Result<Vec<OwnedDocument>, Error> {
+        match self.damaged.into_iter().next() {
+            Some(damaged) => Err(damaged.error),
+            None => Ok(self.documents),
+        }
+    }
+}
+
+impl From<MappedSerializedDocuments> for Page {
+    fn from(found: MappedSerializedDocuments) -> Self {
+        Self {
+            mappings: found.mappings,
+            documents: found.documents.into_values().collect(),
+            ..Self::default()
+        }
+    }
+}
+
+impl TryFrom<Page> for MappedSerializedDocuments {
+    type Error = Error;
+
+    /// Fails if one of the documents is damaged.
+    fn try_from(mut page: Page) -> Result<Self, Error> {
+        let mappings = mem::take(&mut page.mappings);
+        let documents = page.into_documents()?.into_iter();
+        Ok(Self {
+            mappings,
+            documents: documents
+                .map(|document| (document.header.id.clone(), document))
+                .collect(),
+        })
+    }
+}
+
+/// A cursor over the pages of one snapshot. Dropping it releases the snapshot.
+#[twin(optional)]
+#[async_trait]
+pub trait AsyncPages: Send {
+    /// Returns the next page, or `None` after the last one. No page follows an error.
+    ///
+    /// # Errors
+    ///
+    /// Those of the list or query.
+    async fn next_page(&mut self) -> Result<Option<Page>, Error>;
+
+    /// The same for a caller that takes [flat](Page::flat) documents, in this page and all later ones.
+    #[doc(hidden)]
+    #[only(blocking)]
+    fn next_flat_page(&mut self) -> Result<Option<Page>, Error> {
+        self.next_page()
+    }
+}

@@ -1,0 +1,17 @@
+//! Untyped documents: ids, revisions, headers and serialized contents.
+
+pub mod decode_failure;
+mod document;
+mod header;
+mod id;
+mod key_id;
+pub mod natural_id_cache;
+mod reference;
+mod revision;
+
+pub use document::{BorrowedDocument, OwnedDocument};
+pub use header::{AnyHeader, CollectionHeader, HasHeader, Header};
+pub use id::{DocumentId, InvalidHexadecimal};
+pub use key_id::KeyId;
+pub use reference::{Nameable, NamedReference};
+pub use revision::Revision;

@@ -1,0 +1,91 @@
+//! The typed side of transactions: operations that serialize contents, and applying them to a connection.
+
+use bonsaidb_macros::twin;
+
+use crate::Error;
+#[cfg(feature = "async")]
+use crate::connection::AsyncLowLevelConnection;
+use crate::connection::LowLevelConnection;
+use crate::document::{CollectionHeader, DocumentId, Header};
+use crate::key::KeyEncoding;
+use crate::schema::SerializedCollection;
+use crate::schema::contents::serialize_for;
+use crate::transaction::{Operation, OperationResult, Transaction};
+
+impl Operation {
+    /// Inserts a document of `C`. To use its natural id, see [`push_serialized`](Self::push_serialized).
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Other`] of origin `serialization` or `key serialization`.
+    pub fn insert_serialized<C: SerializedCollection>(
+        id: Option<&C::PrimaryKey>,
+        contents: &C::Contents,
+    ) -> Result<Self, Error> {
+        let id = id
+            .map(DocumentId::new::<C::PrimaryKey, C::PrimaryKey>)
+            .transpose()?;
+        let contents = match &id {
+            Some(id) => serialize_for::<C>(id, contents)?,
+            None => C::serialize(contents)?,
+        };
+        Ok(Self::insert(C::collection_name(), id, contents))
+    }
+
+    /// Inserts a document of `C` under its natural id, or the next free one.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Other`] of origin `serialization` or `key serialization`.
+    pub fn push_serialized<C: SerializedCollection>(contents: &C::Contents) -> Result<Self, Error> {
+        Self::insert_serialized::<C>(C::natural_id(contents).as_ref(), contents)
+    }
+
+    /// Replaces the contents of a document of `C`, if it still has the revision of `header`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Other`] of origin `serialization` or `key serialization`.
+    pub fn update_serialized<C: SerializedCollection>(
+        header: CollectionHeader<C::PrimaryKey>,
+        contents: &C::Contents,
+    ) -> Result<Self, Error> {
+        let header = Header::try_from(header)?;
+        let contents = serialize_for::<C>(&header.id, contents)?;
+        Ok(Self::update(C::collection_name(), header, contents))
+    }
+
+    /// Stores a document of `C` under `id`, and replaces any existing one.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Other`] of origin `serialization` or `key serialization`.
+    pub fn overwrite_serialized<C: SerializedCollection, Key>(
+        id: &Key,
+        contents: &C::Contents,
+    ) -> Result<Self, Error>
+    where
+        Key: KeyEncoding<C::PrimaryKey> + ?Sized,
+    {
+        let id = DocumentId::new::<C::PrimaryKey, Key>(id)?;
+        let contents = serialize_for::<C>(&id, contents)?;
+        Ok(Self::overwrite(C::collection_name(), id, contents))
+    }
+}
+
+#[twin(methods, optional)]
+impl Transaction {
+    /// Executes every operation, or none, and returns one result per operation in order.
+    ///
+    /// # Errors
+    ///
+    /// The error of the first operation that failed: [`Error::DocumentConflict`],
+    /// [`Error::DocumentNotFound`], [`Error::UniqueKeyViolation`], [`Error::DocumentPush`],
+    /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
+    pub async fn apply_async<Connection: AsyncLowLevelConnection>(
+        self,
+        db: &Connection,
+    ) -> Result<Vec<OperationResult>, Error> {
+        db.apply_transaction(self).await
+    }
+}

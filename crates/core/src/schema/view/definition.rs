@@ -1,0 +1,139 @@
+//! The adapter from a typed view to the type-erased interface, and its registration in a [`Schematic`].
+
+use std::any::TypeId;
+
+use arc_bytes::serde::Bytes;
+
+use crate::catalog::{Schematic, Serialized};
+use crate::document::BorrowedDocument;
+use crate::key::{ByteSource, Key, KeyDescription, KeyEncoding, KeyLayout};
+use crate::schema::reductions::Shape;
+use crate::schema::view::{
+    Error, SerializedView, View, ViewKind, ViewSchema, ViewUpdatePolicy, map,
+};
+use crate::schema::{Collection, CollectionName, MapReduce, ViewName};
+
+/// A view and its schema, as they were defined.
+struct ViewDefinition<V, S> {
+    view: V,
+    schema: S,
+}
+
+impl<V, S> Serialized for ViewDefinition<V, S>
+where
+    V: SerializedView,
+    S: MapReduce + ViewSchema<View = V>,
+{
+    fn collection(&self) -> CollectionName {
+        <V::Collection as Collection>::collection_name()
+    }
+
+    fn key_description(&self) -> KeyDescription {
+        KeyDescription::for_key::<<V as View>::Key>()
+    }
+
+    fn key_layout(&self) -> KeyLayout {
+        <V as View>::Key::layout()
+    }
+
+    fn value_format(&self) -> Option<&'static str> {
+        let formats = [
+            TypeId::of::<crate::serialization::DefaultFormat>(),
+            #[cfg(feature = "compat")]
+            TypeId::of::<transmog_pot::Pot>(),
+        ];
+        formats
+            .contains(&TypeId::of::<V::Format>())
+            .then_some("pot")
+    }
+
+    fn value_shape(&self) -> Shape {
+        V::value_shape()
+    }
+
+    fn update_policy(&self) -> ViewUpdatePolicy {
+        self.schema.update_policy()
+    }
+
+    fn version(&self) -> u64 {
+        self.schema.version()
+    }
+
+    fn is_approximate(&self) -> bool {
+        self.schema.is_approximate()
+    }
+
+    fn kind(&self) -> ViewKind {
+        self.schema.kind()
+    }
+
+    fn view_name(&self) -> ViewName {
+        self.view.view_name()
+    }
+
+    fn map(&self, document: &BorrowedDocument<'_>) -> Result<Vec<map::Serialized>, Error> {
+        let mut mappings = self
+            .schema
+            .map(document)?
+            .into_iter()
+            .map(|map::Map { source, key, value }| {
+                let key = key.as_ord_bytes().map_err(Error::key_serialization)?;
+                Ok(map::Serialized {
+                    source,
+                    key: Bytes::from(key.into_owned()),
+                    value: Bytes::from(V::serialize(&value)?),
+                })
+            })
+            .collect::<Result<Vec<_>, Error>>()?;
+        if self.schema.has_distinct_keys() {
+            keep_distinct_keys(&mut mappings);
+        }
+        Ok(mappings)
+    }
+
+    fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<(), Error> {
+        Ok(self.schema.check_document(document)?)
+    }
+
+    fn reduce(&self, mappings: &[(&[u8], &[u8])], rereduce: bool) -> Result<Vec<u8>, Error> {
+        let mut decoded = Vec::with_capacity(mappings.len());
+        for (key, value) in mappings {
+            let key = S::MappedKey::from_ord_bytes(ByteSource::Borrowed(key))
+                .map_err(Error::key_serialization)?;
+            decoded.push(map::MappedValue::new(key, V::deserialize(value)?));
+        }
+        Ok(V::serialize(&self.schema.reduce(&decoded, rereduce)?)?)
+    }
+}
+
+fn keep_distinct_keys(mappings: &mut Vec<map::Serialized>) {
+    mappings.sort_unstable_by(|one, other| one.key[..].cmp(&other.key));
+    mappings.dedup_by(|one, other| one.key[..] == other.key[..]);
+}
+
+impl Schematic {
+    /// Adds a view that is its own schema.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::ViewAlreadyRegistered`](crate::Error::ViewAlreadyRegistered) if the name is in use.
+    pub fn define_view<V>(&mut self, view: V) -> Result<(), crate::Error>
+    where
+        V: MapReduce + ViewSchema<View = V> + SerializedView + Clone + 'static,
+    {
+        self.define_view_with_schema(view.clone(), view)
+    }
+
+    /// Adds a view with its schema.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::ViewAlreadyRegistered`](crate::Error::ViewAlreadyRegistered) if the name is in use.
+    pub fn define_view_with_schema<V, S>(&mut self, view: V, schema: S) -> Result<(), crate::Error>
+    where
+        V: SerializedView + 'static,
+        S: MapReduce + ViewSchema<View = V> + 'static,
+    {
+        self.add_view(TypeId::of::<V>(), Box::new(ViewDefinition { view, schema }))
+    }
+}

@@ -1,0 +1,120 @@
+//! Decoding of serialized mappings into the key and value types of their view.
+
+use crate::catalog::View;
+use crate::document::{CollectionDocument, OwnedDocument};
+use crate::key::{ByteSource, Key};
+use crate::mapping::{MappedSerializedDocuments, MappedSerializedValue, Serialized};
+use crate::schema::view::map::{
+    CollectionMap, Map, MappedDocuments, MappedValue, ViewMapping, ViewMappings,
+};
+use crate::schema::{SerializedCollection, SerializedView, view};
+use crate::{Error, shown};
+
+impl Serialized {
+    /// Decodes key and value.
+    ///
+    /// # Errors
+    ///
+    /// [`view::Error::KeySerialization`], [`view::Error::Core`] of origin `serialization`.
+    pub fn deserialized<View: SerializedView>(
+        &self,
+    ) -> Result<Map<View::Key, View::Value>, view::Error> {
+        Ok(Map::new(
+            self.source.clone(),
+            decoded_key::<View>(&self.key)?,
+            decoded_value::<View>(&self.value)?,
+        ))
+    }
+
+    /// Decodes all of `mappings`.
+    pub(crate) fn deserialized_mappings<View: SerializedView>(
+        mappings: &[Self],
+    ) -> Result<ViewMappings<View>, Error> {
+        let mappings = mappings.iter();
+        mappings.map(Self::deserialized_mapping::<View>).collect()
+    }
+
+    /// Decodes key, value and the id of the document.
+    pub(crate) fn deserialized_mapping<View: SerializedView>(
+        &self,
+    ) -> Result<ViewMapping<View>, Error> {
+        let decode = || {
+            Ok(CollectionMap {
+                source: (&self.source).try_into()?,
+                key: decoded_key::<View>(&self.key)?,
+                value: decoded_value::<View>(&self.value)?,
+            })
+        };
+        let id = shown::Id(&self.source.id);
+        decode().map_err(|error: Error| error.context(|| format!("document {id}")))
+    }
+}
+
+fn decoded_key<View: SerializedView>(key: &[u8]) -> Result<View::Key, view::Error> {
+    View::Key::from_ord_bytes(ByteSource::Borrowed(key)).map_err(view::Error::key_serialization)
+}
+
+/// Deserializes a view's value. An error names the view's Rust type, since its name requires an instance.
+pub(crate) fn decoded_value<View: SerializedView>(value: &[u8]) -> Result<View::Value, Error> {
+    View::deserialize(value).map_err(|error| {
+        error.context(|| {
+            let view = std::any::type_name::<View>();
+            format!(
+                "view `{view}` has a value that cannot be read (if the type of its values has changed, \
+                 the view needs another `version`)"
+            )
+        })
+    })
+}
+
+impl MappedSerializedDocuments {
+    /// Decodes the mappings and the ids of the documents.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Other`] of origin `view`, `key serialization` or `serialization`.
+    pub fn deserialized<View: SerializedView>(
+        self,
+    ) -> Result<MappedDocuments<OwnedDocument, View>, Error> {
+        Ok(MappedDocuments {
+            mappings: Serialized::deserialized_mappings::<View>(&self.mappings)?,
+            documents: self
+                .documents
+                .into_iter()
+                .map(|(id, document)| Ok((id.deserialize()?, document)))
+                .collect::<Result<_, Error>>()?,
+        })
+    }
+}
+
+impl MappedSerializedValue {
+    /// Decodes key and value.
+    pub(crate) fn deserialized<View: SerializedView>(
+        &self,
+    ) -> Result<MappedValue<View::Key, View::Value>, Error> {
+        Ok(MappedValue::new(
+            decoded_key::<View>(&self.key)?,
+            decoded_value::<View>(&self.value)?,
+        ))
+    }
+}
+
+impl<V> MappedDocuments<OwnedDocument, V>
+where
+    V: View,
+    V::Collection: SerializedCollection,
+{
+    /// Deserializes the documents.
+    pub(crate) fn into_collection_documents(
+        self,
+    ) -> Result<MappedDocuments<CollectionDocument<V::Collection>, V>, Error> {
+        Ok(MappedDocuments {
+            mappings: self.mappings,
+            documents: self
+                .documents
+                .into_iter()
+                .map(|(id, document)| Ok((id, CollectionDocument::try_from(&document)?)))
+                .collect::<Result<_, Error>>()?,
+        })
+    }
+}

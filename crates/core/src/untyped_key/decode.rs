@@ -1,0 +1,163 @@
+//! Dynamic key decoding: from bytes to an untyped value, guided by a [`KeyLayout`].
+//!
+//! Values follow serde's data model, except that times and UUIDs are strings.
+
+use ordered_varint::{Signed, Unsigned};
+
+use crate::Error;
+use crate::key::time::text;
+use crate::key::timestamp::Timestamp;
+use crate::key::{
+    ByteSource, CompositeKeyDecoder, Key, KeyField, KeyKind, KeyLayout, KeyVariant,
+    UnknownEnumVariant, is_plain,
+};
+use crate::serialization::Value;
+
+impl KeyLayout {
+    /// Returns the value of an encoded key.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] if the bytes are not a key of this layout, or
+    /// if the layout is [`Other`](Self::Other).
+    pub fn decode(&self, bytes: &[u8]) -> Result<Value, Error> {
+        Ok(match self {
+            Self::Basic(kind) => basic(*kind, bytes)?,
+            Self::Option(value) => match bytes.split_first() {
+                None | Some((0, _)) => Value::None,
+                Some((_, rest)) => value.decode(rest)?,
+            },
+            Self::Result(ok, error) => match bytes.split_first() {
+                Some((0, rest)) => tagged("Ok", ok.decode(rest)?),
+                Some((_, rest)) => tagged("Err", error.decode(rest)?),
+                None => return Err(invalid("the key is empty")),
+            },
+            Self::Composite(fields) => {
+                let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(bytes));
+                let value = composite(fields, &mut decoder)?;
+                decoder.finish().map_err(invalid)?;
+                value
+            }
+            Self::Enum { variants, .. } if is_plain(variants) => {
+                Value::Text(variant(variants, bytes)?.name.clone())
+            }
+            Self::Enum { length, variants } => {
+                let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(bytes));
+                let discriminant = decoder.field(*length).map_err(invalid)?.into_owned();
+                let value = enumeration(variant(variants, &discriminant)?, &mut decoder)?;
+                decoder.finish().map_err(invalid)?;
+                value
+            }
+            Self::Uuid => Value::Text(uuid(read::<[u8; 16]>(bytes)?)),
+            Self::Duration => {
+                let duration = read::<std::time::Duration>(bytes)?;
+                Value::Text(text::duration(text::nanos(duration)))
+            }
+            Self::SystemTime => {
+                // A `Duration` also holds times beyond the range of this platform's `SystemTime`.
+                let since_1970 = read::<std::time::Duration>(bytes)?;
+                Value::Text(text::moment(text::nanos(since_1970)))
+            }
+            Self::Timestamp => {
+                let Timestamp { seconds, nanos } = read(bytes)?;
+                let seconds = i128::from(seconds) * text::NANOS_PER_SECOND;
+                Value::Text(text::moment(seconds + i128::from(nanos)))
+            }
+            Self::Units { nanos, epoch } => {
+                let units = i128::from(read::<Signed>(bytes)?);
+                let time = units.checked_mul(i128::from(*nanos));
+                let time = time.ok_or_else(|| invalid("the time is out of range"))?;
+                Value::Text(match epoch {
+                    // Neither is near the limits: a varint has 123 bits, an epoch 64.
+                    Some(epoch) => text::moment(time.saturating_add(i128::from(*epoch))),
+                    None => text::duration(time),
+                })
+            }
+            Self::Other(name) => {
+                return Err(invalid(format!(
+                    "nothing is known of the bytes of `{name}`"
+                )));
+            }
+        })
+    }
+}
+
+fn invalid(error: impl std::fmt::Display) -> Error {
+    Error::InvalidRequest(format!("invalid key: {error}"))
+}
+
+fn read<K: for<'k> Key<'k>>(bytes: &[u8]) -> Result<K, Error> {
+    K::from_ord_bytes(ByteSource::Borrowed(bytes)).map_err(invalid)
+}
+
+fn tagged(variant: &str, value: Value) -> Value {
+    Value::Map(vec![(Value::Text(variant.to_owned()), value)])
+}
+
+fn basic(kind: KeyKind, bytes: &[u8]) -> Result<Value, Error> {
+    Ok(match kind {
+        KeyKind::Unit if bytes.is_empty() => Value::Unit,
+        KeyKind::Unit => return Err(invalid("there are bytes where the key has none")),
+        KeyKind::Bool => Value::from(read::<bool>(bytes)?),
+        KeyKind::U8 => Value::from(read::<u8>(bytes)?),
+        KeyKind::U16 => Value::from(read::<u16>(bytes)?),
+        KeyKind::U32 => Value::from(read::<u32>(bytes)?),
+        KeyKind::U64 => Value::from(read::<u64>(bytes)?),
+        KeyKind::U128 => Value::from(read::<u128>(bytes)?),
+        KeyKind::I8 => Value::from(read::<i8>(bytes)?),
+        KeyKind::I16 => Value::from(read::<i16>(bytes)?),
+        KeyKind::I32 => Value::from(read::<i32>(bytes)?),
+        KeyKind::I64 => Value::from(read::<i64>(bytes)?),
+        KeyKind::I128 => Value::from(read::<i128>(bytes)?),
+        KeyKind::Usize | KeyKind::Unsigned => Value::from(u128::from(read::<Unsigned>(bytes)?)),
+        KeyKind::Isize | KeyKind::Signed => Value::from(i128::from(read::<Signed>(bytes)?)),
+        KeyKind::String => Value::Text(read::<String>(bytes)?),
+        KeyKind::Bytes => Value::from(bytes.to_vec()),
+    })
+}
+
+/// The fields of a struct with their names, those of a tuple without.
+fn composite(
+    fields: &[KeyField],
+    decoder: &mut CompositeKeyDecoder<'_, '_>,
+) -> Result<Value, Error> {
+    let mut names = Vec::new();
+    let mut values = Vec::new();
+    for field in fields {
+        let bytes = decoder.field(field.length).map_err(invalid)?;
+        values.push(field.layout.decode(&bytes)?);
+        names.extend(field.name.clone().map(Value::Text));
+    }
+    Ok(if names.is_empty() || names.len() < values.len() {
+        Value::List(values)
+    } else {
+        Value::Map(names.into_iter().zip(values).collect())
+    })
+}
+
+fn variant<'v>(variants: &'v [KeyVariant], discriminant: &[u8]) -> Result<&'v KeyVariant, Error> {
+    let found = variants
+        .iter()
+        .find(|variant| variant.discriminant == discriminant);
+    found.ok_or_else(|| invalid(UnknownEnumVariant))
+}
+
+fn enumeration(
+    variant: &KeyVariant,
+    decoder: &mut CompositeKeyDecoder<'_, '_>,
+) -> Result<Value, Error> {
+    if variant.fields.is_empty() {
+        return Ok(Value::Text(variant.name.clone()));
+    }
+    let fields = match composite(&variant.fields, decoder)? {
+        Value::List(mut only) if only.len() == 1 => only.remove(0),
+        fields => fields,
+    };
+    Ok(tagged(&variant.name, fields))
+}
+
+fn uuid(bytes: [u8; 16]) -> String {
+    let digits = format!("{:032x}", u128::from_be_bytes(bytes));
+    let groups = [0..8, 8..12, 12..16, 16..20, 20..32];
+    groups.map(|group| &digits[group]).join("-")
+}

@@ -1,0 +1,387 @@
+//! Dynamic key encoding: from an untyped value or user-entered text to bytes. The inverse of [`decode`](super::decode).
+
+use std::borrow::Cow;
+use std::fmt::Display;
+use std::str::FromStr;
+use std::time::Duration;
+
+use ordered_varint::{Signed, Unsigned};
+use serde::de::DeserializeOwned;
+
+use crate::key::range::{Bound, Range};
+use crate::key::time::text;
+use crate::key::timestamp::Timestamp;
+use crate::key::{
+    CompositeKeyEncoder, KeyEncoding, KeyField, KeyKind, KeyLayout, KeyVariant, after_bytes,
+    is_plain,
+};
+use crate::serialization::Value;
+use crate::{Error, hex};
+
+/// The text for `None`.
+const NOTHING: &str = "~";
+
+impl KeyLayout {
+    /// Encodes `value`, which has the shape that [`decode`](Self::decode) returns. Numbers and bytes may also be
+    /// strings: `"42"`, and `"00ff"` in hexadecimal.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] if the value is not a key of this layout, or if the layout is
+    /// [`Other`](Self::Other).
+    pub fn encode(&self, value: &Value) -> Result<Vec<u8>, Error> {
+        Ok(match self {
+            Self::Basic(kind) => basic(*kind, value)?,
+            Self::Option(inner) if is_nothing(inner, value) => {
+                vec![0; 1 + inner.length().unwrap_or(0)]
+            }
+            Self::Option(inner) => tagged(1, inner.encode(value)?),
+            Self::Result(ok, error) => match variant_of(value)? {
+                ("Ok", Some(value)) => tagged(0, ok.encode(value)?),
+                ("Err", Some(value)) => tagged(1, error.encode(value)?),
+                _ => return Err(self.expected(value)),
+            },
+            Self::Composite(fields) => {
+                let mut encoder = CompositeKeyEncoder::default();
+                composite(fields, value, &mut encoder)?;
+                encoder.finish()
+            }
+            Self::Enum { length, variants } => {
+                let (name, value) = variant_of(value)?;
+                let variant = named(variants, name)?;
+                if is_plain(variants) {
+                    return Ok(variant.discriminant.clone());
+                }
+                let mut encoder = CompositeKeyEncoder::default();
+                let discriminant = Cow::Borrowed(variant.discriminant.as_slice());
+                encoder.append(discriminant, *length).map_err(invalid)?;
+                fields_of_variant(variant, value, &mut encoder)?;
+                encoder.finish()
+            }
+            Self::Uuid => uuid(text_of(value)?)?.to_vec(),
+            Self::Duration => bytes_of(&duration(text_of(value)?)?)?,
+            Self::SystemTime => {
+                // A `Duration` also holds times beyond the range of this platform's `SystemTime`.
+                let nanos = moment(text_of(value)?)?;
+                let since_1970 = u128::try_from(nanos).map_err(|_| self.expected(value))?;
+                bytes_of(&from_nanos(since_1970)?)?
+            }
+            Self::Timestamp => {
+                let since_1970 = u128::try_from(moment(text_of(value)?)?);
+                let since_1970 = from_nanos(since_1970.map_err(|_| self.expected(value))?)?;
+                bytes_of(&Timestamp {
+                    seconds: since_1970.as_secs(),
+                    nanos: since_1970.subsec_nanos(),
+                })?
+            }
+            Self::Units { nanos, epoch } => {
+                let text = text_of(value)?;
+                let time = match epoch {
+                    Some(epoch) => moment(text)?.saturating_sub(i128::from(*epoch)),
+                    None => text::parse_duration(text).ok_or_else(|| self.expected(value))?,
+                };
+                let units = Signed::from(time.div_euclid(i128::from((*nanos).max(1))));
+                bytes_of(&units)?
+            }
+            Self::Other(name) => {
+                return Err(invalid(format!(
+                    "nothing is known of the bytes of `{name}`"
+                )));
+            }
+        })
+    }
+
+    /// Encodes a key from text, such as `42`, `IS`, or `DE,2024` for two fields. In a composite key, `\,` is a literal
+    /// comma. `~` means `None`.
+    ///
+    /// # Errors
+    ///
+    /// The errors of [`encode`](Self::encode).
+    pub fn parse(&self, text: &str) -> Result<Vec<u8>, Error> {
+        self.encode(&self.value(text))
+    }
+
+    /// Returns the range of keys with the prefix `text`: the first characters of a string, or the first fields of a
+    /// composite key.
+    ///
+    /// # Errors
+    ///
+    /// The errors of [`encode`](Self::encode).
+    pub fn parse_prefix(&self, text: &str) -> Result<Range<Vec<u8>>, Error> {
+        let start = match self {
+            Self::Composite(fields) => {
+                let parts = split(text);
+                if parts.len() > fields.len() {
+                    return Err(invalid(format!("`{text}` has more parts than {self}")));
+                }
+                let mut encoder = CompositeKeyEncoder::default();
+                for (field, part) in fields.iter().zip(&parts) {
+                    self::field(field, &field.layout.value(part), &mut encoder)?;
+                }
+                encoder.finish()
+            }
+            _ => self.parse(text)?,
+        };
+        Ok(Range {
+            end: after_bytes(&start).map_or(Bound::Unbounded, Bound::Excluded),
+            start: Bound::Included(start),
+        })
+    }
+
+    /// Parses text into an untyped value.
+    fn value(&self, text: &str) -> Value {
+        let of_fields = |fields: &[KeyField], parts: &[String]| {
+            let parts = parts.iter().enumerate();
+            let values = parts.map(|(place, part)| match fields.get(place) {
+                Some(field) => field.layout.value(part),
+                None => Value::from(part.clone()),
+            });
+            Value::List(values.collect())
+        };
+        match self {
+            Self::Option(_) if text == NOTHING => Value::None,
+            Self::Option(inner) => inner.value(text),
+            Self::Basic(KeyKind::Unit) if text.is_empty() => Value::Unit,
+            Self::Composite(fields) => of_fields(fields, &split(text)),
+            Self::Enum { variants, .. } if !is_plain(variants) => {
+                let parts = split(text);
+                let (name, parts) = parts.split_first().expect("there is a first part");
+                let variant = variants.iter().find(|variant| variant.name == *name);
+                let fields = variant.map_or(&[][..], |variant| &variant.fields);
+                let name = Value::from(name.clone());
+                match parts {
+                    [] => name,
+                    [only] if fields.len() == 1 => {
+                        Value::Map(vec![(name, fields[0].layout.value(only))])
+                    }
+                    parts => Value::Map(vec![(name, of_fields(fields, parts))]),
+                }
+            }
+            Self::Result(ok, error) => match text.split_once(',') {
+                Some(("Ok", rest)) => Value::Map(vec![(Value::from("Ok"), ok.value(rest))]),
+                Some(("Err", rest)) => Value::Map(vec![(Value::from("Err"), error.value(rest))]),
+                _ => Value::from(text.to_owned()),
+            },
+            _ => Value::from(text.to_owned()),
+        }
+    }
+
+    /// Returns the encoded length, if it is fixed.
+    fn length(&self) -> Option<usize> {
+        match self {
+            Self::Basic(kind) => match kind {
+                KeyKind::Unit => Some(0),
+                KeyKind::Bool | KeyKind::U8 | KeyKind::I8 => Some(1),
+                KeyKind::U16 | KeyKind::I16 => Some(2),
+                KeyKind::U32 | KeyKind::I32 => Some(4),
+                KeyKind::U64 | KeyKind::I64 => Some(8),
+                KeyKind::U128 | KeyKind::I128 => Some(16),
+                _ => None,
+            },
+            Self::Option(inner) => Some(1 + inner.length()?),
+            // Tuples, and structs with one field. Others always end with their last field.
+            Self::Composite(fields) if fields.iter().all(|field| field.name.is_none()) => {
+                fields.iter().map(|field| field.length).sum()
+            }
+            Self::Enum { length, variants } if is_plain(variants) => *length,
+            Self::Uuid => Some(16),
+            _ => None,
+        }
+    }
+
+    fn expected(&self, value: &Value) -> Error {
+        invalid(format!("`{value}` is no {self}"))
+    }
+}
+
+fn invalid(error: impl Display) -> Error {
+    Error::InvalidRequest(format!("invalid key: {error}"))
+}
+
+fn is_nothing(inner: &KeyLayout, value: &Value) -> bool {
+    match value {
+        Value::None => true,
+        // JSON's `null`.
+        Value::Unit => !matches!(inner, KeyLayout::Basic(KeyKind::Unit)),
+        _ => false,
+    }
+}
+
+fn tagged(tag: u8, mut bytes: Vec<u8>) -> Vec<u8> {
+    bytes.insert(0, tag);
+    bytes
+}
+
+fn bytes_of<K: KeyEncoding<K>>(key: &K) -> Result<Vec<u8>, Error> {
+    Ok(key.as_ord_bytes().map_err(invalid)?.into_owned())
+}
+
+/// Encodes a number or boolean, which may be given as a string.
+fn parsed<K: KeyEncoding<K> + DeserializeOwned + FromStr>(
+    kind: KeyKind,
+    value: &Value,
+) -> Result<Vec<u8>, Error> {
+    let parsed = match value.as_str() {
+        Some(text) => text.parse().ok(),
+        None => value.deserialize_as::<K>().ok(),
+    };
+    let parsed = parsed.ok_or_else(|| KeyLayout::Basic(kind).expected(value))?;
+    bytes_of(&parsed)
+}
+
+fn basic(kind: KeyKind, value: &Value) -> Result<Vec<u8>, Error> {
+    let expected = || KeyLayout::Basic(kind).expected(value);
+    match kind {
+        KeyKind::Unit => match value {
+            Value::Unit | Value::None => Ok(Vec::new()),
+            _ => Err(expected()),
+        },
+        KeyKind::Bool => parsed::<bool>(kind, value),
+        KeyKind::U8 => parsed::<u8>(kind, value),
+        KeyKind::U16 => parsed::<u16>(kind, value),
+        KeyKind::U32 => parsed::<u32>(kind, value),
+        KeyKind::U64 => parsed::<u64>(kind, value),
+        KeyKind::U128 => parsed::<u128>(kind, value),
+        KeyKind::I8 => parsed::<i8>(kind, value),
+        KeyKind::I16 => parsed::<i16>(kind, value),
+        KeyKind::I32 => parsed::<i32>(kind, value),
+        KeyKind::I64 => parsed::<i64>(kind, value),
+        KeyKind::I128 => parsed::<i128>(kind, value),
+        KeyKind::Usize | KeyKind::Unsigned => {
+            let number = match value.as_str() {
+                Some(text) => text.parse::<u128>().ok(),
+                None => value.deserialize_as::<u128>().ok(),
+            };
+            bytes_of(&Unsigned::from(number.ok_or_else(expected)?))
+        }
+        KeyKind::Isize | KeyKind::Signed => {
+            let number = match value.as_str() {
+                Some(text) => text.parse::<i128>().ok(),
+                None => value.deserialize_as::<i128>().ok(),
+            };
+            bytes_of(&Signed::from(number.ok_or_else(expected)?))
+        }
+        KeyKind::String => Ok(text_of(value)?.as_bytes().to_vec()),
+        KeyKind::Bytes => match value {
+            Value::Bytes(bytes) => Ok(bytes.clone()),
+            Value::List(_) => value.deserialize_as::<Vec<u8>>().map_err(|_| expected()),
+            // The form that JSON has for bytes.
+            Value::Map(form) => match form.as_slice() {
+                [(name, digits)] if name.as_str() == Some("$bytes") => {
+                    digits.as_str().and_then(hex::decode).ok_or_else(expected)
+                }
+                _ => Err(expected()),
+            },
+            _ => value.as_str().and_then(hex::decode).ok_or_else(expected),
+        },
+    }
+}
+
+fn text_of(value: &Value) -> Result<&str, Error> {
+    let text = value.as_str();
+    text.ok_or_else(|| invalid(format!("`{value}` is no text")))
+}
+
+fn uuid(text: &str) -> Result<[u8; 16], Error> {
+    let digits = text.replace('-', "");
+    let bytes = crate::hex::decode(&digits).and_then(|bytes| bytes.try_into().ok());
+    bytes.ok_or_else(|| invalid(format!("`{text}` is no UUID")))
+}
+
+fn moment(text: &str) -> Result<i128, Error> {
+    let example = "write one like 2031-03-20T04:31:47Z";
+    let nanos = text::parse_moment(text);
+    nanos.ok_or_else(|| invalid(format!("`{text}` is no time: {example}")))
+}
+
+fn duration(text: &str) -> Result<Duration, Error> {
+    let nanos = text::parse_duration(text).and_then(|nanos| u128::try_from(nanos).ok());
+    let nanos = nanos.ok_or_else(|| invalid(format!("`{text}` is no duration, such as 1.5s")));
+    from_nanos(nanos?)
+}
+
+fn from_nanos(nanos: u128) -> Result<Duration, Error> {
+    let second = text::NANOS_PER_SECOND.unsigned_abs();
+    let seconds = u64::try_from(nanos / second).map_err(invalid)?;
+    let nanos = u32::try_from(nanos % second).map_err(invalid)?;
+    Ok(Duration::new(seconds, nanos))
+}
+
+fn composite(
+    fields: &[KeyField],
+    value: &Value,
+    encoder: &mut CompositeKeyEncoder,
+) -> Result<(), Error> {
+    let expected = || KeyLayout::Composite(fields.to_vec()).expected(value);
+    match value {
+        Value::List(values) if values.len() == fields.len() => {
+            let mut pairs = fields.iter().zip(values);
+            pairs.try_for_each(|(one, value)| field(one, value, encoder))
+        }
+        Value::Map(entries) if entries.len() == fields.len() => fields.iter().try_for_each(|one| {
+            let is_it = |name: &Value| name.as_str() == one.name.as_deref();
+            let entry = entries.iter().find(|(name, _)| is_it(name));
+            let (_, value) = entry.ok_or_else(expected)?;
+            field(one, value, encoder)
+        }),
+        _ => Err(expected()),
+    }
+}
+
+fn field(field: &KeyField, value: &Value, encoder: &mut CompositeKeyEncoder) -> Result<(), Error> {
+    let bytes = match &field.layout {
+        KeyLayout::Option(inner) if is_nothing(inner, value) => vec![0; field.length.unwrap_or(1)],
+        layout => layout.encode(value)?,
+    };
+    let appended = encoder.append(Cow::Owned(bytes), field.length);
+    appended.map_err(invalid)
+}
+
+/// The name of a variant, and its fields if it has any.
+fn variant_of(value: &Value) -> Result<(&str, Option<&Value>), Error> {
+    let variant = match value {
+        Value::Map(entries) => match entries.as_slice() {
+            [(name, fields)] => name.as_str().map(|name| (name, Some(fields))),
+            _ => None,
+        },
+        name => name.as_str().map(|name| (name, None)),
+    };
+    variant.ok_or_else(|| invalid(format!("`{value}` is no variant of an enum")))
+}
+
+fn named<'v>(variants: &'v [KeyVariant], name: &str) -> Result<&'v KeyVariant, Error> {
+    let found = variants.iter().find(|variant| variant.name == name);
+    found.ok_or_else(|| {
+        let names = variants.iter().map(|variant| format!("`{}`", variant.name));
+        let names = names.collect::<Vec<_>>().join(", ");
+        invalid(format!("there is no variant `{name}`, but {names}"))
+    })
+}
+
+fn fields_of_variant(
+    variant: &KeyVariant,
+    value: Option<&Value>,
+    encoder: &mut CompositeKeyEncoder,
+) -> Result<(), Error> {
+    match (variant.fields.as_slice(), value) {
+        ([], None) => Ok(()),
+        ([only], Some(value)) if only.name.is_none() => field(only, value, encoder),
+        (fields, Some(value)) => composite(fields, value, encoder),
+        (_, None) => Err(invalid(format!("`{}` lacks its fields", variant.name))),
+    }
+}
+
+/// Splits at commas. `\` escapes the next character.
+fn split(text: &str) -> Vec<String> {
+    let mut parts = vec![String::new()];
+    let mut characters = text.chars();
+    while let Some(character) = characters.next() {
+        let last = parts.last_mut().expect("there is a first part");
+        match character {
+            ',' => parts.push(String::new()),
+            '\\' => last.extend(characters.next()),
+            _ => last.push(character),
+        }
+    }
+    parts
+}
