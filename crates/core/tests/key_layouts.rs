@@ -367,3 +367,11 @@ fn keys_have_the_beginning_that_people_write() {
     begins(&"Iceland".to_owned(), "", true);
     assert!(<(String, u32)>::layout().parse_prefix("DE,2024,1").is_err());
 }
+
+/// Regression: `None` was not padded to the length of a timestamp, so a query by text missed its entries.
+#[test]
+fn a_missing_timestamp_is_padded() {
+    type Due = Option<bonsaidb_core::keyvalue::Timestamp>;
+    let typed = <Due as KeyEncoding>::as_ord_bytes(&None).unwrap();
+    assert_eq!(<Due as KeyEncoding>::layout().parse("~").unwrap(), &*typed);
+}

@@ -28,39 +28,15 @@ impl KeyLayout {
     #[doc(hidden)]
     #[must_use]
     pub fn from_published(&self, bytes: &[u8]) -> Option<Vec<u8>> {
-        translate(self, length_of(self), bytes, Encoding::Published)
+        translate(self, self.length(), bytes, Encoding::Published)
     }
 
     /// Converts a key to the encoding of BonsaiDb 0.5. Returns `None` if it is invalid.
     #[doc(hidden)]
     #[must_use]
     pub fn to_published(&self, bytes: &[u8]) -> Option<Vec<u8>> {
-        translate(self, length_of(self), bytes, Encoding::Ours)
+        translate(self, self.length(), bytes, Encoding::Ours)
     }
-}
-
-/// Returns the fixed length of a layout's keys. Of the types with several fields, only tuples can have one.
-fn length_of(layout: &KeyLayout) -> Option<usize> {
-    Some(match layout {
-        KeyLayout::Basic(kind) => match kind {
-            KeyKind::Unit => 0,
-            KeyKind::Bool | KeyKind::U8 | KeyKind::I8 => 1,
-            KeyKind::U16 | KeyKind::I16 => 2,
-            KeyKind::U32 | KeyKind::I32 => 4,
-            KeyKind::U64 | KeyKind::I64 => 8,
-            KeyKind::U128 | KeyKind::I128 => 16,
-            _ => return None,
-        },
-        KeyLayout::Uuid => 16,
-        KeyLayout::Timestamp => 12,
-        KeyLayout::Option(value) => 1 + length_of(value)?,
-        KeyLayout::Enum { length, variants } if is_plain(variants) => return *length,
-        KeyLayout::Composite(fields) if fields.iter().all(|field| field.name.is_none()) => {
-            let lengths = fields.iter().map(|field| field.length);
-            return lengths.sum();
-        }
-        _ => return None,
-    })
 }
 
 /// Returns a key of the encoding `from` in the other one.
@@ -92,7 +68,7 @@ fn translate(
             let value = if *variant == 0 { ok } else { error };
             [
                 vec![*variant],
-                translate(value, length_of(value), rest, from)?,
+                translate(value, value.length(), rest, from)?,
             ]
             .concat()
         }

@@ -167,7 +167,7 @@ impl KeyLayout {
     }
 
     /// Returns the encoded length, if it is fixed.
-    fn length(&self) -> Option<usize> {
+    pub(super) fn length(&self) -> Option<usize> {
         match self {
             Self::Basic(kind) => match kind {
                 KeyKind::Unit => Some(0),
@@ -185,6 +185,7 @@ impl KeyLayout {
             }
             Self::Enum { length, variants } if is_plain(variants) => *length,
             Self::Uuid => Some(16),
+            Self::Timestamp => Some(12),
             _ => None,
         }
     }
