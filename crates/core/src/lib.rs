@@ -25,6 +25,7 @@ pub mod api;
 mod auth;
 #[cfg(feature = "async")]
 mod awaitable;
+mod by_key;
 mod catalog;
 pub mod circulate;
 mod clock;

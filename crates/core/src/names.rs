@@ -6,7 +6,6 @@
 
 use std::borrow::Cow;
 use std::fmt::{self, Debug, Display, Write};
-use std::hash::{Hash, Hasher};
 use std::ops::Deref;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -113,31 +112,7 @@ impl Debug for Name {
     }
 }
 
-impl PartialEq for Name {
-    fn eq(&self, other: &Self) -> bool {
-        self.as_ref() == other.as_ref()
-    }
-}
-
-impl Eq for Name {}
-
-impl PartialOrd for Name {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Name {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        self.as_ref().cmp(other.as_ref())
-    }
-}
-
-impl Hash for Name {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.as_ref().hash(state);
-    }
-}
+crate::by_key::ord_by!([] Name, |this| this.as_ref());
 
 impl Serialize for Name {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -306,6 +281,14 @@ macro_rules! qualified {
             }
         }
 
+        impl FromStr for $name {
+            type Err = InvalidNameError;
+
+            fn from_str(encoded: &str) -> Result<Self, Self::Err> {
+                Self::parse_encoded(encoded)
+            }
+        }
+
         impl Deref for $name {
             type Target = QualifiedName;
 
@@ -327,22 +310,6 @@ qualified! {
 qualified! {
     /// The name of a server API.
     ApiName
-}
-
-impl FromStr for SchemaName {
-    type Err = InvalidNameError;
-
-    fn from_str(encoded: &str) -> Result<Self, Self::Err> {
-        Self::parse_encoded(encoded)
-    }
-}
-
-impl FromStr for CollectionName {
-    type Err = InvalidNameError;
-
-    fn from_str(encoded: &str) -> Result<Self, Self::Err> {
-        Self::parse_encoded(encoded)
-    }
 }
 
 impl From<CollectionName> for SchemaName {

@@ -74,11 +74,7 @@ impl Deref for IdentifierBytes<'_> {
 
 impl<'b> PartialEq<Identifier<'b>> for Identifier<'_> {
     fn eq(&self, other: &Identifier<'b>) -> bool {
-        match (self.bytes(), other.bytes()) {
-            (None, None) => true,
-            (Some(left), Some(right)) => *left == *right,
-            _ => false,
-        }
+        self.bytes().as_deref() == other.bytes().as_deref()
     }
 }
 

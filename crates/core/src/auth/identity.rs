@@ -1,7 +1,5 @@
 //! Identities: users and roles.
 
-use std::hash::{Hash, Hasher};
-
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
@@ -36,19 +34,7 @@ impl Identity {
     }
 }
 
-impl PartialEq for Identity {
-    fn eq(&self, other: &Self) -> bool {
-        self.key() == other.key()
-    }
-}
-
-impl Eq for Identity {}
-
-impl Hash for Identity {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.key().hash(state);
-    }
-}
+crate::by_key::eq_by!([] Identity, |this| this.key());
 
 /// A user or role by name, id or document.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -1,6 +1,5 @@
 //! Sessions: the identity and the permissions of a connection.
 
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -135,19 +134,7 @@ fn is_on_secrets(resource: &[Identifier<'_>], action: &impl Action) -> bool {
         }
 }
 
-impl PartialEq for Session {
-    fn eq(&self, other: &Self) -> bool {
-        self.authentication == other.authentication
-    }
-}
-
-impl Eq for Session {}
-
-impl Hash for Session {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.authentication.hash(state);
-    }
-}
+crate::by_key::eq_by!([] Session, |this| &this.authentication);
 
 /// A handle that acts for a session.
 pub trait HasSession {

@@ -4,7 +4,7 @@ use bonsaidb_macros::twin;
 
 use crate::Error;
 #[cfg(feature = "async")]
-use crate::awaitable::Running;
+use crate::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::Connection;
@@ -198,37 +198,20 @@ where
 }
 
 #[cfg(feature = "async")]
-impl<'a, 'name, Cn, Col, EI, EU> std::future::Future for AsyncEntry<'a, 'name, Cn, Col, EI, EU>
-where
-    Cn: AsyncConnection,
-    Col: NamedCollection + SerializedCollection + 'static,
-    Col::PrimaryKey: Unpin,
-    EI: EntryInsert<Col> + 'a,
-    EU: EntryUpdate<Col> + 'a,
-    'name: 'a,
-{
-    type Output = Result<Option<CollectionDocument<Col>>, Error>;
-
-    fn poll(
-        self: std::pin::Pin<&mut Self>,
-        context: &mut std::task::Context<'_>,
-    ) -> std::task::Poll<Self::Output> {
-        let this = self.get_mut();
-        let (name, insert, update) = (&mut this.name, &mut this.insert, &mut this.update);
-        let (connection, retry_limit) = (this.connection, this.retry_limit);
-        this.running
-            .get_or_insert_with(|| {
-                let entry = AsyncEntry {
-                    name: name.take(),
-                    connection,
-                    insert: insert.take(),
-                    update: update.take(),
-                    retry_limit,
-                    running: None,
-                };
-                Box::pin(entry.execute())
-            })
-            .as_mut()
-            .poll(context)
-    }
+awaitable! {
+    impl ['a, 'name, Cn, Col, EI, EU] for AsyncEntry<'a, 'name, Cn, Col, EI, EU> => Option<CollectionDocument<Col>>,
+    |entry| Self {
+        name: entry.name.take(),
+        insert: entry.insert.take(),
+        update: entry.update.take(),
+        running: None,
+        ..*entry
+    }, execute
+    where
+        Cn: AsyncConnection,
+        Col: NamedCollection + SerializedCollection + 'static,
+        Col::PrimaryKey: Unpin,
+        EI: EntryInsert<Col> + 'a,
+        EU: EntryUpdate<Col> + 'a,
+        'name: 'a,
 }

@@ -94,7 +94,7 @@ fn numbers<const N: usize>(text: &str, between: char) -> Option<[i128; N]> {
 }
 
 /// Parses seconds with up to nine decimal places into nanoseconds.
-fn parse_seconds(text: &str) -> Option<i128> {
+pub(super) fn parse_seconds(text: &str) -> Option<i128> {
     let (seconds, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     if !is_number(seconds) || !is_number(fraction) || fraction.len() > 9 {

@@ -1,13 +1,11 @@
 //! `LimitedResolutionDuration`: a number of whole units of time.
 
 use std::borrow::Cow;
-use std::cmp::Ordering;
 use std::fmt::{Debug, Display, Formatter};
-use std::hash::{Hash, Hasher};
 use std::iter::Sum;
 use std::time::Duration;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use super::resolution::layout;
 use super::{SignedDuration, TimeResolution};
@@ -25,6 +23,8 @@ use crate::key::{ByteSource, CompositeKind, Key, KeyEncoding, KeyLayout, KeyVisi
 /// assert_eq!(minutes, Minutes::new(2));
 /// assert_eq!(minutes.to_string(), "2m");
 /// ```
+#[derive(Serialize, Deserialize)]
+#[serde(transparent, bound = "")]
 pub struct LimitedResolutionDuration<Resolution: TimeResolution>(Resolution::Representation);
 
 impl<Resolution> LimitedResolutionDuration<Resolution>
@@ -58,31 +58,7 @@ impl<Resolution: TimeResolution> Default for LimitedResolutionDuration<Resolutio
     }
 }
 
-impl<Resolution: TimeResolution> Eq for LimitedResolutionDuration<Resolution> {}
-
-impl<Resolution: TimeResolution> PartialEq for LimitedResolutionDuration<Resolution> {
-    fn eq(&self, other: &Self) -> bool {
-        self.0 == other.0
-    }
-}
-
-impl<Resolution: TimeResolution> Ord for LimitedResolutionDuration<Resolution> {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.0.cmp(&other.0)
-    }
-}
-
-impl<Resolution: TimeResolution> PartialOrd for LimitedResolutionDuration<Resolution> {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl<Resolution: TimeResolution> Hash for LimitedResolutionDuration<Resolution> {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.0.hash(state);
-    }
-}
+crate::by_key::ord_by!([R: TimeResolution] LimitedResolutionDuration<R>, |this| this.0);
 
 impl<Resolution: TimeResolution> Debug for LimitedResolutionDuration<Resolution> {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
@@ -93,18 +69,6 @@ impl<Resolution: TimeResolution> Debug for LimitedResolutionDuration<Resolution>
 impl<Resolution: TimeResolution> Display for LimitedResolutionDuration<Resolution> {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}{}", self.0, Resolution::FORMAT_SUFFIX)
-    }
-}
-
-impl<Resolution: TimeResolution> Serialize for LimitedResolutionDuration<Resolution> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.serialize(serializer)
-    }
-}
-
-impl<'de, Resolution: TimeResolution> Deserialize<'de> for LimitedResolutionDuration<Resolution> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Resolution::Representation::deserialize(deserializer).map(Self)
     }
 }
 

@@ -1,20 +1,19 @@
 //! `LimitedResolutionTimestamp`: a moment as the number of whole units since an epoch.
 
 use std::borrow::Cow;
-use std::cmp::Ordering;
 use std::fmt::{Debug, Display, Formatter};
-use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 use std::str::FromStr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use super::epoch::signed_duration_since_unix_epoch;
 use super::resolution::layout;
 use super::{AnyTimestamp, LimitedResolutionDuration, SignedDuration, TimeEpoch, TimeResolution};
 use crate::clock;
 use crate::key::time::TimeError;
+use crate::key::time::text::parse_seconds;
 use crate::key::{ByteSource, CompositeKind, Key, KeyEncoding, KeyLayout, KeyVisitor, varint};
 
 /// A moment that counts whole units of time since `Epoch`.
@@ -29,6 +28,8 @@ use crate::key::{ByteSource, CompositeKind, Key, KeyEncoding, KeyLayout, KeyVisi
 /// assert_eq!(timestamp.to_string(), "1.500");
 /// assert_eq!("1.5".parse::<TimestampAsMilliseconds>().unwrap(), timestamp);
 /// ```
+#[derive(Serialize, Deserialize)]
+#[serde(transparent, bound = "")]
 pub struct LimitedResolutionTimestamp<Resolution: TimeResolution, Epoch: TimeEpoch>(
     LimitedResolutionDuration<Resolution>,
     PhantomData<Epoch>,
@@ -163,33 +164,9 @@ where
     type Err = TimeError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let since_epoch = parse_seconds(text).ok_or(TimeError::InvalidValue)?;
-        Self::from_signed_duration_since_unix_epoch(SignedDuration::Positive(since_epoch))
+        let since_epoch = parse_seconds(text).and_then(SignedDuration::from_nanos);
+        Self::from_signed_duration_since_unix_epoch(since_epoch.ok_or(TimeError::InvalidValue)?)
     }
-}
-
-/// Parses `seconds[.fraction]`.
-fn parse_seconds(text: &str) -> Option<Duration> {
-    const FRACTION_DIGITS_MAX: usize = 9;
-    // The parser of integers would take a leading plus sign.
-    let digits_only = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-
-    let (seconds, fraction) = match text.split_once('.') {
-        Some((seconds, fraction)) => (seconds, Some(fraction)),
-        None => (text, None),
-    };
-    if !digits_only(seconds) {
-        return None;
-    }
-    let nanos = match fraction {
-        Some(fraction) if fraction.len() <= FRACTION_DIGITS_MAX && digits_only(fraction) => {
-            let missing_digits = u32::try_from(FRACTION_DIGITS_MAX - fraction.len()).ok()?;
-            fraction.parse::<u32>().ok()? * 10_u32.pow(missing_digits)
-        }
-        Some(_) => return None,
-        None => 0,
-    };
-    Some(Duration::new(seconds.parse().ok()?, nanos))
 }
 
 impl<Resolution, Epoch> From<LimitedResolutionDuration<Resolution>>
@@ -307,55 +284,4 @@ impl<Resolution: TimeResolution, Epoch: TimeEpoch> Default
     }
 }
 
-impl<Resolution: TimeResolution, Epoch: TimeEpoch> Eq
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-{
-}
-
-impl<Resolution: TimeResolution, Epoch: TimeEpoch> PartialEq
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-{
-    fn eq(&self, other: &Self) -> bool {
-        self.0 == other.0
-    }
-}
-
-impl<Resolution: TimeResolution, Epoch: TimeEpoch> Ord
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-{
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.0.cmp(&other.0)
-    }
-}
-
-impl<Resolution: TimeResolution, Epoch: TimeEpoch> PartialOrd
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-{
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl<Resolution: TimeResolution, Epoch: TimeEpoch> Hash
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-{
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.0.hash(state);
-    }
-}
-
-impl<Resolution: TimeResolution, Epoch: TimeEpoch> Serialize
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-{
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.serialize(serializer)
-    }
-}
-
-impl<'de, Resolution: TimeResolution, Epoch: TimeEpoch> Deserialize<'de>
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-{
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        LimitedResolutionDuration::deserialize(deserializer).map(Self::from)
-    }
-}
+crate::by_key::ord_by!([R: TimeResolution, E: TimeEpoch] LimitedResolutionTimestamp<R, E>, |this| this.0);
