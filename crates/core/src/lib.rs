@@ -16,8 +16,8 @@ pub use {arc_bytes, ordered_varint, transmog};
 pub use {num_traits, transmog_pot};
 
 #[doc(hidden)]
-#[path = "forgotten.rs"]
-pub mod __forgotten;
+#[path = "derive_lints.rs"]
+pub mod __derive_lints;
 pub mod actionable;
 pub mod admin;
 mod any_error;

@@ -304,7 +304,7 @@ fn a_layout_says_whether_it_reads_former_keys() {
 }
 
 #[test]
-fn keys_are_read_as_people_write_them() {
+fn keys_are_parsed_from_text() {
     #[track_caller]
     fn is_written<K: KeyEncoding>(key: &K, text: &str) {
         assert_eq!(
@@ -344,7 +344,7 @@ fn keys_are_read_as_people_write_them() {
 }
 
 #[test]
-fn keys_have_the_beginning_that_people_write() {
+fn key_prefixes_are_parsed_from_text() {
     #[track_caller]
     fn begins<K: KeyEncoding>(key: &K, text: &str, expected: bool) {
         let range = K::layout().parse_prefix(text).unwrap();

@@ -245,7 +245,7 @@ fn sums_have_the_type_of_the_amount() {
 }
 
 #[test]
-fn what_is_not_a_number_is_refused() {
+fn nan_is_refused() {
     for (stored, amount) in [
         (unsigned(0), f64::NAN),
         (float(f64::INFINITY), f64::NAN),

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn each_unsuitable_variant_is_told() {
+    fn each_unsuitable_variant_is_reported() {
         let message = "an action has no field, or one without a name which is an action itself";
         mistakes(
             expand,
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_words_are_told() {
+    fn unknown_words_are_reported() {
         mistakes(
             expand,
             "#[action(core = x)] enum A {}",

@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn by_default_there_is_nothing_to_answer_and_no_error() {
+    fn response_and_error_have_defaults() {
         expansion(
             expand,
             r#"#[api(name = "a", core = x)] struct S;"#,

@@ -529,7 +529,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_unknown_is_told_with_what_is_known() {
+    fn an_unknown_argument_lists_the_valid_ones() {
         let accepted =
             "`#[a(..)]` accepts `text`, `expr`, `type`, `int`, `word`, `flag`, `types`, `units`";
         mistakes("#[a(colour = 1)]", &[accepted]);
@@ -538,7 +538,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_repeated_is_told_at_both_places() {
+    fn a_duplicate_is_reported_at_both_spans() {
         let mut attributes = "#[a(int = 1, text = \"b\", int = 2)]";
         let message = "the argument `int` is given twice";
         mistakes(attributes, &[message, message]);
@@ -548,7 +548,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_values_are_told() {
+    fn wrong_values_are_reported() {
         for (attributes, message) in [
             (
                 "#[a(text = 1)]",

@@ -75,7 +75,7 @@ fn implementation(
     let ident = &input.ident;
     let (generics, arguments, bounds) = input.generics.split_for_impl();
     // A missing handler is reported at the name of the request.
-    let hand_on = quote_spanned! {request.span()=>
+    let dispatch_call = quote_spanned! {request.span()=>
         <Self as #dispatcher>::dispatch_to_handlers
     };
     Ok(quote! {
@@ -91,7 +91,7 @@ fn implementation(
                 permissions: &#actionable::Permissions,
                 request: #request,
             ) -> Self::Result {
-                #hand_on(self, permissions, request).await
+                #dispatch_call(self, permissions, request).await
             }
         }
     })

@@ -84,7 +84,7 @@ mod tests {
     use crate::testing::{expansion, mistakes};
 
     #[test]
-    fn what_is_given_is_taken() {
+    fn explicit_arguments_override_defaults() {
         expansion(
             expand,
             r#"#[file_config(metadata = M<T>, block_size = 1_000, authority = A, files_name = "f", blocks_name = "b", core = x, files = y)]

@@ -6,7 +6,7 @@ use syn::{DeriveInput, Ident, Path, Result, Type, parse_quote};
 
 use crate::arguments::{Flag, Number, Once, arguments};
 use crate::core_path::core_path;
-use crate::forgotten;
+use crate::derive_lints;
 
 arguments! {
     "view_schema":
@@ -21,7 +21,7 @@ arguments! {
 pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let arguments = Arguments::read(&input.attrs)?;
     let core = core_path(&arguments.core);
-    let forgotten = (arguments.view.get().is_none()).then(|| forgotten::listing(input, &core));
+    let forgotten = (arguments.view.get().is_none()).then(|| derive_lints::listing(input, &core));
     let view = arguments.view.get().cloned();
     let view = view.unwrap_or_else(|| parse_quote!(Self));
     let mapped_key = arguments.mapped_key.get().cloned();

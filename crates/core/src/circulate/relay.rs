@@ -26,10 +26,10 @@ use super::{Message, flume};
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, Default)]
-pub struct Relay(Arc<Shared>);
+pub struct Relay(Arc<RelayState>);
 
 #[derive(Debug, Default)]
-struct Shared {
+struct RelayState {
     subscribers: RwLock<Subscribers>,
     /// The memory limit of each subscriber's queue, if any.
     queue_bytes_max: Option<usize>,
@@ -69,10 +69,10 @@ impl Relay {
     #[doc(hidden)]
     #[must_use]
     pub fn with_queue_bytes_max(bytes: usize, lost: Arc<AtomicU64>) -> Self {
-        Self(Arc::new(Shared {
+        Self(Arc::new(RelayState {
             queue_bytes_max: Some(bytes),
             lost,
-            ..Shared::default()
+            ..RelayState::default()
         }))
     }
 

@@ -12,7 +12,7 @@ use crate::connection::{AsyncLowLevelConnection, AsyncStream};
 use crate::connection::{LowLevelConnection, Range, RangeRef, Selection, Sort, Stream, stream};
 use crate::document::{DocumentId, Header, OwnedDocument};
 use crate::key::KeyEncoding;
-use crate::query::stream::{Source, Take, ids_after};
+use crate::query::stream::{NextItem, Source, ids_after};
 use crate::{Error, schema};
 
 /// Lists documents of the collection `Cl`, from
@@ -154,7 +154,7 @@ where
         ids_after(&self.after, source, ids?, self.sort)
     }
 
-    pub(crate) async fn stream_of<T>(mut self, take: Take<T>) -> Result<AsyncStream<T>, Error> {
+    pub(crate) async fn stream_of<T>(mut self, take: NextItem<T>) -> Result<AsyncStream<T>, Error> {
         let selection = Selection::Documents {
             collection: Cl::collection_name(),
             ids: self.ids_after()?,

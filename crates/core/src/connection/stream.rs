@@ -7,7 +7,7 @@ use crate::Error;
 use crate::connection::AsyncLowLevelConnection;
 use crate::connection::LowLevelConnection;
 use crate::document::{CollectionDocument, OwnedDocument};
-use crate::query::stream::{Items, Rest, Take, Taken, Token, check_epoch};
+use crate::query::stream::{Items, NextItem, PageCursor, PositionedItem, Token, check_epoch};
 #[cfg(feature = "async")]
 use crate::query::{AsyncPages, AsyncStream};
 use crate::query::{Page, Pages, Position, Selection, Stream};
@@ -22,7 +22,7 @@ pub(crate) async fn open_async<T, C: AsyncLowLevelConnection>(
     connection: &C,
     selection: Selection,
     token: String,
-    take: Take<T>,
+    take: NextItem<T>,
 ) -> Result<AsyncStream<T>, Error> {
     let source = selection.source();
     let after = match &selection {
@@ -54,7 +54,7 @@ pub(crate) async fn first_page_async<C: AsyncLowLevelConnection>(
     Ok((first, pages))
 }
 
-pub(crate) fn document(page: &mut Rest) -> Taken<OwnedDocument> {
+pub(crate) fn document(page: &mut PageCursor) -> PositionedItem<OwnedDocument> {
     page.document(|header, contents| {
         Ok(OwnedDocument {
             header: header.clone(),
@@ -64,20 +64,20 @@ pub(crate) fn document(page: &mut Rest) -> Taken<OwnedDocument> {
 }
 
 pub(crate) fn collection_document<C: SerializedCollection>(
-    page: &mut Rest,
-) -> Taken<CollectionDocument<C>> {
+    page: &mut PageCursor,
+) -> PositionedItem<CollectionDocument<C>> {
     page.document(|header, contents| CollectionDocument::decode(header, &contents))
 }
 
-pub(crate) fn mapping<V: SerializedView>(page: &mut Rest) -> Taken<ViewMapping<V>> {
+pub(crate) fn mapping<V: SerializedView>(page: &mut PageCursor) -> PositionedItem<ViewMapping<V>> {
     let mapping = page.mappings.pop_front()?;
     let decoded = mapping.deserialized_mapping::<V>();
     Some((token(mapping), decoded))
 }
 
 pub(crate) fn mapping_with_document<V: SerializedView>(
-    page: &mut Rest,
-) -> Taken<MappingWithDocument<V>> {
+    page: &mut PageCursor,
+) -> PositionedItem<MappingWithDocument<V>> {
     let (mapping, number) = page.mapping_with_document()?;
     let decoded = number.and_then(|number| {
         let decoded = mapping.deserialized_mapping::<V>()?;
@@ -87,8 +87,8 @@ pub(crate) fn mapping_with_document<V: SerializedView>(
 }
 
 pub(crate) fn mapping_with_collection_document<V>(
-    page: &mut Rest,
-) -> Taken<MappingWithCollectionDocument<V>>
+    page: &mut PageCursor,
+) -> PositionedItem<MappingWithCollectionDocument<V>>
 where
     V: SerializedView,
     V::Collection: SerializedCollection,

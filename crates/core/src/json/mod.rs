@@ -12,10 +12,10 @@
 //! `{"$bytes": "00ff"}`, and `{"$number": ".."}` of an integer beyond 64 bits, are read as well: programs without the types write them.
 //! An object that looks like a form is read literally where the type cannot hold what the form stands for.
 
-mod dropped;
 mod node;
 mod patch;
 mod read;
+mod unknown_fields;
 
 /// A step of a path.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -203,7 +203,7 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<(), Error> {
         let start = self.json.len();
         value.serialize(&mut *self)?;
-        self.value_forms += usize::from(tell_from_none(self.json, start));
+        self.value_forms += usize::from(wrap_null_in_some(self.json, start));
         Ok(())
     }
 
@@ -288,7 +288,7 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
 }
 
 /// Puts the value at `start` into the form `$some` if it would be read as `None`, and returns whether it did.
-fn tell_from_none(json: &mut Vec<u8>, start: usize) -> bool {
+fn wrap_null_in_some(json: &mut Vec<u8>, start: usize) -> bool {
     const OPEN: &[u8] = br#"{"$some":"#;
     let mut value = &json[start..];
     while let Some(inner) = value

@@ -20,7 +20,7 @@ use crate::key::{
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Encoding {
     Ours,
-    Published,
+    V05,
 }
 
 impl KeyLayout {
@@ -28,7 +28,7 @@ impl KeyLayout {
     #[doc(hidden)]
     #[must_use]
     pub fn from_published(&self, bytes: &[u8]) -> Option<Vec<u8>> {
-        translate(self, self.length(), bytes, Encoding::Published)
+        translate(self, self.length(), bytes, Encoding::V05)
     }
 
     /// Converts a key to the encoding of BonsaiDb 0.5. Returns `None` if it is invalid.
@@ -57,7 +57,7 @@ fn translate(
         }
         KeyLayout::Option(value) => match (bytes.split_first(), from) {
             (None | Some((0, _)), Encoding::Ours) => vec![0],
-            (None | Some((0, _)), Encoding::Published) => vec![0; length.unwrap_or(1)],
+            (None | Some((0, _)), Encoding::V05) => vec![0; length.unwrap_or(1)],
             (Some((_, rest)), _) => {
                 let length = length.map(|length| length.saturating_sub(1));
                 [vec![1], translate(value, length, rest, from)?].concat()
@@ -84,7 +84,7 @@ fn translate(
                 let other = flipped.unwrap_or_else(|| discriminant.to_vec());
                 let ours = match from {
                     Encoding::Ours => discriminant,
-                    Encoding::Published => &other,
+                    Encoding::V05 => &other,
                 };
                 let variant = variants
                     .iter()
@@ -208,7 +208,7 @@ impl<'a> Composite<'a> {
             return Some(());
         }
         let start = self.translated.len();
-        if self.from == Encoding::Published {
+        if self.from == Encoding::V05 {
             EscapeNullBytes
                 .append(field.into(), &mut self.translated)
                 .ok()?;
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_key_are_told() {
+    fn invalid_bytes_are_an_error() {
         let layout = <(String, i32)>::layout();
         for bytes in [
             &b""[..],

@@ -19,7 +19,7 @@ use crate::serialization::Value;
 use crate::{Error, hex};
 
 /// The text for `None`.
-const NOTHING: &str = "~";
+const NONE_TEXT: &str = "~";
 
 impl KeyLayout {
     /// Encodes `value`, which has the shape that [`decode`](Self::decode) returns. Numbers and bytes may also be
@@ -32,7 +32,7 @@ impl KeyLayout {
     pub fn encode(&self, value: &Value) -> Result<Vec<u8>, Error> {
         Ok(match self {
             Self::Basic(kind) => basic(*kind, value)?,
-            Self::Option(inner) if is_nothing(inner, value) => {
+            Self::Option(inner) if is_none(inner, value) => {
                 vec![0; 1 + inner.length().unwrap_or(0)]
             }
             Self::Option(inner) => tagged(1, inner.encode(value)?),
@@ -139,7 +139,7 @@ impl KeyLayout {
             Value::List(values.collect())
         };
         match self {
-            Self::Option(_) if text == NOTHING => Value::None,
+            Self::Option(_) if text == NONE_TEXT => Value::None,
             Self::Option(inner) => inner.value(text),
             Self::Basic(KeyKind::Unit) if text.is_empty() => Value::Unit,
             Self::Composite(fields) => of_fields(fields, &split(text)),
@@ -199,7 +199,7 @@ fn invalid(error: impl Display) -> Error {
     Error::InvalidRequest(format!("invalid key: {error}"))
 }
 
-fn is_nothing(inner: &KeyLayout, value: &Value) -> bool {
+fn is_none(inner: &KeyLayout, value: &Value) -> bool {
     match value {
         Value::None => true,
         // JSON's `null`.
@@ -331,7 +331,7 @@ fn composite(
 
 fn field(field: &KeyField, value: &Value, encoder: &mut CompositeKeyEncoder) -> Result<(), Error> {
     let bytes = match &field.layout {
-        KeyLayout::Option(inner) if is_nothing(inner, value) => vec![0; field.length.unwrap_or(1)],
+        KeyLayout::Option(inner) if is_none(inner, value) => vec![0; field.length.unwrap_or(1)],
         layout => layout.encode(value)?,
     };
     let appended = encoder.append(Cow::Owned(bytes), field.length);

@@ -239,7 +239,7 @@ fn allowing(resource: ResourceName<'static>, action: &LibraryAction) -> Permissi
 }
 
 #[test]
-fn what_is_not_protected_is_for_everybody() {
+fn unprotected_requests_need_no_permission() {
     let library = Library::default();
     let hours = library.ask(&Permissions::default(), Request::OpeningHours);
     assert_eq!(hours, answer("always"));
@@ -281,7 +281,7 @@ fn custom_protection_is_decided_by_the_handler() {
 }
 
 #[test]
-fn subactions_are_answered_by_another_dispatcher() {
+fn subactions_go_to_another_dispatcher() {
     let library = Library::default();
     let sort = LibraryAction::Shelf(ShelfAction::Sort);
     let seven = allowing(ResourceName::named("shelf").and(7), &sort);
@@ -385,7 +385,7 @@ fn requests_may_be_generic_and_dispatchers_answer_several() {
 
 /// Requests are answered on any thread.
 #[test]
-fn answering_can_be_sent() {
+fn dispatch_futures_are_send() {
     fn assert_send<T: Send>(_: &T) {}
     let library = Library::default();
     let permissions = Permissions::allow_all();

@@ -94,7 +94,7 @@ fn a_type_that_is_gone_keeps_its_place() {
 }
 
 #[test]
-fn the_type_that_fails_is_told_by_its_version() {
+fn an_error_names_the_version() {
     assert_says(read::<Note>(b"nonsense"), &["as version 1: "]);
     let mut second = written(&NoteV2(1, 7));
     second.truncate(6);

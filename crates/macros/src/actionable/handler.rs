@@ -113,11 +113,11 @@ impl<'a> Handler<'a> {
 
     /// The items that name the dispatcher of the inner request.
     fn inner_dispatcher(&self, requests: &Requests<'_>) -> TokenStream {
-        let (actionable, answer) = (requests.actionable, &requests.answer);
+        let (actionable, result_type) = (requests.actionable, &requests.result_type);
         let inner = self.fields.iter().map(|field| field.ty);
         quote! {
             /// The dispatcher of the inner request.
-            type Dispatcher: #actionable::Dispatcher<#(#inner)*, Result = #answer>;
+            type Dispatcher: #actionable::Dispatcher<#(#inner)*, Result = #result_type>;
 
             /// Returns the dispatcher of the inner request.
             fn dispatcher(&self) -> &Self::Dispatcher;
@@ -128,14 +128,14 @@ impl<'a> Handler<'a> {
         let Requests {
             input,
             actionable,
-            answer,
+            result_type,
             dispatcher,
         } = requests;
         let (_, arguments, _) = input.generics.split_for_impl();
         let name = &self.name;
         let (fields, types): (Vec<_>, Vec<_>) = self.fields.iter().map(|f| (&f.name, f.ty)).unzip();
         let permissions = permissions();
-        let answers = self.answering(requests);
+        let answers = self.handler_method(requests);
         let error = quote!(<Self as #dispatcher #arguments>::Error);
         let (declarations, check) = match self.protection {
             Protection::None => return answers,
@@ -202,7 +202,7 @@ impl<'a> Handler<'a> {
                 &self,
                 #permissions: &#actionable::Permissions,
                 #(#fields: #types),*
-            ) -> #answer {
+            ) -> #result_type {
                 { #check }
                 <Self as #name #arguments>::handle_protected(self, #permissions, #(#fields),*).await
             }
@@ -210,8 +210,8 @@ impl<'a> Handler<'a> {
     }
 
     /// The method that users implement: `handle`, or `handle_protected` if a check precedes it.
-    fn answering(&self, requests: &Requests<'_>) -> TokenStream {
-        let (actionable, answer) = (requests.actionable, &requests.answer);
+    fn handler_method(&self, requests: &Requests<'_>) -> TokenStream {
+        let (actionable, result_type) = (requests.actionable, &requests.result_type);
         let (_, arguments, _) = requests.input.generics.split_for_impl();
         let name = &self.name;
         let (fields, types): (Vec<_>, Vec<_>) = self.fields.iter().map(|f| (&f.name, f.ty)).unzip();
@@ -246,7 +246,7 @@ impl<'a> Handler<'a> {
                 &self,
                 #permissions: &#actionable::Permissions,
                 #(#fields: #types),*
-            ) -> #answer #body
+            ) -> #result_type #body
         }
     }
 }

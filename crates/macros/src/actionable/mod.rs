@@ -32,7 +32,7 @@ struct Requests<'a> {
     /// The name of the dispatcher trait.
     dispatcher: Ident,
     /// The result type of handlers.
-    answer: TokenStream,
+    result_type: TokenStream,
 }
 
 pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
@@ -49,7 +49,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let requests = Requests {
         input,
         actionable: &actionable,
-        answer: quote! {
+        result_type: quote! {
             ::core::result::Result<
                 <Self as #dispatcher #arguments>::Output,
                 <Self as #dispatcher #arguments>::Error,
@@ -73,7 +73,7 @@ impl Requests<'_> {
             input,
             actionable,
             dispatcher,
-            answer,
+            result_type,
         } = self;
         let (ident, visibility) = (&input.ident, &input.vis);
         let (generics, arguments, bounds) = input.generics.split_for_impl();
@@ -99,7 +99,7 @@ impl Requests<'_> {
                     &self,
                     #permissions: &#actionable::Permissions,
                     request: #ident #arguments,
-                ) -> #answer
+                ) -> #result_type
                 where
                     Self: ::core::marker::Sized #(+ #names #arguments)*,
                 {

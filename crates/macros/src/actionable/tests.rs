@@ -88,7 +88,7 @@ fn simple_protection_checks_one_action_on_one_resource() {
 }
 
 #[test]
-fn custom_protection_asks_the_handler() {
+fn custom_protection_calls_the_handler() {
     contains(
         expand,
         r#"#[actionable(actionable = x)] enum A { #[actionable(protection = "custom")] B }"#,
@@ -155,7 +155,7 @@ fn only_enums_are_actionable() {
 }
 
 #[test]
-fn unknown_words_are_told() {
+fn unknown_words_are_reported() {
     mistakes(
         expand,
         "#[actionable(protection = \"none\")] enum A {}",

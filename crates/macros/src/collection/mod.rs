@@ -16,7 +16,7 @@ use self::versions::Versions;
 use crate::arguments::{Flag, List, Once, Text, Unit, arguments};
 use crate::core_path::core_path;
 use crate::definitions::{qualified_name, schema_parameter};
-use crate::forgotten;
+use crate::derive_lints;
 
 arguments! {
     "collection":
@@ -151,10 +151,10 @@ fn listed(
     views.extend(indexes.iter().map(|index| index.view.to_token_stream()));
     Some(quote! {
         #[automatically_derived]
-        impl #generics #core::__forgotten::Lists for #ident #arguments_of_type #bounds {}
+        impl #generics #core::__derive_lints::Lists for #ident #arguments_of_type #bounds {}
         #(
             #[automatically_derived]
-            impl #generics #core::__forgotten::ListsView<#views> for #ident #arguments_of_type #bounds {}
+            impl #generics #core::__derive_lints::ListsView<#views> for #ident #arguments_of_type #bounds {}
         )*
     })
 }
@@ -218,14 +218,14 @@ fn serialization(
     let format: TypePath = match arguments.serialization.get() {
         None => {
             let natural_id = natural_id.map(|id| id.method(core));
-            let forgotten = forgotten::serde(input, core);
+            let retired = derive_lints::serde(input, core);
             return Ok(Some(quote! {
                 #[automatically_derived]
                 impl #generics #core::schema::DefaultSerialization for #ident #arguments_of_type #bounds {
                     #natural_id
                 }
 
-                #forgotten
+                #retired
             }));
         }
         Some(word) if word.path.is_ident("None") => {

@@ -32,7 +32,7 @@ fn a_name_is_enough() {
             }
         }
         #[automatically_derived]
-        impl<T: B, const N: usize> x::__forgotten::Lists for A<T, N> where T: C {}
+        impl<T: B, const N: usize> x::__derive_lints::Lists for A<T, N> where T: C {}
         #[automatically_derived]
         impl<T: B, const N: usize> x::schema::DefaultSerialization for A<T, N> where T: C {}"#,
     );

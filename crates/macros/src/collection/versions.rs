@@ -12,7 +12,7 @@ use crate::arguments::{List, Once};
 
 pub struct Versions<'a> {
     /// The number of leading `_` placeholders.
-    forgotten: u16,
+    retired: u16,
     /// The types of the others, in their order.
     types: Vec<&'a Type>,
 }
@@ -42,8 +42,8 @@ impl<'a> Versions<'a> {
 
     fn of(previous: &'a List<Type>) -> Result<Self> {
         let is_forgotten = |version: &&Type| matches!(version, Type::Infer(_));
-        let forgotten = previous.iter().take_while(is_forgotten).count();
-        let types = previous.iter().skip(forgotten).collect::<Vec<_>>();
+        let retired = previous.iter().take_while(is_forgotten).count();
+        let types = previous.iter().skip(retired).collect::<Vec<_>>();
         if let Some(gap) = types.iter().find(|version| is_forgotten(version)) {
             return Err(Error::new_spanned(
                 gap,
@@ -52,13 +52,13 @@ impl<'a> Versions<'a> {
         }
         let many = |_| Error::new_spanned(types.last(), "there are more than 65,534 versions");
         u16::try_from(previous.iter().count() + 1).map_err(many)?;
-        let forgotten = u16::try_from(forgotten).map_err(many)?;
-        Ok(Self { forgotten, types })
+        let retired = u16::try_from(retired).map_err(many)?;
+        Ok(Self { retired, types })
     }
 
     /// `fn version()`, for `Collection`.
     pub fn version(&self) -> TokenStream {
-        let version = usize::from(self.forgotten) + self.types.len() + 1;
+        let version = usize::from(self.retired) + self.types.len() + 1;
         let version = Literal::usize_unsuffixed(version);
         quote! {
             fn version() -> ::core::primitive::u16 {
@@ -110,7 +110,7 @@ impl<'a> Versions<'a> {
         let convert = |previous: &Type, next: &TokenStream| quote_spanned!(previous.span()=> #versions::convert::<#previous, #next>);
         let conversion = self.types.first().zip(self.types.last());
         let conversion = conversion.map(|(oldest, newest)| {
-            let version = self.forgotten + 1;
+            let version = self.retired + 1;
             let begin = quote_spanned!(oldest.span()=> #stored.oldest::<#oldest>(#version)?);
             let steps = self.types.windows(2).map(|pair| {
                 let next = pair[1];
@@ -121,7 +121,7 @@ impl<'a> Versions<'a> {
             quote!(#begin #(#steps)* .last(#last))
         });
         let body =
-            conversion.unwrap_or_else(|| quote!(::core::result::Result::Err(#stored.forgotten())));
+            conversion.unwrap_or_else(|| quote!(::core::result::Result::Err(#stored.retired())));
         quote! {
             #[automatically_derived]
             impl #generics #versions::Previous<#format> for #ident #arguments_of_type #bounds {

@@ -252,7 +252,7 @@ fn descriptions_announce_as_many_as_they_visit() {
 }
 
 #[test]
-fn what_is_no_key_is_refused() {
+fn invalid_keys_are_refused() {
     mistakes(
         expand,
         "#[key(enum_repr = u8)] struct A;",

@@ -20,10 +20,10 @@
 mod bounds;
 mod extent;
 mod options;
+mod rename;
 mod rewrite;
 #[cfg(test)]
 mod tests;
-mod words;
 
 use std::iter::Peekable;
 
@@ -37,14 +37,14 @@ use self::rewrite::{Rewritten, rewrite};
 type Tokens = Peekable<token_stream::IntoIter>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum World {
+enum Flavor {
     Async,
     Blocking,
 }
 
 /// The whole expansion of `#[twin(arguments)] item`.
 pub fn expand(arguments: TokenStream, item: &TokenStream) -> TokenStream {
-    let async_text = rewrite(item.clone(), World::Async, &[]);
+    let async_text = rewrite(item.clone(), Flavor::Async, &[]);
     let pair = Options::parse(arguments).and_then(|options| {
         if options.methods {
             pair_methods(item.clone(), &options)
@@ -63,7 +63,7 @@ fn pair_items(
     options: &Options,
     async_text: &Rewritten,
 ) -> syn::Result<TokenStream> {
-    let twin = rewrite(item, World::Blocking, &options.strip).checked()?;
+    let twin = rewrite(item, Flavor::Blocking, &options.strip).checked()?;
     let async_text = async_text.clone().checked()?;
     if async_text.to_string() == twin.to_string() {
         return Err(not_needed());
@@ -72,7 +72,7 @@ fn pair_items(
     Ok(quote!(#twin #gate #async_text))
 }
 
-/// For a trait or impl that holds both worlds: the items of its body called `name_async` are emitted twice, the rest once.
+/// For a trait or impl that holds both flavors: the items of its body called `name_async` are emitted twice, the rest once.
 fn pair_methods(item: TokenStream, options: &Options) -> syn::Result<TokenStream> {
     let mut tokens: Vec<TokenTree> = item.into_iter().collect();
     let Some(TokenTree::Group(body)) = tokens.pop() else {
@@ -87,14 +87,14 @@ fn pair_methods(item: TokenStream, options: &Options) -> syn::Result<TokenStream
     while source.peek().is_some() {
         let item = extent::take_item(&mut source);
         if is_async_named_fn(&item) {
-            let twin = rewrite(item.clone(), World::Blocking, &options.strip).checked()?;
+            let twin = rewrite(item.clone(), Flavor::Blocking, &options.strip).checked()?;
             if !twin.is_empty() {
                 found_pair = true;
                 paired.extend(twin);
             }
             paired.extend(options.gate());
         }
-        paired.extend(rewrite(item, World::Async, &[]).checked()?);
+        paired.extend(rewrite(item, Flavor::Async, &[]).checked()?);
     }
     if !found_pair {
         return Err(not_needed());

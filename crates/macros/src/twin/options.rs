@@ -6,7 +6,7 @@ use syn::{Error, Result};
 
 #[derive(Debug, Default)]
 pub struct Options {
-    /// The item holds both worlds; its methods are paired.
+    /// The item holds both flavors; its methods are paired.
     pub methods: bool,
     /// Bounds to remove from the blocking header.
     pub strip: Vec<String>,

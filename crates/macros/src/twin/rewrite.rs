@@ -3,8 +3,8 @@
 use proc_macro2::{Group, Literal, Punct, TokenStream, TokenTree};
 use syn::{Error, Lit, Result};
 
-use super::words::{blocking_ident, doc_text};
-use super::{Tokens, World, bounds, extent, is, is_brackets, next_is, regroup};
+use super::rename::{blocking_ident, doc_text};
+use super::{Flavor, Tokens, bounds, extent, is, is_brackets, next_is, regroup};
 
 /// The rewritten tokens and any errors. The tokens are usable either way.
 #[derive(Clone)]
@@ -19,11 +19,11 @@ impl Rewritten {
     }
 }
 
-/// Rewrites `source` for `world`. `strip` names the bounds to remove from the blocking header, which excludes all
+/// Rewrites `source` for `flavor`. `strip` names the bounds to remove from the blocking header, which excludes all
 /// delimited groups.
-pub fn rewrite(source: TokenStream, world: World, strip: &[String]) -> Rewritten {
+pub fn rewrite(source: TokenStream, flavor: Flavor, strip: &[String]) -> Rewritten {
     let mut rewriter = Rewriter {
-        world,
+        flavor,
         mistakes: None,
     };
     let text = rewriter.rewrite(source, strip);
@@ -34,12 +34,12 @@ pub fn rewrite(source: TokenStream, world: World, strip: &[String]) -> Rewritten
 }
 
 struct Rewriter {
-    world: World,
+    flavor: Flavor,
     mistakes: Option<Error>,
 }
 
 /// The action for an attribute.
-enum Verdict {
+enum AttributeAction {
     Keep(Group),
     Drop,
     /// Remove it and its item.
@@ -63,7 +63,7 @@ impl Rewriter {
                     let inner = self.rewrite(group.stream(), &[]);
                     out.push(TokenTree::Group(regroup(&group, inner)));
                 }
-                token if self.world == World::Async => out.push(token),
+                token if self.flavor == Flavor::Async => out.push(token),
                 token => self.blocking_token(token, strip, &mut source, &mut out),
             }
         }
@@ -75,12 +75,14 @@ impl Rewriter {
             unreachable!("the caller saw brackets");
         };
         match self.judge(&attribute) {
-            Verdict::Keep(attribute) => {
+            AttributeAction::Keep(attribute) => {
                 out.extend([TokenTree::Punct(hash), TokenTree::Group(attribute)]);
             }
-            Verdict::Drop => {}
-            Verdict::Strip(bounds) => out.extend(self.rewrite(extent::take_item(source), &bounds)),
-            Verdict::DropItem => {
+            AttributeAction::Drop => {}
+            AttributeAction::Strip(bounds) => {
+                out.extend(self.rewrite(extent::take_item(source), &bounds))
+            }
+            AttributeAction::DropItem => {
                 while let [.., hash, brackets] = out.as_slice()
                     && is(hash, "#")
                     && is_brackets(brackets)
@@ -92,21 +94,23 @@ impl Rewriter {
         }
     }
 
-    fn judge(&mut self, attribute: &Group) -> Verdict {
+    fn judge(&mut self, attribute: &Group) -> AttributeAction {
         let parts: Vec<TokenTree> = attribute.stream().into_iter().collect();
         match parts.as_slice() {
             [TokenTree::Ident(name), TokenTree::Group(which)] if name == "only" => {
-                match (which.stream().to_string().as_str(), self.world) {
-                    ("async", World::Async) | ("blocking", World::Blocking) => Verdict::Drop,
-                    ("async" | "blocking", _) => Verdict::DropItem,
+                match (which.stream().to_string().as_str(), self.flavor) {
+                    ("async", Flavor::Async) | ("blocking", Flavor::Blocking) => {
+                        AttributeAction::Drop
+                    }
+                    ("async" | "blocking", _) => AttributeAction::DropItem,
                     _ => {
                         self.mistake(which.span(), "expected `only(async)` or `only(blocking)`");
-                        Verdict::Drop
+                        AttributeAction::Drop
                     }
                 }
             }
             [TokenTree::Ident(name), TokenTree::Group(bounds)] if name == "strip" => {
-                Verdict::Strip(
+                AttributeAction::Strip(
                     bounds
                         .stream()
                         .into_iter()
@@ -116,18 +120,20 @@ impl Rewriter {
             }
             [TokenTree::Ident(name), equals, TokenTree::Literal(text)] if name == "doc" => {
                 let Lit::Str(text) = Lit::new(text.clone()) else {
-                    return Verdict::Keep(attribute.clone());
+                    return AttributeAction::Keep(attribute.clone());
                 };
-                let Some(line) = doc_text(&text.value(), self.world) else {
-                    return Verdict::Drop;
+                let Some(line) = doc_text(&text.value(), self.flavor) else {
+                    return AttributeAction::Drop;
                 };
                 let mut line = Literal::string(&line);
                 line.set_span(text.span());
                 let parts = [parts[0].clone(), equals.clone(), line.into()];
-                Verdict::Keep(regroup(attribute, parts.into_iter().collect()))
+                AttributeAction::Keep(regroup(attribute, parts.into_iter().collect()))
             }
-            parts if self.world == World::Blocking && is_async_trait(parts) => Verdict::Drop,
-            _ => Verdict::Keep(attribute.clone()),
+            parts if self.flavor == Flavor::Blocking && is_async_trait(parts) => {
+                AttributeAction::Drop
+            }
+            _ => AttributeAction::Keep(attribute.clone()),
         }
     }
 

@@ -13,7 +13,7 @@ fn normal(text: &str) -> String {
     tokens(text).to_string().replace(' ', "")
 }
 
-/// Asserts what both worlds of `item` are; the blocking twin comes first.
+/// Asserts what both flavors of `item` are; the blocking twin comes first.
 #[track_caller]
 fn both(arguments: &str, item: &str, blocking: &str, original: &str) {
     let expanded = normal(&expand(tokens(arguments), &tokens(item)).to_string());
@@ -382,7 +382,7 @@ fn async_blocks_and_closures_are_mistakes_beside_the_async_text() {
 }
 
 #[test]
-fn each_mistake_is_told() {
+fn each_mistake_is_reported() {
     let expanded = expand(tokens(""), &tokens("fn f() { async {}; async {} }")).to_string();
     assert_eq!(expanded.matches("has no blocking form").count(), 2);
 }

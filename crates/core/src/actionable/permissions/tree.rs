@@ -127,13 +127,13 @@ impl Tree {
         }
     }
 
-    /// Returns the first `Some` that `judge` returns for a node that covers `resource`.
+    /// Returns the first `Some` that `visit` returns for a node that covers `resource`.
     ///
     /// The most specific node comes first: a named child before `any`, and every node after its children.
     fn find<'tree, T>(
         &'tree self,
         resource: &[Identifier<'_>],
-        mut judge: impl FnMut(&'tree Node) -> Option<T>,
+        mut visit: impl FnMut(&'tree Node) -> Option<T>,
     ) -> Option<T> {
         let mut at = ROOT;
         let mut depth = 0;
@@ -144,7 +144,7 @@ impl Tree {
             }
             // Backtrack to the nearest node whose `any` child is unvisited.
             loop {
-                if let Some(answer) = judge(&self.nodes[at]) {
+                if let Some(answer) = visit(&self.nodes[at]) {
                     return Some(answer);
                 }
                 if at == ROOT {

@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 use super::{Reduction, display};
 
 /// A wrapped value, because some formats write `Some(None)` as `None`.
-type Kept<T> = (T,);
+type Wrapped<T> = (T,);
 
 /// Declares a reduction that chooses one of its values.
 macro_rules! choice {
     ($(#[$doc:meta])* $name:ident: $bound:path, |$kept:ident, $next:ident| $replaces:expr) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
-        pub struct $name<T>(Option<Kept<T>>);
+        pub struct $name<T>(Option<Wrapped<T>>);
 
         impl<T> $name<T> {
             /// Returns the value, unless there is none.
@@ -81,7 +81,7 @@ choice! {
 }
 
 /// Returns the value, unless it is unordered like NaN.
-fn comparable<T: PartialOrd>(value: T) -> Option<Kept<T>> {
+fn comparable<T: PartialOrd>(value: T) -> Option<Wrapped<T>> {
     (value.partial_cmp(&value) == Some(Ordering::Equal)).then_some((value,))
 }
 

@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_number_has_no_place_among_extremes() {
+    fn min_and_max_ignore_nan() {
         for values in [[f64::NAN, 1.0], [1.0, f64::NAN]] {
             assert_eq!(Min::reduce(values.map(Min::of).iter()).get(), Some(&1.0));
             assert_eq!(Max::reduce(values.map(Max::of).iter()).get(), Some(&1.0));

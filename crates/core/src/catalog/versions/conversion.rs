@@ -55,7 +55,7 @@ impl<'a, F> Stored<'a, F> {
     }
 
     /// The error for a version without a type.
-    pub fn forgotten(&self) -> VersionError {
+    pub fn retired(&self) -> VersionError {
         let version = self.version;
         VersionError::new(format_args!(
             "it is of version {version}, whose type this program does not have any more: put it back into `previous = [..]`"
@@ -104,6 +104,6 @@ impl<'a, F, T> Conversion<'a, F, T> {
     /// Converts to the current version.
     pub fn last<C>(self, convert: fn(T) -> C) -> Result<C, VersionError> {
         let contents = self.contents.map(convert);
-        contents.ok_or_else(|| self.stored.forgotten())
+        contents.ok_or_else(|| self.stored.retired())
     }
 }

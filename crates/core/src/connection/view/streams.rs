@@ -13,7 +13,7 @@ use crate::connection::{AsyncLowLevelConnection, AsyncStream};
 use crate::connection::{LowLevelConnection, QueryKey, Selection, Stream, ViewQuery, stream};
 use crate::document::OwnedDocument;
 use crate::key::KeyEncoding;
-use crate::query::stream::{Source, Take, position};
+use crate::query::stream::{NextItem, Source, position};
 use crate::schema::view::map::{
     MappedDocuments, MappedSerializedDocuments, MappingWithCollectionDocument, MappingWithDocument,
     Serialized, ViewMapping, ViewMappings,
@@ -104,7 +104,7 @@ where
     async fn stream_of<T>(
         self,
         with_documents: bool,
-        take: Take<T>,
+        take: NextItem<T>,
     ) -> Result<AsyncStream<T>, Error> {
         let query = self.to_query()?;
         let selection = Selection::Mappings {

@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_reads_back() {
+    fn values_round_trip() {
         for seconds in [
             0,
             951_782_400,

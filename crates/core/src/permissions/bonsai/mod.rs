@@ -3,8 +3,8 @@
 //! The functions build resource names, and [`BonsaiAction`] lists the actions. Each action documents the resource that
 //! it is checked against.
 
+mod action_list;
 mod actions;
-mod every;
 mod names;
 mod resources;
 

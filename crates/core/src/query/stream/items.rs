@@ -12,14 +12,14 @@ use crate::mapping::Serialized;
 use crate::record::{Header, OwnedDocument};
 
 /// Removes and decodes the next item of a page.
-pub(crate) type Take<T> = fn(&mut Rest) -> Taken<T>;
+pub(crate) type NextItem<T> = fn(&mut PageCursor) -> PositionedItem<T>;
 
 /// An item and its position, or `None` at the end of the page.
-pub(crate) type Taken<T> = Option<(Token, Result<T, Error>)>;
+pub(crate) type PositionedItem<T> = Option<(Token, Result<T, Error>)>;
 
 /// The unread part of a page.
 #[derive(Debug, Default)]
-pub(crate) struct Rest {
+pub(crate) struct PageCursor {
     pub mappings: VecDeque<Serialized>,
     pub documents: VecDeque<OwnedDocument>,
     flat: FlatDocuments,
@@ -28,13 +28,13 @@ pub(crate) struct Rest {
     taken: usize,
 }
 
-impl Rest {
+impl PageCursor {
     /// Takes the next document, or the damaged one in its place.
     #[inline]
     pub fn document<T>(
         &mut self,
         decode: impl FnOnce(&Header, Cow<'_, [u8]>) -> Result<T, Error>,
-    ) -> Taken<T> {
+    ) -> PositionedItem<T> {
         let owned =
             |document: OwnedDocument| (document.header, Cow::Owned(document.contents.into_vec()));
         if self
@@ -74,8 +74,8 @@ impl Rest {
 
 /// The items of consecutive pages.
 pub(crate) struct Items<T> {
-    rest: Rest,
-    take: Take<T>,
+    rest: PageCursor,
+    take: NextItem<T>,
     /// The initial token, valid until the first item is consumed.
     begin: String,
     last: Option<Token>,
@@ -86,13 +86,13 @@ pub(crate) struct Items<T> {
 impl<T> Items<T> {
     /// For a view, `after` is the decoded position of the token `begin`.
     pub fn new(
-        take: Take<T>,
+        take: NextItem<T>,
         begin: String,
         after: Option<Position>,
         (source, epoch): (Source, u64),
     ) -> Self {
         Self {
-            rest: Rest::default(),
+            rest: PageCursor::default(),
             take,
             begin,
             last: after.map(Token::Mapping),
@@ -102,7 +102,7 @@ impl<T> Items<T> {
     }
 
     pub fn fill(&mut self, page: Page) {
-        self.rest = Rest {
+        self.rest = PageCursor {
             mappings: page.mappings.into(),
             documents: page.documents.into(),
             flat: page.flat,

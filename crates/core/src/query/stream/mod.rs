@@ -17,7 +17,7 @@ use bonsaidb_macros::twin;
 
 pub use self::filtered::Filtered;
 pub use self::flat::FlatDocuments;
-pub(crate) use self::items::{Items, Rest, Take, Taken};
+pub(crate) use self::items::{Items, NextItem, PageCursor, PositionedItem};
 #[cfg(feature = "async")]
 pub use self::pages::AsyncPages;
 pub use self::pages::{DamagedDocument, Page, Pages, Selection};

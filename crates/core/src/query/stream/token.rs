@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_token_is_refused() {
+    fn malformed_tokens_are_refused() {
         let of_notes = |token: &str| {
             let source = source().write(&Token::Document(id(b"")), 7);
             format!("{token}{}", &source[1..])

@@ -128,16 +128,16 @@ impl Key {
     pub fn check(&self, fields: &[&Field], is_unique: bool) -> Result<()> {
         let name = &self.field;
         let ty = &field_named(fields, name)?.ty;
-        let is_option = matches!(last_word(ty), Some((name, _)) if name == "Option");
-        let message = match Written::of(ty) {
+        let is_option = matches!(last_segment(ty), Some((name, _)) if name == "Option");
+        let message = match Cardinality::of(ty) {
             _ if is_option && is_unique && !self.is_each => format!(
                 "`{name}` may be nothing, and then one document alone could have none: `each({name})` makes an entry where \
                  there is something"
             ),
-            Written::One if self.is_each => {
+            Cardinality::One if self.is_each => {
                 format!("`{name}` has one value: write it without `each`")
             }
-            Written::Several if !self.is_each => {
+            Cardinality::Several if !self.is_each => {
                 format!(
                     "`{name}` has several values: `each({name})` makes an entry for each of them"
                 )
@@ -154,7 +154,7 @@ impl Value {
             return Ok(());
         };
         let ty = &field_named(fields, field)?.ty;
-        let is_number = !matches!(last_word(ty), Some((name, _)) if name == "String" || name == "bool" || name == "char");
+        let is_number = !matches!(last_segment(ty), Some((name, _)) if name == "String" || name == "bool" || name == "char");
         if is_number || (self.reduction != "sum" && self.reduction != "average") {
             return Ok(());
         }
@@ -216,23 +216,23 @@ pub fn field_named<'a>(fields: &[&'a Field], name: &Ident) -> Result<&'a Field> 
 }
 
 /// The cardinality of a type, guessed from its name.
-enum Written {
+enum Cardinality {
     One,
     Several,
     Other,
 }
 
-impl Written {
+impl Cardinality {
     fn of(ty: &Type) -> Self {
         const ONE: [&str; 17] = [
             "String", "bool", "char", "u8", "u16", "u32", "u64", "u128", "usize", "i8", "i16",
             "i32", "i64", "i128", "isize", "f32", "f64",
         ];
         const SEVERAL: [&str; 5] = ["Vec", "VecDeque", "HashSet", "BTreeSet", "LinkedList"];
-        let Some((name, inner)) = last_word(ty) else {
+        let Some((name, inner)) = last_segment(ty) else {
             return Self::Other;
         };
-        let is_byte = |ty| matches!(last_word(ty), Some((name, None)) if name == "u8");
+        let is_byte = |ty| matches!(last_segment(ty), Some((name, None)) if name == "u8");
         if ONE.iter().any(|one| name == one) {
             Self::One
         } else if SEVERAL.iter().any(|several| name == several) && !inner.is_some_and(is_byte) {
@@ -244,7 +244,7 @@ impl Written {
 }
 
 /// `Vec` and `u8` of `std::vec::Vec<u8>`.
-pub fn last_word(ty: &Type) -> Option<(&Ident, Option<&Type>)> {
+pub fn last_segment(ty: &Type) -> Option<(&Ident, Option<&Type>)> {
     let Type::Path(path) = ty else {
         return None;
     };

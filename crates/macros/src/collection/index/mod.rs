@@ -8,7 +8,7 @@ use syn::ext::IdentExt;
 use syn::parse::{Parse, Parser};
 use syn::{Attribute, Data, DeriveInput, Error, Field, Fields, Ident, Meta, Path, Result, Type};
 
-use self::arguments::{Arguments, NO_FIELD, REDUCTIONS, Value, field_named, last_word};
+use self::arguments::{Arguments, NO_FIELD, REDUCTIONS, Value, field_named, last_segment};
 use crate::arguments::all;
 use crate::case::camel_case;
 use crate::view::reduce_values;
@@ -159,7 +159,7 @@ impl<'a> Index<'a> {
                 );
                 let ty = self.type_of(field);
                 // `None` counts neither as a number nor as an extreme.
-                let inner = match last_word(ty) {
+                let inner = match last_segment(ty) {
                     Some((word, Some(inner)))
                         if word == "Option" && ["Min", "Max", "Average"].iter().any(|one| name == one) =>
                     {

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_be_used_is_kept() {
+    fn valid_arguments_are_kept() {
         let emitted = remainder(
             r#"#[collection(nmae = "a", primary_key = Pair<u8, u8>, views = 3, core = x)]
             #[collection(natural_id = |a| -> Option<_> { None }, encryption_required)] struct A;"#,

@@ -2,9 +2,9 @@
 
 use proc_macro2::Ident;
 
-use super::World;
+use super::Flavor;
 
-/// The blocking name of an async name, or `None` if the name belongs to both worlds.
+/// The blocking name of an async name, or `None` if the name belongs to both flavors.
 pub fn blocking_name(name: &str) -> Option<&str> {
     match name.strip_prefix("Async") {
         Some(rest) if rest.starts_with(char::is_uppercase) => Some(rest),
@@ -24,29 +24,29 @@ pub fn blocking_ident(ident: Ident) -> Ident {
     }
 }
 
-/// Rewrites a doc attribute for `world`. Returns `None` if all its lines belong to the other one.
-pub fn doc_text(text: &str, world: World) -> Option<String> {
+/// Rewrites a doc attribute for `flavor`. Returns `None` if all its lines belong to the other one.
+pub fn doc_text(text: &str, flavor: Flavor) -> Option<String> {
     let lines: Vec<String> = text
         .split('\n')
-        .filter_map(|line| doc_line(line, world))
+        .filter_map(|line| doc_line(line, flavor))
         .collect();
     (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
-fn doc_line(line: &str, world: World) -> Option<String> {
+fn doc_line(line: &str, flavor: Flavor) -> Option<String> {
     let text = line.trim_start();
-    for (mark, owner) in [("@async", World::Async), ("@blocking", World::Blocking)] {
+    for (mark, owner) in [("@async", Flavor::Async), ("@blocking", Flavor::Blocking)] {
         if let Some(rest) = text.strip_prefix(mark)
             && (rest.is_empty() || rest.starts_with(' '))
         {
             let indent = &line[..line.len() - text.len()];
-            return (owner == world)
+            return (owner == flavor)
                 .then(|| format!("{indent}{}", rest.strip_prefix(' ').unwrap_or(rest)));
         }
     }
-    Some(match world {
-        World::Async => line.to_owned(),
-        World::Blocking => blocking_line(line),
+    Some(match flavor {
+        Flavor::Async => line.to_owned(),
+        Flavor::Blocking => blocking_line(line),
     })
 }
 

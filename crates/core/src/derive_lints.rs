@@ -1,7 +1,7 @@
 //! Support traits for the derives' warnings: a missing serde derive, or a view that its collection does not list.
 //!
 //! This is autoref specialization. `check` on a `&&&Probe<T>` resolves to the first trait that applies to `T`: the
-//! expected one, a deprecated one that the derive generates, or [`Unasked`].
+//! expected one, a deprecated one that the derive generates, or [`Fallback`].
 
 use std::marker::PhantomData;
 
@@ -37,9 +37,9 @@ pub trait IsListed {
 impl<T: View<Collection: ListsView<T>>> IsListed for &&Probe<T> {}
 
 /// The fallback for all other types.
-pub trait Unasked {
+pub trait Fallback {
     /// Passes without a warning.
     fn check(&self) {}
 }
 
-impl<T> Unasked for Probe<T> {}
+impl<T> Fallback for Probe<T> {}

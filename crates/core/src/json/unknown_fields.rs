@@ -15,7 +15,7 @@ use super::rewrite;
 
 /// The maximum number of fields probed per value. Each probe deserializes the whole value.
 const PROBES_MAX: usize = 16;
-const NONSENSE: &str = r#"[[{"":[]}],0,""]"#;
+const GARBAGE: &str = r#"[[{"":[]}],0,""]"#;
 
 impl<'de> Reading<'de> {
     /// Adds the fields of `input` that serde has dropped from `value` to those that were ignored.
@@ -40,7 +40,7 @@ impl<'de> Reading<'de> {
         for (path, field) in missing.found {
             let (text, field) = (input.as_str(), field.as_str());
             let start = field.as_ptr().addr() - text.as_ptr().addr();
-            let probe = [&text[..start], NONSENSE, &text[start + field.len()..]].concat();
+            let probe = [&text[..start], GARBAGE, &text[start + field.len()..]].concat();
             let read = Json::parse(probe.as_bytes())
                 .and_then(|probe| Reading::new(self.mode).value::<T>(probe));
             let again = read.ok().and_then(|value| rewrite(&value));
