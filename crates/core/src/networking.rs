@@ -9,17 +9,17 @@ pub const CURRENT_PROTOCOL_VERSION: &str = "bonsaidb.2";
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Error {
     /// The response does not match the request.
-    #[error("the server answered something else than was asked: {0}")]
+    #[error("the server sent an unexpected response: {0}")]
     UnexpectedResponse(String),
     /// The server did not accept the connection in time.
     #[error("the server could not be reached in time: is it running, at this address?")]
     ConnectTimeout,
     /// The server did not respond in time. It may still execute the request.
-    #[error("the server did not answer in time; whether it has done what was asked is not known")]
+    #[error("the server did not answer in time; whether it executed the request is not known")]
     RequestTimeout,
     /// The connection was closed.
     #[error(
-        "the connection to the server was lost; whether it has done what was asked last is not known"
+        "the connection to the server was lost; whether it executed the last request is not known"
     )]
     Disconnected,
     /// No connection could be established: name resolution, the socket or TLS failed.

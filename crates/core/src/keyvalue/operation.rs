@@ -142,5 +142,5 @@ impl Output {
 }
 
 fn unexpected() -> Error {
-    Error::protocol("the answer does not belong to the operation")
+    Error::protocol("the response does not belong to the operation")
 }

@@ -51,7 +51,7 @@ impl TransactionsAfter {
 pub enum ChangesError {
     /// The next transactions are no longer retained. Read the documents again, and follow the changes from now on.
     #[error(
-        "the transactions after {after} are not all kept any more: the oldest one that is has the id {oldest_kept}"
+        "the transactions after {after} are not all kept any more: the oldest retained one has the id {oldest_kept}"
     )]
     Trimmed {
         /// The last id that was seen.

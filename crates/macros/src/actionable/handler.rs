@@ -282,7 +282,7 @@ fn check_subaction(variant: &Variant, is_subaction: bool) -> Result<()> {
         _ if !is_subaction => Ok(()),
         _ => Err(Error::new(
             variant.ident.span(),
-            "a subaction has one field without a name: the request that another dispatcher answers",
+            "a subaction has one field without a name: the request that another dispatcher handles",
         )),
     }
 }

@@ -133,7 +133,7 @@ fn each_variant_says_how_it_is_protected() {
 #[test]
 fn subactions_are_one_request() {
     let message =
-        "a subaction has one field without a name: the request that another dispatcher answers";
+        "a subaction has one field without a name: the request that another dispatcher handles";
     mistakes(
         expand,
         r#"enum A {

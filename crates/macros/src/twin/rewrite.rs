@@ -80,7 +80,7 @@ impl Rewriter {
             }
             AttributeAction::Drop => {}
             AttributeAction::Strip(bounds) => {
-                out.extend(self.rewrite(extent::take_item(source), &bounds))
+                out.extend(self.rewrite(extent::take_item(source), &bounds));
             }
             AttributeAction::DropItem => {
                 while let [.., hash, brackets] = out.as_slice()
