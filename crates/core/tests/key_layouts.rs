@@ -85,7 +85,7 @@ fn keys_made_of_others() {
 }
 
 #[derive(Clone, Debug, PartialEq, Key, Serialize, Deserialize)]
-struct Place {
+struct Location {
     country: String,
     number: Option<u16>,
     next: Pair,
@@ -133,7 +133,7 @@ fn derived_keys() {
     reads(pair(7, "\0\u{1}"));
     reads(Wrapped(pair(7, "")));
     reads(Nothing);
-    reads(Place {
+    reads(Location {
         country: "Iceland".to_owned(),
         number: None,
         next: pair(1, "a\0"),
@@ -200,7 +200,7 @@ proptest! {
     #[test]
     fn no_bytes_panic(bytes: Vec<u8>) {
         let layouts = [
-            Place::layout(), Shape::layout(), Wide::layout(), Color::layout(), Duration::layout(),
+            Location::layout(), Shape::layout(), Wide::layout(), Color::layout(), Duration::layout(),
             SystemTime::layout(), TimestampAsDays::layout(), Timestamp::layout(), usize::layout(),
         ];
         for layout in layouts {
@@ -287,7 +287,7 @@ fn a_layout_says_whether_it_reads_former_keys() {
     same::<std::num::NonZeroU32, u32>();
     same::<VarInt<u64>, VarInt<u8>>();
     same::<Vec<u8>, String>();
-    same::<changed::Renamed, Place>();
+    same::<changed::Renamed, Location>();
     same::<changed::Shape, Shape>();
     same::<ByHand, u32>();
     other::<u64, u32>();

@@ -11,7 +11,7 @@ use crate::schema::SchemaSummary;
 impl ResourceName<'static> {
     /// Encodes the number in `bonsaidb.DATABASE.COLLECTION.document.42` as the primary key of that collection.
     ///
-    /// [`parse_resource_name`] knows no schema, and takes it for a `u64`. The name stays as it is if the connection cannot list the
+    /// [`parse_resource_name`](crate::permissions::bonsai::parse_resource_name) knows no schema, and takes it for a `u64`. The name stays as it is if the connection cannot list the
     /// schema, or the key is no integer and no string.
     #[must_use]
     pub async fn with_typed_id_async<C: AsyncStorageConnection>(self, storage: &C) -> Self {

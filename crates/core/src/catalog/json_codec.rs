@@ -70,7 +70,7 @@ impl JsonDocuments {
     ///
     /// # Errors
     ///
-    /// The errors of [`json::check_path`].
+    /// The errors of [`json::check_path`](crate::json::check_path).
     pub fn check_filter(self, filter: &Filter) -> Result<(), Error> {
         filter
             .paths()

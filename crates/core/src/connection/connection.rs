@@ -100,14 +100,14 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of the connection.
+    /// The errors of the connection.
     async fn count_shards(&self) -> Result<u16, Error> {
         Ok(1)
     }
 
-    /// Returns executed transactions after an id, of those on one collection if it is given. If there are none, it
-    /// returns nothing: with `wait`, when something was committed, so that it is time to ask again.
-    /// [`changes`](Self::changes) is more convenient.
+    /// Returns the executed transactions after `id`, optionally only those on one collection. With `wait`, this is a
+    /// long poll: if there are none, it returns an empty batch after the next commit, and the caller repeats the
+    /// request. [`changes`](Self::changes) is more convenient.
     ///
     /// # Errors
     ///
@@ -140,8 +140,7 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
 
     /// Reclaims unused space of the whole database. Reads and writes go on meanwhile.
     ///
-    /// This gives back what deleted and replaced documents took, and what was kept for views that have seen it
-    /// since. It keeps
+    /// This frees the space of deleted and replaced documents, and of change records that views have indexed. It keeps
     ///
     /// - the list of executed transactions, as far as it is configured to reach back: unless it says otherwise, a
     ///   million transactions and 64 MiB, but up to 1 GiB of those that are younger than ten minutes;

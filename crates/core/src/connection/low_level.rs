@@ -118,12 +118,12 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
     async fn compact_collection_by_name(&self, collection: CollectionName) -> Result<(), Error>;
 
-    /// Returns the mappings of `view` that match `key`, all without.
+    /// Returns the mappings of `view` that match `key`; `None` matches all.
     ///
     /// # Errors
     ///
-    /// [`Error::ViewNotFound`], [`Error::IncompleteView`], [`Error::PermissionDenied`], and whatever the
-    /// view's map function answers with.
+    /// [`Error::ViewNotFound`], [`Error::IncompleteView`], [`Error::PermissionDenied`], and any error of the view's map
+    /// function.
     async fn query_by_name(
         &self,
         view: &ViewName,
@@ -133,12 +133,12 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         access_policy: AccessPolicy,
     ) -> Result<Vec<Serialized>, Error>;
 
-    /// Returns the mappings of `view` that match `key`, and their documents of the same moment.
-    /// Each document must be allowed to be got.
+    /// Returns the mappings of `view` that match `key`, and their documents, from one snapshot. Requires the permission
+    /// to get each document.
     ///
     /// # Errors
     ///
-    /// Those of [`query_by_name`](Self::query_by_name).
+    /// The errors of [`query_by_name`](Self::query_by_name).
     async fn query_by_name_with_docs(
         &self,
         view: &ViewName,
@@ -152,7 +152,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`query_by_name`](Self::query_by_name), [`Error::ReduceUnimplemented`].
+    /// The errors of [`query_by_name`](Self::query_by_name), [`Error::ReduceUnimplemented`].
     async fn reduce_by_name(
         &self,
         view: &ViewName,
@@ -164,7 +164,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`query_by_name`](Self::query_by_name), [`Error::ReduceUnimplemented`].
+    /// The errors of [`query_by_name`](Self::query_by_name), [`Error::ReduceUnimplemented`].
     async fn reduce_grouped_by_name(
         &self,
         view: &ViewName,
@@ -177,7 +177,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`query_by_name`](Self::query_by_name).
+    /// The errors of [`query_by_name`](Self::query_by_name).
     async fn delete_docs_by_name(
         &self,
         view: &ViewName,
@@ -190,7 +190,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`reduce_by_name`](Self::reduce_by_name).
+    /// The errors of [`reduce_by_name`](Self::reduce_by_name).
     async fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
         query.expect_keys_only()?;
         self.reduce_by_name(&query.view, query.key, query.access_policy)
@@ -201,7 +201,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`reduce_by_name`](Self::reduce_by_name); [`Error::Other`] if the query has a position.
+    /// The errors of [`reduce_by_name`](Self::reduce_by_name); [`Error::InvalidRequest`] if the query has a position.
     async fn reduce_selected_grouped(
         &self,
         query: ViewQuery,
@@ -219,21 +219,21 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`delete_docs_by_name`](Self::delete_docs_by_name).
+    /// The errors of [`delete_docs_by_name`](Self::delete_docs_by_name).
     async fn delete_selected(&self, query: ViewQuery) -> Result<u64, Error> {
         query.expect_keys_only()?;
         self.delete_docs_by_name(&query.view, query.key, query.access_policy)
             .await
     }
 
-    /// Returns documents or mappings in pages, all from the state of one moment. Streams are made of them.
+    /// Returns documents or mappings in pages, all from one snapshot. Streams are built on this.
     ///
-    /// A connection that does not have this method reads everything at once, by the methods above. One that stands on
-    /// another connection hands it on to that, so that no more than a page is in memory.
+    /// The default reads everything at once, with the methods above. A wrapper should forward this method, so that only
+    /// one page is in memory.
     ///
     /// # Errors
     ///
-    /// Those of the list or query. They may come with the first page.
+    /// The errors of the list or query. They may come with the first page.
     async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>, Error> {
         unpaged::read_at_once_async(self, selection).await
     }
@@ -415,11 +415,11 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         }
     }
 
-    /// Returns the mappings of `V` that match `key`, all without.
+    /// Returns the mappings of `V` that match `key`; `None` matches all.
     ///
     /// # Errors
     ///
-    /// [`Error::ViewNotFound`], and whatever the view's map function answers with.
+    /// [`Error::ViewNotFound`], and any error of the view's map function.
     async fn query<V: SerializedView, Key>(
         &self,
         key: Option<QueryKey<'_, V::Key, Key>>,
@@ -440,11 +440,11 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         )
     }
 
-    /// Returns the mappings of `V` that match `key`, and their documents of the same moment.
+    /// Returns the mappings of `V` that match `key`, and their documents, from one snapshot.
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query).
+    /// The errors of [`query`](Self::query).
     async fn query_with_docs<V: SerializedView, Key>(
         &self,
         key: Option<QueryKey<'_, V::Key, Key>>,
@@ -463,12 +463,11 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
             .deserialized::<V>()
     }
 
-    /// Returns the mappings of `V` that match `key`, and their deserialized documents of the same
-    /// moment.
+    /// Returns the mappings of `V` that match `key`, and their deserialized documents, from one snapshot.
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query), [`Error::Other`] of origin `serialization`.
+    /// The errors of [`query`](Self::query), [`Error::Other`] of origin `serialization`.
     async fn query_with_collection_docs<V, Key>(
         &self,
         key: Option<QueryKey<'_, V::Key, Key>>,
@@ -492,7 +491,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query), [`Error::ReduceUnimplemented`].
+    /// The errors of [`query`](Self::query), [`Error::ReduceUnimplemented`].
     async fn reduce<V: SerializedView, Key>(
         &self,
         key: Option<QueryKey<'_, V::Key, Key>>,
@@ -511,7 +510,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query), [`Error::ReduceUnimplemented`].
+    /// The errors of [`query`](Self::query), [`Error::ReduceUnimplemented`].
     async fn reduce_grouped<V: SerializedView, Key>(
         &self,
         key: Option<QueryKey<'_, V::Key, Key>>,
@@ -535,7 +534,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query).
+    /// The errors of [`query`](Self::query).
     async fn delete_docs<V: SerializedView, Key>(
         &self,
         key: Option<QueryKey<'_, V::Key, Key>>,

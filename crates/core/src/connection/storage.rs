@@ -78,8 +78,8 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`create_database`](Self::create_database). [`Error::Other`] of origin `shards` if the schema has a unique view,
-    /// or `shards` is 0, above [`SHARDS_MAX`](crate::limits::SHARDS_MAX), or not that of the existing database.
+    /// The errors of [`create_database`](Self::create_database). [`Error::Unsupported`] if the schema has a unique
+    /// view, or `shards` is 0, above [`SHARDS_MAX`](crate::limits::SHARDS_MAX), or not that of the existing database.
     async fn create_sharded_database<DB: Schema>(
         &self,
         name: &str,
@@ -95,7 +95,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`create_sharded_database`](Self::create_sharded_database).
+    /// The errors of [`create_sharded_database`](Self::create_sharded_database).
     async fn create_sharded_database_with_schema(
         &self,
         name: &str,
@@ -147,7 +147,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
 
     /// Sets the password of a user.
     ///
-    /// The first one may take some seconds, since it is measured how much work is needed to make guessing slow.
+    /// The first call may take some seconds, to calibrate the cost of the password hash.
     ///
     /// # Errors
     ///
@@ -162,14 +162,13 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         Err(without("passwords"))
     }
 
-    /// Returns a connection that acts for whom `authentication` proves to be there. This one keeps its
-    /// session, and dropping the other one logs out.
+    /// Logs in, and returns a connection with the new session. This connection keeps its own session. Dropping the new
+    /// one logs out.
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidCredentials`], whatever is wrong with them; [`Error::PermissionDenied`]. After five
-    /// wrong passwords, answers take longer and longer. When too many logins wait, of the account or of all, it is
-    /// [`Error::Other`].
+    /// [`Error::InvalidCredentials`] for any wrong credential, [`Error::PermissionDenied`], [`Error::TooManyLogins`].
+    /// After five wrong passwords, responses are delayed increasingly.
     #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
     async fn authenticate(
         &self,
@@ -183,7 +182,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`authenticate`](Self::authenticate).
+    /// The errors of [`authenticate`](Self::authenticate).
     #[cfg(feature = "password-hashing")]
     #[strip(Send)]
     async fn authenticate_with_password<'name, User: Nameable<'name, u64> + Send>(
@@ -199,7 +198,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of [`authenticate`](Self::authenticate).
+    /// The errors of [`authenticate`](Self::authenticate).
     #[cfg(feature = "token-authentication")]
     async fn authenticate_with_token(
         &self,
@@ -299,7 +298,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     ) -> Result<(), Error>;
 }
 
-/// The answer of a connection that was built without something.
+/// Returns the error for an operation that this connection was built without.
 fn without(what: &str) -> Error {
     Error::unsupported(format!("this connection was built without {what}"))
 }

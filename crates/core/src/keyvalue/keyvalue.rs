@@ -20,9 +20,8 @@ use crate::transaction::Transaction;
 /// @async [`KeyValue`].
 /// @blocking Nothing happens until a builder executes. The asynchronous twin is [`AsyncKeyValue`].
 ///
-/// Operations happen one after the other. An answer does not mean that the change is on disk already: that
-/// is the business of the storage's configuration. Several operations happen together in a
-/// [`KeyTransaction`], also together with changes of documents.
+/// Operations are serialized. An acknowledged change may not be on disk yet; the storage's configuration sets the
+/// durability. A [`KeyTransaction`] applies several operations atomically, optionally with changes of documents.
 ///
 /// @async ```
 /// @async use bonsaidb_core::Error;
@@ -54,7 +53,7 @@ use crate::transaction::Transaction;
 #[twin(optional)]
 #[async_trait]
 pub trait AsyncKeyValue: Sized + Send + Sync {
-    /// Executes one operation. The other methods all end here, and are more convenient.
+    /// Executes one operation. The builders call this, and are more convenient.
     ///
     /// # Errors
     ///
@@ -66,7 +65,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of each operation.
+    /// The errors of each operation.
     async fn execute_key_transaction(
         &self,
         transaction: KeyTransaction,
@@ -75,15 +74,14 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
         Err(missing("transactions of keys"))
     }
 
-    /// Applies changes of documents and of keys: both or neither. Returns `None` if a condition of the keys
-    /// does not hold.
+    /// Applies document and key-value changes atomically. Returns `None` if a condition does not hold.
     ///
-    /// The answer means that both are on disk. They are listed as two executed transactions with consecutive
-    /// ids, documents first. The second one may have other keys too, which had changed shortly before.
+    /// On success, both are durable. They are listed as two executed transactions with consecutive ids, documents
+    /// first. The second may include other recently changed keys.
     ///
     /// # Errors
     ///
-    /// Those of [`apply_transaction`](crate::connection::AsyncLowLevelConnection::apply_transaction) and of each
+    /// The errors of [`apply_transaction`](crate::connection::AsyncLowLevelConnection::apply_transaction) and of each
     /// operation on keys.
     async fn apply_transaction_with_keys(
         &self,
@@ -167,7 +165,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
         get::AsyncBuilder::new(Target::new(self, self.key_namespace(), key))
     }
 
-    /// Reads several keys at once: their values were there at the same time. Returns one for each key.
+    /// Reads several keys atomically, and returns one value per key.
     ///
     /// # Errors
     ///
@@ -220,7 +218,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     }
 }
 
-/// The answer of a connection that only has [`KeyValue::execute_key_operation`].
+/// Returns the error of a connection that implements only [`KeyValue::execute_key_operation`].
 fn missing(what: &str) -> Error {
     Error::unsupported(format!("this connection has no {what}"))
 }

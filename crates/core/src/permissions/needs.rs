@@ -14,10 +14,10 @@ use crate::permissions::bonsai::{
 use crate::record::{DocumentId, NamedReference};
 use crate::transaction::{Command, Transaction};
 
-/// The actions an operation needs, and on what.
+/// The actions and resources that an operation requires.
 #[derive(Clone, Copy, Debug)]
 pub enum Needs<'a> {
-    /// Any action on anything in the database. So only those who may use it learn that it exists.
+    /// Any action on any resource in the database, so that only its users learn that it exists.
     Anything,
     /// One action.
     Action(BonsaiAction, Resource<'a>),
@@ -25,29 +25,29 @@ pub enum Needs<'a> {
     QueryAndReduce(&'a ViewName),
     /// One action on each of several documents.
     Documents(DocumentAction, &'a CollectionName, &'a [DocumentId]),
-    /// What each operation of a transaction needs.
+    /// The permissions of each operation of a transaction.
     Transaction(&'a Transaction),
     /// One action on each of several topics.
     Topics(PubSubAction, &'a [Vec<u8>]),
-    /// What each operation of a transaction on keys needs, and each of its conditions.
+    /// The permissions of each operation and condition of a key-value transaction.
     Keys(&'a KeyTransaction),
     /// Both.
     TransactionWithKeys(&'a Transaction, &'a KeyTransaction),
-    /// One action on a user, whose resource has an id. The storage looks up the id first, and has it checked
-    /// as [`Resource::User`]. What was not looked up is only allowed if the action is on all users.
+    /// One action on a user. The storage resolves the id first, and checks [`Resource::User`]. An unresolved reference
+    /// requires the action on all users.
     User(ServerAction, &'a NamedReference<'a, u64>),
 }
 
-/// A thing of a database that actions are performed on.
+/// The target of an action.
 #[derive(Clone, Copy, Debug)]
 pub enum Resource<'a> {
     /// The storage itself.
     Storage,
     /// The database.
     Database,
-    /// Another database of the storage, or one to be.
+    /// A database by name, which need not exist.
     DatabaseNamed(&'a str),
-    /// A user by its id, or one that is not there by 0.
+    /// A user by id; 0 for an unknown user.
     User(u64),
     /// A collection of the database.
     Collection(&'a CollectionName),

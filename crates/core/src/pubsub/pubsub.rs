@@ -1,4 +1,4 @@
-//! Connections that publish, and subscribers.
+//! The pub/sub traits: publishers and subscribers.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
@@ -9,7 +9,7 @@ use crate::Error;
 use crate::pubsub::Receiver;
 use crate::serialization::{to_identifier, to_vec};
 
-/// A connection to a database whose programs send each other messages.
+/// Pub/sub on the topics of one database.
 ///
 /// @async The blocking twin is [`PubSub`].
 /// @blocking The asynchronous twin is [`AsyncPubSub`].
@@ -34,7 +34,7 @@ use crate::serialization::{to_identifier, to_vec};
 #[twin(optional)]
 #[async_trait]
 pub trait AsyncPubSub: Send + Sync {
-    /// What subscribes.
+    /// The subscriber type.
     type Subscriber: AsyncSubscriber;
 
     /// Returns a subscriber without topics.
@@ -66,11 +66,11 @@ pub trait AsyncPubSub: Send + Sync {
     /// [`Error::PermissionDenied`].
     async fn publish_bytes(&self, topic: Vec<u8>, payload: Vec<u8>) -> Result<(), Error>;
 
-    /// Publishes `payload` to the subscribers of each topic. Those of two topics get two messages.
+    /// Publishes `payload` to each topic. A subscriber of two of them gets two messages.
     ///
     /// # Errors
     ///
-    /// Those of [`publish`](Self::publish); then it is published to no topic.
+    /// The errors of [`publish`](Self::publish); then it is published to no topic.
     #[strip(Send, Sync)]
     async fn publish_to_all<
         'topics,
@@ -99,8 +99,8 @@ pub trait AsyncPubSub: Send + Sync {
     ) -> Result<(), Error>;
 }
 
-/// Receives the messages of the topics it subscribes to. When it is dropped, it is subscribed to nothing any more; its
-/// [receivers](Receiver) still have what had come.
+/// Receives the messages of its topics. Dropping it unsubscribes from all of them; its [receivers](Receiver) keep the
+/// queued messages.
 #[twin(optional)]
 #[async_trait]
 pub trait AsyncSubscriber: Send + Sync {
@@ -144,6 +144,6 @@ pub trait AsyncSubscriber: Send + Sync {
     /// [`Error::PermissionDenied`].
     async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<(), Error>;
 
-    /// Returns where the messages come out.
+    /// Returns the receiver of the messages.
     fn receiver(&self) -> &Receiver;
 }

@@ -21,7 +21,7 @@ pub trait AsyncService: Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of the corresponding method of the connection traits.
+    /// The errors of the corresponding method of the connection traits.
     async fn call(&self, request: Request) -> Result<Response, Error>;
 
     /// Executes [`Request::Select`] page by page, all from one snapshot.
@@ -30,7 +30,7 @@ pub trait AsyncService: Send + Sync {
     ///
     /// # Errors
     ///
-    /// Those of the list or query.
+    /// The errors of the list or query.
     async fn scan(
         &self,
         selection: Selection,

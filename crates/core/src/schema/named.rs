@@ -71,7 +71,7 @@ pub trait NamedCollection: Collection + Unpin {
     ///
     /// # Errors
     ///
-    /// Those of a query, [`Error::Other`] of origin `serialization` or `key serialization`.
+    /// The errors of a query, [`Error::Other`] of origin `serialization` or `key serialization`.
     async fn load_async<
         'name,
         N: Nameable<'name, Self::PrimaryKey> + Send + Sync,
@@ -94,7 +94,7 @@ pub trait NamedCollection: Collection + Unpin {
     ///
     /// # Errors
     ///
-    /// Those of a query, [`Error::Other`] of origin `key serialization`.
+    /// The errors of a query, [`Error::Other`] of origin `key serialization`.
     async fn load_document_async<
         'name,
         N: Nameable<'name, Self::PrimaryKey> + Send + Sync,
@@ -137,7 +137,7 @@ pub trait NamedCollection: Collection + Unpin {
     ///
     /// # Errors
     ///
-    /// Those of [`AsyncView::delete_docs`](crate::connection::AsyncView::delete_docs).
+    /// The errors of [`AsyncView::delete_docs`](crate::connection::AsyncView::delete_docs).
     async fn delete_by_name_async<C: AsyncConnection>(
         name: &str,
         connection: &C,

@@ -16,17 +16,17 @@ mod shop {
     #[derive(Act, Debug)]
     #[action(actionable = bonsaidb_core::actionable)]
     pub enum Order {
-        Place(Place),
+        Location(Location),
     }
 
     #[derive(Act, Debug)]
-    pub enum Place {
+    pub enum Location {
         Now,
     }
 }
 
 use bonsaidb_core::permissions::Action;
-use shop::{Order, Place, Shop};
+use shop::{Location, Order, Shop};
 
 fn name(action: &(impl Action + Debug)) -> String {
     action.name().to_string()
@@ -34,8 +34,8 @@ fn name(action: &(impl Action + Debug)) -> String {
 
 #[test]
 fn inner_actions_follow_the_variant() {
-    let place = Order::Place(Place::Now);
-    assert_eq!(name(&Shop::Order(place)), "Order.Place.Now");
+    let place = Order::Location(Location::Now);
+    assert_eq!(name(&Shop::Order(place)), "Order.Location.Now");
     assert_eq!(name(&Shop::<Order>::Close), "Close");
     assert_eq!(name(&Shop::<Order>::Empty()), "Empty");
 }

@@ -183,7 +183,7 @@ pub trait AsyncPages: Send {
     ///
     /// # Errors
     ///
-    /// Those of the list or query.
+    /// The errors of the list or query.
     async fn next_page(&mut self) -> Result<Option<Page>, Error>;
 
     /// The same for a caller that takes [flat](Page::flat) documents, in this page and all later ones.

@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 /// A primary key.
 #[derive(bonsaidb_macros::Key, Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place(pub String, pub u32);
+pub struct Location(pub String, pub u32);
 
 /// A collection.
 #[derive(Collection, Serialize, Deserialize, Debug)]
-#[collection(name = "shapes", primary_key = Place, views = [BySides])]
+#[collection(name = "shapes", primary_key = Location, views = [BySides])]
 pub struct Shape {
     /// How many sides it has.
     pub sides: u32,
