@@ -230,18 +230,7 @@ where
         V::Collection: SerializedCollection,
         <V::Collection as SerializedCollection>::Contents: std::fmt::Debug,
     {
-        if !self.is_plain() {
-            let found = self.query_with_docs_in_pages().await?;
-            return found.into_collection_documents();
-        }
-        self.connection
-            .query_with_collection_docs::<V, Key>(
-                self.key,
-                self.sort,
-                self.limit,
-                self.access_policy,
-            )
-            .await
+        self.query_with_docs().await?.into_collection_documents()
     }
 
     /// Returns the distinct documents of the mappings, in mapping order. A [limit](Self::limit) counts mappings, and a

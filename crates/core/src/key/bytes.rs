@@ -6,7 +6,8 @@ use std::convert::Infallible;
 use arc_bytes::ArcBytes;
 use arc_bytes::serde::{Bytes, CowBytes};
 
-use super::{ByteSource, IncorrectByteLength, Key, KeyEncoding, KeyKind, KeyVisitor};
+use super::{ByteSource, IncorrectByteLength, Key};
+use crate::key::basic::basic_encoding;
 
 macro_rules! impl_bytes_key {
     ($lifetime:lifetime, $key:ty, $source:ident => $decoded:expr) => {
@@ -28,22 +29,7 @@ impl_bytes_key!('k, Cow<'k, [u8]>, source => source.into_borrowed());
 
 macro_rules! impl_bytes_encoding {
     ($($bytes:ty => $key:ty),+ $(,)?) => {$(
-        impl KeyEncoding<$key> for $bytes {
-            type Error = Infallible;
-
-            const LENGTH: Option<usize> = None;
-
-            fn describe<Visitor>(visitor: &mut Visitor)
-            where
-                Visitor: KeyVisitor,
-            {
-                visitor.visit_type(KeyKind::Bytes);
-            }
-
-            fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {
-                Ok(Cow::Borrowed(self))
-            }
-        }
+        basic_encoding!([] $bytes => $key, Bytes, None, Infallible, |this| Ok(Cow::Borrowed(this)));
     )+};
 }
 
@@ -68,19 +54,4 @@ impl<'k, const N: usize> Key<'k> for [u8; N] {
     }
 }
 
-impl<const N: usize> KeyEncoding for [u8; N] {
-    type Error = IncorrectByteLength;
-
-    const LENGTH: Option<usize> = Some(N);
-
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
-        visitor.visit_type(KeyKind::Bytes);
-    }
-
-    fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {
-        Ok(Cow::Borrowed(self))
-    }
-}
+basic_encoding!([const N: usize] [u8; N] => Self, Bytes, Some(N), IncorrectByteLength, |this| Ok(Cow::Borrowed(this)));

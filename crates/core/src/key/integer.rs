@@ -4,7 +4,8 @@
 use std::array::TryFromSliceError;
 use std::borrow::Cow;
 
-use super::{ByteSource, Key, KeyEncoding, KeyKind, KeyVisitor, NextValueError};
+use super::{ByteSource, Key, NextValueError};
+use crate::key::basic::basic_encoding;
 
 /// The bytes of a key are too few or too many for its type.
 #[derive(Debug, thiserror::Error)]
@@ -37,23 +38,10 @@ macro_rules! impl_integer_key {
             }
         }
 
-        impl KeyEncoding for $integer {
-            type Error = IncorrectByteLength;
-
-            const LENGTH: Option<usize> = Some(size_of::<$integer>());
-
-            fn describe<Visitor>(visitor: &mut Visitor)
-            where
-                Visitor: KeyVisitor,
-            {
-                visitor.visit_type(KeyKind::$kind);
-            }
-
-            fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {
-                let distance = self.wrapping_sub(Self::MIN);
-                Ok(Cow::Owned(distance.to_be_bytes().to_vec()))
-            }
-        }
+        basic_encoding!([] $integer => Self, $kind, Some(size_of::<$integer>()), IncorrectByteLength, |this| {
+            let distance = this.wrapping_sub(Self::MIN);
+            Ok(Cow::Owned(distance.to_be_bytes().to_vec()))
+        });
     )+};
 }
 

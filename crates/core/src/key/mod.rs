@@ -24,6 +24,7 @@
 //! assert_eq!(decoded, low);
 //! ```
 
+mod basic;
 mod bytes;
 mod composite;
 mod describe;

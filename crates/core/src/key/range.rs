@@ -187,7 +187,7 @@ impl<'a, T> From<&'a Bound<T>> for ops::Bound<&'a T> {
     }
 }
 
-impl<'a, T> From<Bound<&'a T>> for ops::Bound<&'a T> {
+impl<'a, T: ?Sized> From<Bound<&'a T>> for ops::Bound<&'a T> {
     fn from(bound: Bound<&'a T>) -> Self {
         match bound {
             Bound::Unbounded => Self::Unbounded,
@@ -199,47 +199,32 @@ impl<'a, T> From<Bound<&'a T>> for ops::Bound<&'a T> {
 
 impl<T> From<ops::Range<T>> for Range<T> {
     fn from(range: ops::Range<T>) -> Self {
-        Self {
-            start: Bound::Included(range.start),
-            end: Bound::Excluded(range.end),
-        }
+        Self::default().start_at(range.start).before(range.end)
     }
 }
 
 impl<T> From<ops::RangeFrom<T>> for Range<T> {
     fn from(range: ops::RangeFrom<T>) -> Self {
-        Self {
-            start: Bound::Included(range.start),
-            end: Bound::Unbounded,
-        }
+        Self::default().start_at(range.start)
     }
 }
 
 impl<T> From<ops::RangeTo<T>> for Range<T> {
     fn from(range: ops::RangeTo<T>) -> Self {
-        Self {
-            start: Bound::Unbounded,
-            end: Bound::Excluded(range.end),
-        }
+        Self::default().before(range.end)
     }
 }
 
 impl<T: Clone> From<ops::RangeInclusive<T>> for Range<T> {
     fn from(range: ops::RangeInclusive<T>) -> Self {
         let (start, end) = range.into_inner();
-        Self {
-            start: Bound::Included(start),
-            end: Bound::Included(end),
-        }
+        Self::default().start_at(start).end_at(end)
     }
 }
 
 impl<T> From<ops::RangeToInclusive<T>> for Range<T> {
     fn from(range: ops::RangeToInclusive<T>) -> Self {
-        Self {
-            start: Bound::Unbounded,
-            end: Bound::Included(range.end),
-        }
+        Self::default().end_at(range.end)
     }
 }
 

@@ -4,7 +4,8 @@ use std::borrow::Cow;
 use std::str::Utf8Error;
 use std::string::FromUtf8Error;
 
-use super::{ByteSource, Key, KeyEncoding, KeyKind, KeyVisitor};
+use super::{ByteSource, Key};
+use crate::key::basic::basic_encoding;
 
 impl<'k> Key<'k> for String {
     const CAN_OWN_BYTES: bool = true;
@@ -29,22 +30,7 @@ impl<'k> Key<'k> for Cow<'k, str> {
 
 macro_rules! impl_text_encoding {
     ($text:ty, $key:ty, $error:ty) => {
-        impl KeyEncoding<$key> for $text {
-            type Error = $error;
-
-            const LENGTH: Option<usize> = None;
-
-            fn describe<Visitor>(visitor: &mut Visitor)
-            where
-                Visitor: KeyVisitor,
-            {
-                visitor.visit_type(KeyKind::String);
-            }
-
-            fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {
-                Ok(Cow::Borrowed(self.as_bytes()))
-            }
-        }
+        basic_encoding!([] $text => $key, String, None, $error, |this| Ok(Cow::Borrowed(this.as_bytes())));
     };
 }
 

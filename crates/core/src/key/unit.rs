@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 use std::convert::Infallible;
 
-use super::{ByteSource, Key, KeyEncoding, KeyKind, KeyVisitor};
+use super::{ByteSource, Key};
+use crate::key::basic::basic_encoding;
 
 impl<'k> Key<'k> for () {
     const CAN_OWN_BYTES: bool = false;
@@ -13,22 +14,7 @@ impl<'k> Key<'k> for () {
     }
 }
 
-impl KeyEncoding for () {
-    type Error = Infallible;
-
-    const LENGTH: Option<usize> = Some(0);
-
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
-        visitor.visit_type(KeyKind::Unit);
-    }
-
-    fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {
-        Ok(Cow::Borrowed(&[]))
-    }
-}
+basic_encoding!([] () => Self, Unit, Some(0), Infallible, |_| Ok(Cow::Borrowed(&[])));
 
 impl<'k> Key<'k> for bool {
     const CAN_OWN_BYTES: bool = false;
@@ -38,19 +24,4 @@ impl<'k> Key<'k> for bool {
     }
 }
 
-impl KeyEncoding for bool {
-    type Error = Infallible;
-
-    const LENGTH: Option<usize> = Some(1);
-
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
-        visitor.visit_type(KeyKind::Bool);
-    }
-
-    fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {
-        Ok(Cow::Borrowed(if *self { &[1] } else { &[0] }))
-    }
-}
+basic_encoding!([] bool => Self, Bool, Some(1), Infallible, |this| Ok(Cow::Borrowed(if *this { &[1] } else { &[0] })));

@@ -218,11 +218,7 @@ where
     TOwned: Borrow<TBorrowed> + PartialEq<TBorrowed>,
 {
     fn from(bound: &'a BoundRef<'_, TOwned, TBorrowed>) -> Self {
-        match bound {
-            BoundRef::Unbounded => Self::Unbounded,
-            BoundRef::Included(value) => Self::Included(value),
-            BoundRef::Excluded(value) => Self::Excluded(value),
-        }
+        bound.as_bound().into()
     }
 }
 

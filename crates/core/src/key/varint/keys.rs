@@ -1,13 +1,13 @@
 //! Keys that are variable-length integers without a wrapper: `usize` and `isize`, whose width is
 //! that of the machine and so must not show in the bytes, and the integers of `ordered_varint`.
 
-use std::borrow::Cow;
 use std::io;
 
 use ordered_varint::{Signed, Unsigned};
 
 use super::{decode, encode};
-use crate::key::{ByteSource, Key, KeyEncoding, KeyKind, KeyVisitor, NextValueError};
+use crate::key::basic::basic_encoding;
+use crate::key::{ByteSource, Key, NextValueError};
 
 macro_rules! impl_varint_key {
     ($integer:ty, $kind:ident, $zero:expr, $next:expr) => {
@@ -27,22 +27,7 @@ macro_rules! impl_varint_key {
             }
         }
 
-        impl KeyEncoding for $integer {
-            type Error = io::Error;
-
-            const LENGTH: Option<usize> = None;
-
-            fn describe<Visitor>(visitor: &mut Visitor)
-            where
-                Visitor: KeyVisitor,
-            {
-                visitor.visit_type(KeyKind::$kind);
-            }
-
-            fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {
-                encode(self)
-            }
-        }
+        basic_encoding!([] $integer => Self, $kind, None, io::Error, |this| encode(this));
     };
 }
 

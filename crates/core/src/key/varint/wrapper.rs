@@ -16,8 +16,8 @@ use crate::key::{ByteSource, CompositeKind, Key, KeyEncoding, KeyKind, KeyLayout
 mod sealed {
     /// Keeps [`VariableInteger`](super::VariableInteger) to the primitive integers.
     pub trait Sealed {
-        /// Whether negative values exist.
-        const IS_SIGNED: bool;
+        /// `Signed` or `Unsigned`.
+        const KIND: super::KeyKind;
     }
 }
 
@@ -81,19 +81,11 @@ where
             CompositeKind::Struct(Cow::Borrowed("bonsaidb::core::key::VarInt")),
             1,
         );
-        visitor.visit_type(if T::IS_SIGNED {
-            KeyKind::Signed
-        } else {
-            KeyKind::Unsigned
-        });
+        visitor.visit_type(T::KIND);
     }
 
     fn layout() -> KeyLayout {
-        KeyLayout::Basic(if T::IS_SIGNED {
-            KeyKind::Signed
-        } else {
-            KeyKind::Unsigned
-        })
+        KeyLayout::Basic(T::KIND)
     }
 
     fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {
@@ -179,9 +171,9 @@ impl_operators! {
 }
 
 macro_rules! impl_variable_integers {
-    ($is_signed:literal: $($integer:ty),+ $(,)?) => {$(
+    ($kind:ident: $($integer:ty),+ $(,)?) => {$(
         impl sealed::Sealed for $integer {
-            const IS_SIGNED: bool = $is_signed;
+            const KIND: KeyKind = KeyKind::$kind;
         }
 
         impl VariableInteger for $integer {}
@@ -194,5 +186,5 @@ macro_rules! impl_variable_integers {
     )+};
 }
 
-impl_variable_integers!(false: u8, u16, u32, u64, u128, usize);
-impl_variable_integers!(true: i8, i16, i32, i64, i128, isize);
+impl_variable_integers!(Unsigned: u8, u16, u32, u64, u128, usize);
+impl_variable_integers!(Signed: i8, i16, i32, i64, i128, isize);
