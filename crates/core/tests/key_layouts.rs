@@ -178,7 +178,7 @@ fn uuids_are_text() {
 fn bytes_that_are_no_key_are_errors() {
     let fails = |layout: KeyLayout, bytes: &[u8]| {
         let error = layout.decode(bytes).unwrap_err().to_string();
-        assert!(error.starts_with("key serialization: "), "{error}");
+        assert!(error.starts_with("invalid key: "), "{error}");
     };
     fails(u32::layout(), &[1]);
     fails(<()>::layout(), &[1]);

@@ -111,6 +111,12 @@ fn set_command(command: Command) -> SetCommand {
 }
 
 #[track_caller]
+fn assert_protocol_error<T: std::fmt::Debug>(result: Result<T, Error>) {
+    let error = result.unwrap_err();
+    assert!(matches!(error, Error::Protocol(_)), "{error:?}");
+}
+
+#[track_caller]
 fn assert_conversion<T: std::fmt::Debug>(result: Result<T, Error>) {
     match result {
         Err(Error::Other { origin, .. }) => assert_eq!(origin, "key-value"),
@@ -238,8 +244,8 @@ async fn set_answers_async() {
     for _ in 0..2 {
         assert_conversion(set().returning_previous_as::<Vec<u8>>().await);
     }
-    assert_conversion(set().execute().await);
-    assert_conversion(set().returning_previous().await);
+    assert_protocol_error(set().execute().await);
+    assert_protocol_error(set().returning_previous().await);
 }
 
 #[twin]
@@ -290,7 +296,7 @@ async fn get_async() {
     assert_conversion(get().into_f64_lossy().await);
     assert_conversion(get().into::<(String, u8)>().await);
     assert_conversion(get().into::<u64>().await);
-    assert_conversion(get().query().await);
+    assert_protocol_error(get().query().await);
 
     let fake = AsyncFake::answering([number(-1_i64), number(-1_i64), number(u64::MAX)]);
     let get = || fake.get_key("a");
@@ -329,8 +335,9 @@ async fn change_async() {
     );
     let new = fake.increment_key_by(String::from("a"), 0.25);
     assert!((new.execute().await.unwrap() - 0.5).abs() < f64::EPSILON);
-    for _ in 0..4 {
-        assert_conversion(fake.increment_key_by("a", 1_i64).execute().await);
+    assert_conversion(fake.increment_key_by("a", 1_i64).execute().await);
+    for _ in 0..3 {
+        assert_protocol_error(fake.increment_key_by("a", 1_i64).execute().await);
     }
 }
 
@@ -348,7 +355,7 @@ async fn delete_async() {
     assert!(matches!(command, Command::Delete));
     let deleted = fake.delete_key("a").await.unwrap();
     assert_eq!(deleted, KeyStatus::NotChanged);
-    assert_conversion(fake.delete_key("a").await);
+    assert_protocol_error(fake.delete_key("a").await);
 }
 
 #[twin]
@@ -364,12 +371,12 @@ async fn namespaces_async() {
     assert_eq!(deep.key_namespace(), Some("a\0b\0c"));
 
     inner.get_key("k").query().await.unwrap();
-    assert_conversion(inner.set_key("k", &1).execute().await);
-    assert_conversion(inner.set_binary_key("k", b"1").execute().await);
-    assert_conversion(inner.set_numeric_key("k", 1_u64).execute().await);
-    assert_conversion(inner.increment_key_by("k", 1_u64).execute().await);
-    assert_conversion(inner.decrement_key_by("k", 1_u64).execute().await);
-    assert_conversion(inner.delete_key("k").await);
+    assert_protocol_error(inner.set_key("k", &1).execute().await);
+    assert_protocol_error(inner.set_binary_key("k", b"1").execute().await);
+    assert_protocol_error(inner.set_numeric_key("k", 1_u64).execute().await);
+    assert_protocol_error(inner.increment_key_by("k", 1_u64).execute().await);
+    assert_protocol_error(inner.decrement_key_by("k", 1_u64).execute().await);
+    assert_protocol_error(inner.delete_key("k").await);
     let asked = fake.take();
     assert_eq!(asked.len(), 7);
     for operation in asked {
