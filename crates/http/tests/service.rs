@@ -1089,3 +1089,65 @@ async fn a_graceful_shutdown_does_not_truncate_a_list() {
         300
     );
 }
+
+#[cfg(feature = "cluster")]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_is_valid_and_ends_on_every_node() {
+    use bonsaidb_local::config::StorageConfiguration;
+    use bonsaidb_server::cluster::Node;
+
+    let free = || {
+        let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+        socket.local_addr().unwrap().to_string()
+    };
+    let (world, folder) = (World::new().await, tempfile::tempdir().unwrap());
+    let leader = world.server.init_cluster(&free()).await.unwrap();
+    let storage = bonsaidb_local::Storage::open(StorageConfiguration::new(folder.path())).unwrap();
+    let joined = Node::join(
+        &storage,
+        &free(),
+        &leader.address(),
+        &leader.invite().unwrap(),
+    )
+    .await;
+    joined.unwrap().stop().await;
+    storage.close().unwrap();
+    let connect = Statement::for_any().allowing(&BonsaiAction::Server(ServerAction::Connect));
+    let configuration = ServerConfiguration::new(folder.path()).default_permissions(connect);
+    let replica = Server::open(configuration.with_schema::<Note>().unwrap())
+        .await
+        .unwrap();
+    let (first, second) = (world.server.http(), replica.http());
+    let status = async |token: &str| {
+        ask(&second, &Method::GET, "/api/login")
+            .by(token)
+            .answer()
+            .await
+            .status
+    };
+    // A replica of a single leader may lag.
+    let await_end = async |token: &str| {
+        for _ in 0..1_000 {
+            if status(token).await == 401 {
+                return;
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+        panic!("the session is still valid");
+    };
+
+    let (one, other) = (world.log_in(&first).await, world.log_in(&first).await);
+    assert_eq!([status(&one).await, status(&other).await], [200; 2]);
+    ask(&first, &Method::DELETE, "/api/login")
+        .by(&one)
+        .answer()
+        .await;
+    await_end(&one).await;
+    assert_eq!(status(&other).await, 200);
+    world
+        .server
+        .set_user_password("ada", "another".into())
+        .await
+        .unwrap();
+    await_end(&other).await;
+}

@@ -186,7 +186,7 @@ async fn an_idle_client_times_out() {
     let deaf = Raw::greeted(&server).await;
     assert_eq!(count(), 3);
     sleep(Duration::from_secs(25)).await;
-    assert_eq!(count(), 1); // It was asked for a sound.
+    assert_eq!(count(), 1); // It was pinged.
     sleep(Duration::from_secs(10)).await;
     assert_eq!(count(), 0);
     drop((silent, begun, deaf));
