@@ -22,6 +22,16 @@ pub fn is_part_of(listed: &str, database: &str) -> bool {
 }
 
 impl Storage {
+    /// Returns the catalog entries of this node's replica, in the order of their ids. No id is used twice.
+    ///
+    /// # Errors
+    ///
+    /// Those of reading.
+    #[doc(hidden)]
+    pub fn listed(&self) -> Result<Vec<(u64, CatalogEntry)>, Error> {
+        CatalogEntry::all(&self.catalog())
+    }
+
     /// The databases that other nodes of the cluster have instead of this one. Its backups and verifications leave them out.
     ///
     /// # Errors

@@ -6,16 +6,6 @@ use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
 use crate::{Error, Storage};
 
 impl Storage {
-    /// Returns the catalog entries of this node's replica, in the order of their ids. No id is used twice.
-    ///
-    /// # Errors
-    ///
-    /// Those of reading.
-    #[doc(hidden)]
-    pub fn listed(&self) -> Result<Vec<(u64, super::CatalogEntry)>, Error> {
-        super::CatalogEntry::all(&self.catalog())
-    }
-
     /// Attaches the storage to a cluster node, for that node's lifetime.
     #[doc(hidden)]
     pub fn set_cluster(&self, cluster: std::sync::Weak<dyn super::Cluster>) {
