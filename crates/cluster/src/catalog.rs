@@ -1,4 +1,4 @@
-//! The [`Layout`] is stored in `_admin`: the list of databases, and a table with a row for each decision.
+//! The cluster catalog: the [`Layout`] as `_admin` stores it, in the list of databases and in the table `cluster`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -18,12 +18,12 @@ use crate::mesh::{decode, encode};
 use crate::placement::{Layout, Listing, NodeRecord, Placement};
 use crate::{Error, Mode, NodeId, Settings};
 
-/// The group of `_admin`. The others have the ids of their databases on the list.
+/// The group id of `_admin`. Other groups have the catalog ids of their databases.
 pub(crate) const ADMIN_GROUP: u64 = u64::MAX;
 pub(crate) const TABLE: &str = "cluster";
 const MODE: &[u8] = b"mode";
 const SETTINGS: &[u8] = b"settings";
-/// An id follows these.
+/// Key prefixes, each followed by a big-endian id.
 const NODE: &[u8] = b"node/";
 const PLACEMENT: &[u8] = b"placement/";
 
@@ -31,7 +31,7 @@ const PLACEMENT: &[u8] = b"placement/";
 #[derive(Default)]
 pub(crate) struct Catalog {
     pub index: u64,
-    /// How many writes of other leaders `_admin` had.
+    /// The count of writes by other leaders, which fences layout changes that were planned from this catalog.
     pub writes_of_others: u64,
     pub layout: Layout,
     pub ids: HashMap<String, u64>,
@@ -39,12 +39,13 @@ pub(crate) struct Catalog {
     pub origins: BTreeMap<u64, Origin>,
     /// Deleted databases that still have a row.
     pub orphans: Vec<u64>,
-    /// Whether no group runs that contradicts it. A lease needs that, but not that all files are made and deleted.
+    /// Whether all running groups agree with this catalog. A lease requires that, but does not wait for file
+    /// operations.
     pub is_in_force: AtomicBool,
 }
 
 impl Catalog {
-    /// Takes time in proportion to the number of databases.
+    /// Reads the local replica of `_admin`, in time linear in the number of databases.
     pub fn read(storage: &Storage) -> Result<Self, Error> {
         let admin = storage.store().database(ADMIN_DATABASE_NAME)?;
         let (writes_of_others, snapshot) = (admin.writes_of_others(), admin.snapshot()?);
@@ -68,7 +69,7 @@ impl Catalog {
                     (_, Some((PLACEMENT, id))) => {
                         _ = placements.insert(u64::from_be_bytes(*id), from_row(&value)?);
                     }
-                    _ => {} // Of a later version.
+                    _ => {} // Written by a later version.
                 }
             }
         }
@@ -104,7 +105,7 @@ impl Catalog {
         Some(&self.layout.databases.get(&id)?.placement)
     }
 
-    /// Whether a node is to have a replica.
+    /// Whether the placement assigns a replica to `node`.
     pub fn is_assigned(&self, id: u64, node: NodeId) -> bool {
         id == ADMIN_GROUP
             || !self.layout.is_leaving(node)
@@ -114,12 +115,12 @@ impl Catalog {
     }
 }
 
-/// How the group of a database begins. It is stored on the list, followed by the first placement.
+/// The bootstrap configuration of a group. The catalog stores it, followed by the initial placement.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Origin {
     pub epoch: EpochId,
     pub founders: GroupMembers,
-    /// The node whose data it begins with. Without one, it begins empty on all founders.
+    /// The node with the initial data. Without one, the group starts empty on all founders.
     pub source: Option<NodeId>,
     pub is_encrypted: bool,
 }
@@ -154,7 +155,7 @@ impl Row {
     }
 }
 
-/// With the names of fields, so that later versions can add some.
+/// Encodes with field names, so that later versions can add fields.
 fn to_row(value: &impl Serialize) -> io::Result<Vec<u8>> {
     serialization::to_vec(value).map_err(io::Error::other)
 }

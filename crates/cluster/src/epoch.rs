@@ -1,7 +1,8 @@
-//! Epochs. Each forced failover begins one, from what a single node has.
+//! Epochs and generations: the fencing tokens of forced failovers. Each starts from the data of one node, its
+//! *founder*.
 //!
 //! Invariants, which the model of forced failover checks:
-//! 1. Nodes of different epochs exchange greetings, and nothing else. The lower one adopts the higher epoch.
+//! 1. Nodes of different epochs exchange only heartbeats. The lower one adopts the higher epoch.
 //! 2. A node keeps its log in a new epoch only if that is a prefix of the founder's.
 //! 3. A node does not campaign until it has an entry of its epoch: older entries name voters that do not count any more.
 
@@ -12,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
 
-/// Names an epoch. Of two nodes that were promoted at once, the one with the greater id wins.
+/// The id of an epoch. Of two concurrently promoted nodes, the one with the greater id wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct EpochId {
     pub number: u32,
@@ -26,7 +27,7 @@ impl From<EpochId> for (u32, u64) {
 }
 
 impl EpochId {
-    /// The term of the entry that founds a group. It is above all terms of earlier epochs.
+    /// The term of a group's bootstrap entry. It is above all terms of earlier epochs.
     pub fn first_term(self) -> u64 {
         (u64::from(self.number) << 32) + 1
     }
@@ -35,7 +36,7 @@ impl EpochId {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Epoch {
     pub id: EpochId,
-    /// What the founder had of each group.
+    /// The founder's position in each group.
     pub forks: BTreeMap<u64, Fork>,
 }
 
@@ -48,7 +49,7 @@ pub(crate) struct Fork {
 }
 
 impl Fork {
-    /// Stands for a group that goes on as it is, with all that any node has.
+    /// The marker for a group that continues unchanged in the new epoch.
     pub fn kept(first_term: u64) -> Self {
         Self {
             term: first_term,
@@ -67,7 +68,8 @@ impl Fork {
     }
 }
 
-/// A term has the number of its epoch, 8 bits that count forced failovers of its group alone, and these for elections.
+/// A term consists of the epoch number, 8 bits that count the group's own forced failovers, and these bits for
+/// elections.
 const ELECTION_BITS: u32 = 24;
 
 /// All terms between two forced failovers of a group have one *generation*.
@@ -80,12 +82,12 @@ pub(crate) fn next_generation(first_term: u64) -> Option<u64> {
     Some(first_term + (1 << ELECTION_BITS)).filter(|next| next >> 32 == first_term >> 32)
 }
 
-/// What names a group in streams, so that generations do not hear each other. The lower half is that of its id.
+/// The id of a group on the wire, which isolates its generations. The low 32 bits are those of the group id.
 pub(crate) fn channel(group: u64, term: u64) -> u64 {
     group ^ (generation(term) << 32)
 }
 
-/// The epochs that the data of a node has come through, the oldest first.
+/// The history of epochs of a node's data, oldest first.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Lineage(pub Vec<Epoch>);
 
@@ -127,7 +129,7 @@ impl Lineage {
         kept.map_or(self.id().first_term(), |fork| fork.term)
     }
 
-    /// Whether a group of `former`, in which a node has got to `term`, goes on as it is.
+    /// Whether a group of `former` that has reached `term` on this node continues unchanged.
     pub fn keeps(&self, former: &Self, group: u64, term: u64) -> bool {
         // Rival epochs have the same terms.
         let mut pairs = self.0.iter().zip(&former.0);

@@ -1,4 +1,4 @@
-//! What can go wrong in a cluster.
+//! The error type of the cluster.
 
 use std::io;
 
@@ -12,7 +12,7 @@ pub enum Error {
     /// A database cannot be read or written.
     #[error("{0}")]
     Store(#[from] bonsaidb_store::Error),
-    /// Another node or a file cannot be reached.
+    /// A network or file operation failed.
     #[error("{0}")]
     Io(#[from] io::Error),
     /// The storage is part of a cluster already.
@@ -31,7 +31,7 @@ pub enum Error {
     /// The invitation was used, or is too old.
     #[error("the invitation is mistyped, used already, or too old: ask for another one")]
     UsedInvitation,
-    /// The node that leads has refused something.
+    /// The request is invalid, or unsafe in the current state of the cluster.
     #[error("{0}")]
     Refused(String),
     /// A member has the address that a new node wants.
@@ -60,7 +60,7 @@ pub enum Error {
     /// There is no such node.
     #[error("there is no node {0:016x}: `status` lists them")]
     UnknownNode(crate::NodeId),
-    /// No node leads, or none that can be reached.
+    /// No leader is reachable.
     #[error("this node reaches no leader: `cluster status` shows which nodes are missing")]
     NoLeader,
 }

@@ -1,8 +1,9 @@
-//! A node checks users and permissions by its own copy of `_admin`, under a *lease*: a read barrier that it has begun less than
+//! Read leases on `_admin`. A node authorizes from its own replica while its last read barrier began less than
 //! [`LEASE`] ago.
 //!
-//! Invariant: a change of `_admin` is answered when each node has it, or has no lease from before it. So a permission that was revoked is
-//! gone on all nodes, also on one that is cut off. Monotonic clocks may differ in speed by a tenth.
+//! Invariant: a change of `_admin` is acknowledged only when each node has applied it, or its earlier lease has
+//! expired. So a revocation holds on all nodes, including partitioned ones. The rates of monotonic clocks may differ by
+//! 10 %.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -18,7 +19,7 @@ use crate::registry::{GroupRegistry, LEASE};
 use crate::tasks::RETRY_INTERVAL;
 use crate::{Error, NodeId, lock};
 
-/// After renewals have failed for this long, no election is about to end.
+/// Failures of this duration are not explained by an election.
 const ISOLATED_AFTER: Duration = Duration::from_secs(4);
 
 /// The lease of this node, and those that it grants as the leader of `_admin`.
@@ -54,7 +55,7 @@ impl Leases {
         lock(&self.isolated_since).is_some()
     }
 
-    /// Until when an operation waits for a leader. A node that has had none for long says so soon.
+    /// Shortens a deadline if this node has long been isolated, so that requests fail fast.
     pub fn limit(&self, deadline: Instant) -> Instant {
         let is_long_isolated =
             lock(&self.isolated_since).is_some_and(|at| at.elapsed() > ISOLATED_AFTER);
@@ -69,7 +70,7 @@ impl Leases {
         lock(&self.granted).insert(node, Instant::now());
     }
 
-    /// When all leases have ended that a node has now.
+    /// The time at which all current leases of `node` have expired.
     fn end(&self, node: NodeId, term: u64) -> Instant {
         let mut tenure = lock(&self.tenure);
         tenure.take_if(|(known, _)| *known != term);
@@ -89,7 +90,7 @@ impl Leases {
         *isolated_since = (!is_renewed).then(|| isolated_since.unwrap_or_else(Instant::now));
     }
 
-    /// Waits until each node has what `_admin` has here, or has no lease.
+    /// Waits until each node has applied this node's `_admin`, or its lease has expired.
     pub async fn await_admin_applied(&self) -> Result<(), Error> {
         let admin = self.groups.admin()?;
         let (index, term) = (admin.group.applied()?, admin.group.term());

@@ -1,11 +1,13 @@
-//! BonsaiDb on several machines that hold the same data.
+//! Replication, failover and placement for BonsaiDb.
 //!
-//! A [`Node`] replicates all databases of a [`Storage`](bonsaidb_local::Storage). Each database has a *Raft group*: one node leads it and plans
-//! all writes; the others get what has changed, and a write is answered when a majority of the voters has it on their disks. Every node has every
-//! database, until a [`PlacementPolicy`] or the [`Settings`] say otherwise. Then databases move while they are in use.
+//! A [`Node`] replicates the databases of a [`Storage`](bonsaidb_local::Storage). Each database is a *Raft group*: its
+//! leader plans all writes, followers apply the resulting rows, and a write is acknowledged once it is durable on a
+//! majority of the voters. Every node has every database unless a [`PlacementPolicy`] or the [`Settings`] restrict
+//! that. Databases move while they are in use.
 //!
-//! The handles of the storage work on every node: writes go to the leader, and reads wait until the node has what their
-//! [level](bonsaidb_core::connection::ReadLevel) asks for, or go to a node that has the database.
+//! The handles of the storage work on every node. Writes are forwarded to the leader. Reads wait until the local
+//! replica satisfies their [level](bonsaidb_core::connection::ReadLevel), or are forwarded to a node that has a
+//! replica.
 
 mod catalog;
 mod control;
@@ -46,7 +48,7 @@ pub use placement::{
 };
 pub use status::{DatabaseStatus, NodeStatus, ReplicaStatus, Status};
 
-/// Locks. A panic does not spoil a lock: each holder leaves what it guards whole.
+/// Locks a mutex, and ignores poisoning: every holder leaves the value consistent.
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex
         .lock()

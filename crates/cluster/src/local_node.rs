@@ -108,7 +108,7 @@ impl LocalNode {
             .max(failover.map_or(0, |failover| failover.first_term))
     }
 
-    /// Changes the file of the node, durably or not at all.
+    /// Updates the node file atomically and durably.
     pub fn update_file(&self, change: impl FnOnce(&mut NodeState)) -> Result<(), Error> {
         let _writing = lock(&self.writing_file);
         let mut file = self.file().clone();

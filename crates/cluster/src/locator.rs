@@ -1,4 +1,5 @@
-//! How a node finds the leader of a group. One that is not in the group, or knows no leader, tries the nodes in turn, which wakes them.
+//! Leader discovery. A node that is outside a group, or knows no leader, tries the replicas in rotation, which wakes
+//! them.
 
 use std::sync::Arc;
 
@@ -32,7 +33,7 @@ impl Locator {
         })
     }
 
-    /// The leader that a group knows, unless it is missing.
+    /// The known leader of a group, unless it is down.
     fn live_leader(&self, running: &RunningGroup) -> Option<NodeId> {
         running
             .group
@@ -40,14 +41,14 @@ impl Locator {
             .filter(|leader| !self.peers.is_down(*leader))
     }
 
-    /// Keeps a group awake. One that has slept through the loss of its leader elects this node at once.
+    /// Keeps a group awake, and campaigns at once if it lost its leader during quiescence.
     pub async fn wake(&self, running: &RunningGroup) {
         if running.group.touch() && self.live_leader(running).is_none() {
             running.group.campaign().await;
         }
     }
 
-    /// The group that another node takes this one for the leader of.
+    /// Returns the group that a peer addresses, if this node leads it.
     pub async fn require_leader(&self, channel: u64) -> Result<Arc<RunningGroup>, Error> {
         let running = self.groups.on_channel(channel)?;
         self.wake(&running).await;
@@ -56,7 +57,7 @@ impl Locator {
             .ok_or(Error::NoLeader)
     }
 
-    /// Asks another node that leads a group, and waits for as long as that one leads and answers greetings.
+    /// Calls the remote leader of a group. The call is aborted if the leader changes or goes down.
     pub async fn call_leader<A: DeserializeOwned>(
         &self,
         id: u64,
@@ -80,7 +81,7 @@ impl Locator {
         let response = async {
             match leader {
                 Some(leader) if leader == self.node.id => Err(Error::NoLeader),
-                // A node that is being removed may not hear of the next one.
+                // A node that is being removed may never learn of the next leader.
                 Some(leader) if self.groups.catalog().is_assigned(id, self.node.id) => {
                     call(leader).await
                 }
@@ -90,13 +91,13 @@ impl Locator {
         };
         let has_changed = || {
             running.group.touch();
-            // The first leader that it hears of is most often the node that is being asked.
+            // The first leader that becomes known is usually the node being called.
             leader.is_some() && self.live_leader(&running) != leader
         };
         abort_if(has_changed, response).await
     }
 
-    /// Asks one of the other nodes that may have a database. If that fails, the next call asks the next one.
+    /// Calls one peer that may have a database. After a failure, the next call goes to the next candidate.
     pub async fn try_next<T, F>(&self, id: u64, call: impl FnOnce(NodeId) -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,

@@ -1,4 +1,4 @@
-//! Who is in a cluster.
+//! Node ids, members, replication modes and invitations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,19 +9,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
-/// Names a node. It belongs to the certificate of the node, which is made with its folder: one that has lost its disk is a new node, since it
-/// does not know any more what it has voted for.
+/// The id of a node, derived from the certificate that is generated with its folder. A node that loses its disk gets a
+/// new id, since it has lost its Raft votes.
 pub type NodeId = u64;
 
-/// How many nodes vote at most. Each more makes writes wait for another one.
+/// The most voters of a group. More would only slow down writes.
 pub(crate) const VOTERS_MAX: usize = 5;
 
-/// What others have to know of a node.
+/// The address and identity of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Where other nodes reach it: a host and a port.
+    /// The advertised address, as `host:port`.
     pub address: String,
-    /// The SHA-256 hash of its certificate, by which they know that it is the one.
+    /// The SHA-256 fingerprint of its certificate.
     pub certificate: [u8; 32],
 }
 
@@ -31,12 +31,12 @@ pub(crate) type MemberList = BTreeMap<NodeId, Member>;
 /// The members of a group, and which of them vote.
 pub(crate) type GroupMembers = (MemberList, BTreeSet<NodeId>);
 
-/// When a write is answered, and what happens when the leader fails.
+/// The replication mode, which determines durability and failover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Mode {
-    /// One node votes, and its disk alone commits. The others are read replicas, and take over when they are told to.
+    /// One voter commits alone. The other nodes are asynchronous read replicas, and failover is manual.
     Leader,
-    /// Three or five nodes vote, and the disks of most of them commit. They elect the next leader.
+    /// A majority of three or five voters commits, and failover is automatic.
     Quorum,
 }
 
@@ -49,8 +49,9 @@ impl fmt::Display for Mode {
     }
 }
 
-/// Who is to vote: the leader, then those who do already, then those that are `ready`. Unless one leader is wished for, that is an odd
-/// number as soon as there are three. A quorum that is down to two stays one: a single disk commits only when the operator says so.
+/// Chooses the voters: the leader, then current voters, then `ready` nodes. Outside of [`Mode::Leader`], their number
+/// is odd from three nodes on. A quorum that has shrunk to two remains a quorum: only the operator reduces durability
+/// to one disk.
 pub(crate) fn voters(
     mode: Option<Mode>,
     leader: NodeId,
@@ -71,7 +72,7 @@ pub(crate) fn voters(
     candidates.into_iter().take(count).collect()
 }
 
-/// Whether some nodes are most of each set of voters.
+/// Whether `nodes` are a majority of each voter set.
 pub(crate) fn is_quorum(nodes: &BTreeSet<NodeId>, voter_sets: &[BTreeSet<NodeId>]) -> bool {
     !voter_sets.is_empty()
         && voter_sets
@@ -79,10 +80,10 @@ pub(crate) fn is_quorum(nodes: &BTreeSet<NodeId>, voter_sets: &[BTreeSet<NodeId>
             .all(|voters| 2 * voters.intersection(nodes).count() > voters.len())
 }
 
-/// Lets one node join a cluster, once. It is written as text.
+/// A single-use token that lets a node join a cluster. Its text form is URL-safe Base64.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Invitation {
-    /// The certificate of the node that has made it.
+    /// The certificate fingerprint of the inviting node.
     pub(crate) certificate: [u8; 32],
     pub(crate) secret: [u8; 16],
 }
@@ -109,7 +110,7 @@ impl FromStr for Invitation {
     }
 }
 
-/// The secret is for one node alone.
+/// Omits the secret.
 impl fmt::Debug for Invitation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Invitation").finish_non_exhaustive()

@@ -1,4 +1,4 @@
-//! What a node knows of itself when it starts.
+//! The node file: the durable identity, member list, epochs and group memberships of a node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -21,13 +21,13 @@ use crate::{Error, Member};
 
 /// The file in the folder of the storage.
 const NAME: &str = "cluster-node";
-/// What it begins with.
+/// The magic bytes.
 const FORMAT: &[u8] = b"bonsaidb-node/3\n";
 /// The same with an encrypted key.
 const FORMAT_SEALED: &[u8] = b"bonsaidb-node/4\n";
-/// The format before, which ends where `left` begins. One more zero is an empty map.
+/// The previous format, which lacks `left`. An appended zero decodes as an empty map.
 const FORMAT_2: &[u8] = b"bonsaidb-node/2\n";
-/// All that it has in a folder with data that was set aside.
+/// The whole content of the file in a quarantine folder.
 const QUARANTINE_MARKER: &[u8] = b"set aside\n";
 
 #[derive(Clone)]
@@ -40,13 +40,13 @@ pub(crate) struct NodeFile {
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct NodeState {
-    /// Where others reach this node.
+    /// The advertised address.
     pub address: String,
     pub members: Members,
-    /// The certificates of nodes that were members once.
+    /// The certificates of former members.
     pub removed: BTreeSet<[u8; 32]>,
     pub lineage: Lineage,
-    /// What has to be done before a group runs. It is done again after a crash.
+    /// Idempotent work that must complete before any group runs.
     pub transition: Option<Transition>,
     /// The groups that this node takes part in. One whose files are lost has forgotten its votes.
     pub groups: BTreeSet<u64>,
@@ -54,21 +54,21 @@ pub(crate) struct NodeState {
     pub left: BTreeMap<u64, (u64, u64)>,
 }
 
-/// The members that `_admin` has agreed on, the newest that this node has heard of.
+/// The newest known committed member list of `_admin`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Members {
-    /// The epoch, and the index of the entry that says so.
+    /// The epoch, and the index of the membership entry.
     pub version: (EpochId, u64),
     pub list: MemberList,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum Transition {
-    /// The `_admin` of a new storage gives way to that of the cluster.
+    /// The cluster's `_admin` replaces that of the new storage.
     Join,
-    /// This node founds the last epoch of the lineage.
+    /// This node starts the last epoch of the lineage.
     Bootstrap,
-    /// The data is of this other lineage.
+    /// The data still belongs to this former lineage.
     Adopt(Lineage),
 }
 
@@ -88,7 +88,7 @@ impl NodeState {
         self.left.retain(|group, _| stays(*group));
     }
 
-    /// Takes note of members, unless newer ones are known.
+    /// Replaces the members, unless newer ones are known.
     pub fn update_members(&mut self, members: Members) {
         if members.version > self.members.version {
             self.removed
@@ -102,7 +102,7 @@ impl NodeState {
 }
 
 impl NodeFile {
-    /// Makes a new node for a storage. Its file is not written yet.
+    /// Generates a new identity. The file is not written yet.
     pub async fn new(storage: &Storage, address: &str) -> Result<Self, Error> {
         if Self::read(storage)?.is_some() {
             return Err(Error::IsMember);
@@ -204,7 +204,7 @@ impl NodeFile {
         }))
     }
 
-    /// What others have to know of this node.
+    /// This node's entry for the member list.
     pub fn member(&self) -> Member {
         Member {
             address: self.state.address.clone(),
@@ -228,7 +228,7 @@ pub(crate) async fn check_address(address: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Has commands read a folder as that of a stopped node, and no server run on it.
+/// Marks a folder so that offline commands read it like a stopped node, and no server starts on it.
 pub(crate) fn mark_as_quarantined(folder: &Path) -> io::Result<()> {
     write_secret(&folder.join(NAME), |file| file.write_all(QUARANTINE_MARKER))
 }
@@ -239,7 +239,7 @@ fn cipher(secret: &[u8]) -> Option<LessSafeKey> {
         .map(LessSafeKey::new)
 }
 
-/// Encrypts the private key, if the storage has a vault. Whoever has that key can read all data from the other nodes.
+/// Encrypts the private key if the storage has a vault. That key gives access to all data on the peers.
 fn seal(storage: &Storage, identity: &Identity) -> Result<Option<Vec<u8>>, Error> {
     let Some(secret) = storage.node_secret()? else {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! Messages of publishers on their way to one other node. When too many wait, the oldest are dropped and counted.
+//! The bounded queue of pub/sub messages for one peer. On overflow it drops and counts the oldest.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 const WAITING_BYTES_MAX: usize = 16 << 20;
 const BATCH_BYTES: usize = 256 << 10;
-/// For how many topics, of what length, losses are counted apart. Beyond, they are counted for the whole database.
+/// The limits of loss counters by topic. Beyond them, losses are counted for the whole database.
 const LOST_TOPICS_MAX: usize = 1_024;
 const LOST_TOPIC_BYTES_MAX: usize = 1_024;
 
@@ -32,13 +32,13 @@ impl Published {
     }
 }
 
-/// Database and topic -> how many messages were dropped.
+/// The number of dropped messages, by database and topic.
 type Lost = BTreeMap<(String, Option<Vec<u8>>), u64>;
 
-/// What is sent at once, and again until it is acknowledged.
+/// The unit of delivery and retry.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Batch {
-    /// Each with how long ago it was published.
+    /// Each with its age.
     pub messages: Vec<(Duration, Arc<Published>)>,
     pub lost: Lost,
 }

@@ -20,18 +20,18 @@ pub(crate) struct Heartbeat {
     pub node: NodeId,
     pub incarnation: u64,
     pub lineage: Lineage,
-    /// Without their list, if the other node has this version.
+    /// The list is empty if the receiver has this version.
     pub members: Members,
     #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
     pub status: NodeStatus,
-    /// The run of the other node, and the version of its roster that this one has.
+    /// The receiver's incarnation, and the version of its roster that the sender has.
     pub has: (u64, u64),
-    /// In an answer: what has changed since.
+    /// In a response: the changes since that version.
     #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
     pub changes: RosterDelta,
 }
 
-/// A status travels with the names of its fields, so that a version with other fields can take part in a rolling upgrade.
+/// Encodes with field names, so that versions with different fields interoperate in a rolling upgrade.
 fn by_names<S: Serializer>(status: &impl Serialize, to: S) -> Result<S::Ok, S::Error> {
     to.serialize_bytes(&serialization::to_vec(status).map_err(ser::Error::custom)?)
 }
@@ -47,7 +47,7 @@ struct PeerState {
     is_up: bool,
 }
 
-/// What the other nodes have last said.
+/// The last known state of each peer.
 #[derive(Default)]
 pub(crate) struct PeerTable(Mutex<BTreeMap<NodeId, PeerState>>);
 
@@ -70,12 +70,12 @@ impl PeerTable {
             .unwrap_or_default()
     }
 
-    /// Whether a node has failed to answer its last greeting.
+    /// Whether the last heartbeat to a node failed.
     pub fn is_down(&self, node: NodeId) -> bool {
         lock(&self.0).get(&node).is_some_and(|peer| !peer.is_up)
     }
 
-    /// For how long a node has not answered, if it does not. This one listens since `started`.
+    /// The time that a node has been down, counted from `started` if it was never seen.
     pub fn missing_for(&self, node: NodeId, started: Instant) -> Option<Duration> {
         let peers = lock(&self.0);
         peers
@@ -84,7 +84,7 @@ impl PeerTable {
             .map(|at| at.elapsed())
     }
 
-    /// Whether a node answers that has no lease of this epoch.
+    /// Whether any live peer lacks a lease of this epoch.
     pub fn is_any_starting(&self, epoch: EpochId) -> bool {
         !self
             .up(|peer| !peer.heartbeat.status.is_fit || peer.heartbeat.lineage.id() != epoch)
@@ -95,7 +95,7 @@ impl PeerTable {
         self.up(|peer| peer.heartbeat.status.is_fit)
     }
 
-    /// The nodes that answer, and have such a replica.
+    /// The live peers with a matching replica.
     pub fn with_replica(
         &self,
         database: &str,
@@ -131,7 +131,7 @@ impl PeerTable {
             .is_some_and(|peer| peer.at < since && std::mem::take(&mut peer.is_up))
     }
 
-    /// Returns whether the node was started anew.
+    /// Records a heartbeat. Returns whether its sender has restarted.
     pub fn record(&self, heartbeat: Heartbeat, is_response: bool) -> bool {
         let (node, incarnation) = (heartbeat.node, heartbeat.incarnation);
         let before = self.insert(heartbeat, is_response);
@@ -145,7 +145,7 @@ impl PeerTable {
         lock(&self.0).retain(|node, _| members.contains_key(node));
     }
 
-    /// Only an answer has the roster, so only an answer makes a node fit: the roster of a fit node is trusted.
+    /// Only a response carries the roster, so only a response makes a node fit: the roster of a fit node is trusted.
     fn insert(&self, mut heartbeat: Heartbeat, is_response: bool) -> Option<PeerState> {
         let mut peers = lock(&self.0);
         let same_incarnation = peers

@@ -12,36 +12,36 @@ use crate::outbox::Batch;
 use crate::route::{ForwardedRead, LeaderRequest};
 use crate::{Labels, Member, Mode, NodeId, PlacementPolicy, Plan, Settings};
 
-/// A request. A node that cannot answer it ends the stream. New kinds go to the end.
-/// A field `group` has the [channel](crate::epoch::channel).
+/// A request on the control or data lane. New variants go to the end. A field `group` is a
+/// [channel](crate::epoch::channel).
 #[derive(Serialize, Deserialize)]
 pub(crate) enum PeerRequest<'a> {
-    /// Answered with the read index of a group, and the time by the leader's clock.
+    /// Returns the read index of a group, and the leader's time.
     ReadIndex {
         group: u64,
         from: NodeId,
     },
-    /// Answered with the result, and the index that has it.
+    /// Returns the result of a write, and an index that includes it.
     Forward {
         group: u64,
         request: LeaderRequest,
     },
-    /// Answered when the node has `_admin` up to this index, and runs the groups on its list.
+    /// Returns once the node has applied `_admin` up to this index, and has synced its groups with the catalog.
     Apply(u64),
-    /// Answered with why not, if it is refused.
+    /// Returns the reason if the change is refused.
     Change(Change),
     Deliver(Cow<'a, Delivery>),
-    /// Answered with the term and index of a committed entry, if the node is no member of the group.
+    /// Returns the term and index of a committed entry, if the caller is no member of the group.
     Release {
         group: u64,
         from: NodeId,
     },
-    /// Answered with the last index that is applied, when that is behind this one or after a while.
+    /// A long poll: returns the applied index once it exceeds `after`, or on timeout.
     Watch {
         group: u64,
         after: u64,
     },
-    /// Answered with what a forced failover of the group to the node would keep.
+    /// Returns the position that a forced failover of the group to this node would keep.
     Fork(u64),
     /// Executes a read for a node without a replica. The pages of a scan follow the first message.
     Read {
@@ -65,7 +65,7 @@ impl PeerRequest<'_> {
     }
 }
 
-/// What the leader does when it is asked to.
+/// An administrative command for the leader of `_admin`.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum Change {
     Admit(NodeId, Member),
@@ -95,7 +95,7 @@ pub(crate) struct Delivery {
     pub from: NodeId,
     pub incarnation: u64,
     pub number: u64,
-    /// For how long it has been sent in vain.
+    /// The time spent on failed attempts.
     pub delay: Duration,
     pub batch: Batch,
 }

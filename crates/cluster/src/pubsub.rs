@@ -1,8 +1,8 @@
-//! Messages of publishers go to all nodes, past the log. So a subscription holds everywhere at once.
+//! Cluster-wide pub/sub. Messages bypass the Raft log and go to all nodes, so subscriptions need no coordination.
 //!
 //! Invariants:
-//! 1. One batch is on its way to a node at a time, and is sent again until it is acknowledged: messages arrive in order.
-//! 2. A batch that comes again is not delivered again, nor a message that a client has repeated through another node.
+//! 1. One batch is in flight to each peer, and is retried until it is acknowledged, so messages arrive in order.
+//! 2. Retried batches are deduplicated, and so are messages that a client retries through another node.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet, VecDeque};
@@ -20,7 +20,7 @@ use crate::protocol::{Delivery, PeerRequest};
 use crate::tasks::POLL_INTERVAL;
 use crate::{NodeId, lock};
 
-/// How many tokens of delivered messages are remembered.
+/// The size of the deduplication window.
 const TOKENS_MAX: usize = 100_000;
 
 /// Sends, receives and deduplicates published messages.
@@ -95,7 +95,7 @@ impl PubSub {
         }
     }
 
-    /// Sends a node what is published here, without end.
+    /// Sends the outbox of a peer, until the task is aborted.
     pub async fn send_messages(&self, node: NodeId) {
         for number in 1.. {
             let batch = self.next_batch(node).await;
@@ -127,7 +127,7 @@ impl PubSub {
             return;
         }
         *last = (delivery.incarnation, delivery.number);
-        // No subscriber here is older than the node.
+        // Skips messages from before this node's start, which precede all its subscribers.
         let uptime = self.node.started.elapsed().saturating_sub(delivery.delay);
         let mut messages = delivery
             .batch

@@ -1,4 +1,5 @@
-//! When a node may answer a read: it asks the leader for its read index, once for all readers that wait, and applies up to there.
+//! Linearizable reads by Raft's read index (Ongaro's thesis, section 6.4). Concurrent readers share one request to the
+//! leader.
 
 use std::sync::{Arc, Mutex};
 use std::time::Instant;

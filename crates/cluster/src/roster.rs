@@ -1,4 +1,5 @@
-//! What a node has of each database, with versions. A greeting carries only what has changed, so idle databases cost no traffic.
+//! The roster: the versioned status of a node's replicas. Heartbeats carry only deltas, so idle databases cause no
+//! traffic.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ReplicaStatus;
 
-/// That of this node, or a copy of another one's.
+/// The roster of this node, or a copy of a peer's.
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
     version: u64,
@@ -15,7 +16,7 @@ pub(crate) struct Roster {
     replicas: BTreeMap<String, (u64, ReplicaStatus)>,
 }
 
-/// What brings a copy from one version to another.
+/// The difference between two versions.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RosterDelta {
     from: u64,

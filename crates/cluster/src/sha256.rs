@@ -1,4 +1,4 @@
-//! The hash by which certificates are known, and by which the rows of replicas are compared.
+//! SHA-256, for certificate fingerprints and for the row digests of snapshot transfers.
 
 use aws_lc_rs::digest::{SHA256, digest};
 

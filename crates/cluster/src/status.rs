@@ -1,4 +1,4 @@
-//! How a node sees its cluster.
+//! The status of a cluster, its nodes and their replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -11,71 +11,71 @@ use crate::member::is_quorum;
 use crate::placement::{GroupState, Nodes, Step};
 use crate::{Goal, Labels, Load, Mode, NodeId, PlacementPolicy, Settings};
 
-/// How a node sees the cluster.
+/// The status of the cluster, as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Status {
-    /// The node that was asked.
+    /// The reporting node.
     pub node: NodeId,
-    /// The leader, if this node reaches one that reaches a quorum.
+    /// The leader, if it is reachable and has a quorum.
     pub leader: Option<NodeId>,
     /// The mode that is in effect.
     pub mode: Mode,
-    /// How many forced failovers there were.
+    /// The number of forced failovers.
     pub epoch: u32,
-    /// The nodes that vote: a write is on the disks of most of them when it is answered.
+    /// The voters of `_admin`, and of all databases with the default placement.
     pub voters: BTreeSet<NodeId>,
-    /// Whether other nodes are about to vote.
+    /// Whether a change of voters is pending.
     pub is_changing: bool,
     /// All nodes.
     pub nodes: BTreeMap<NodeId, NodeStatus>,
-    /// How databases are placed and moved.
+    /// The placement settings.
     pub settings: Settings,
-    /// Where each database is to be.
+    /// The placement of each database, by name.
     pub placements: BTreeMap<String, DatabaseStatus>,
 }
 
-/// Where a database is to be. Its [replicas](NodeStatus::replicas) say where it is.
+/// The target placement of a database. The [replicas](NodeStatus::replicas) show the actual one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct DatabaseStatus {
-    /// What was asked for.
+    /// The requested policy.
     pub policy: PlacementPolicy,
     /// The nodes that were chosen.
     pub goal: Goal,
-    /// Why the nodes of the cluster cannot meet the policy, if so.
+    /// The reason that the policy cannot be satisfied, if any.
     pub unmet: Option<String>,
     /// Whether it has no nodes, leader or mode of its own.
     pub follows_cluster: bool,
 }
 
-/// What a node has last said of itself.
+/// The last reported status of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[serde(default)]
 pub struct NodeStatus {
-    /// Where other nodes reach it.
+    /// The advertised address, as `host:port`.
     pub address: String,
-    /// Whether it answers.
+    /// Whether it responds to heartbeats.
     pub is_up: bool,
-    /// Whether it takes replicas and leads: it reaches the leader, and is not about to stop.
+    /// Whether it is eligible for replicas and leaderships: it holds a lease, and is not stopping.
     pub is_fit: bool,
-    /// Whether it is being emptied, to be removed.
+    /// Whether it is being drained for removal.
     pub is_leaving: bool,
-    /// What the operator has said of it.
+    /// Its labels.
     pub labels: Labels,
-    /// How long ago it was heard, if at all since the node started that was asked.
+    /// The age of its last heartbeat. `None` if the reporting node has received none.
     pub silent_for: Option<Duration>,
     /// The version of BonsaiDb that it runs.
     pub version: String,
-    /// What it has of each database.
+    /// Its replicas, by database name.
     pub replicas: BTreeMap<String, ReplicaStatus>,
-    /// Folders on its machine with data that the cluster does not have, most often since a forced failover.
+    /// Its quarantine folders, with data that the cluster lacks, usually after a forced failover.
     pub set_aside: Vec<PathBuf>,
 }
 
 impl NodeStatus {
-    /// The size of its replicas, how many there are, and how many it leads.
+    /// The total size and number of its replicas, and the number that it leads.
     pub fn load(&self) -> Load {
         let replicas = || {
             self.replicas
@@ -93,52 +93,52 @@ impl NodeStatus {
     }
 }
 
-/// What a node has of a database.
+/// The status of one replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[allow(clippy::struct_excessive_bools)] // independent facts
 #[serde(default)]
 pub struct ReplicaStatus {
-    /// Whether the node takes its writes.
+    /// Whether it is the leader, and admits writes.
     pub is_leading: bool,
-    /// Whether the node has got its first copy.
+    /// Whether it has completed its initial sync.
     pub has_copy: bool,
     /// Whether the node cannot write it, for example because the disk is full.
     pub has_failed: bool,
-    /// Whether it is idle, and costs no messages.
+    /// Whether the group is quiesced: idle, and without heartbeats.
     pub is_asleep: bool,
-    /// Its size.
+    /// Its size in bytes.
     pub bytes: u64,
-    /// While it gets a copy: how many bytes are there, and about how many it will be.
+    /// The received and the estimated total bytes of an incoming snapshot.
     pub copied: Option<(u64, u64)>,
     /// The term of the last entry of its log.
     pub term: u64,
     /// The index of that entry.
     pub last: u64,
-    /// The last entry that readers see.
+    /// The index of the last applied entry.
     pub applied: u64,
-    /// The nodes that vote on its writes.
+    /// The voters of the group.
     pub voters: BTreeSet<NodeId>,
-    /// The same as sets of which each has to agree: two while they change.
+    /// The voter sets that each need a majority. A joint configuration has two.
     pub voter_sets: Vec<BTreeSet<NodeId>>,
-    /// Whether a change of them is not committed yet.
+    /// Whether a membership change is pending.
     pub is_changing: bool,
-    /// On the leader: how many committed entries each member lacks.
+    /// On the leader: the number of committed entries that each member lacks.
     pub lag: BTreeMap<NodeId, u64>,
 }
 
 impl Status {
-    /// The databases, as the node knows them that was asked.
+    /// The names of the databases in the reporting node's catalog.
     pub fn databases(&self) -> impl Iterator<Item = &str> {
         self.placements.keys().map(String::as_str)
     }
 
-    /// What a node has of a database.
+    /// The replica of a database on a node.
     pub fn replica(&self, node: NodeId, database: &str) -> Option<&ReplicaStatus> {
         self.nodes.get(&node)?.replicas.get(database)
     }
 
-    /// The node that leads a database, and what it has.
+    /// The leader of a database, with its replica.
     pub fn leader_of(&self, database: &str) -> Option<(NodeId, &ReplicaStatus)> {
         let leading = self
             .replicas_of(database)
@@ -146,7 +146,7 @@ impl Status {
         leading.max_by_key(|(_, replica)| (replica.term, replica.applied))
     }
 
-    /// The replicas on nodes that answer and can write.
+    /// The healthy replicas on live nodes.
     fn replicas_of(&self, database: &str) -> impl Iterator<Item = (NodeId, &ReplicaStatus)> {
         let up = self.nodes.iter().filter(|(_, node)| node.is_up);
         up.filter_map(move |(id, node)| {
@@ -159,7 +159,7 @@ impl Status {
         })
     }
 
-    /// Of the nodes that answer, the one that has most of a database.
+    /// The live replica of a database with the most recent log.
     pub fn newest_of(&self, database: &str) -> Option<(NodeId, &ReplicaStatus)> {
         let replicas = self
             .replicas_of(database)
@@ -174,7 +174,8 @@ impl Status {
         })
     }
 
-    /// The node that a database would go on from, if the node that was asked [took over](crate::Node::force_failover). `None` if it is left alone.
+    /// The node from which a database would continue after a [forced failover](crate::Node::force_failover) to the
+    /// reporting node. `None` if it would be unaffected.
     pub fn source_of(&self, database: &str) -> Option<NodeId> {
         let has_it = self
             .replica(self.node, database)
@@ -185,7 +186,7 @@ impl Status {
         Some(self.newest_of(database)?.0).filter(|_| !self.has_quorum(database))
     }
 
-    /// The size of a database, by its smallest whole replica: a copy leaves out free space.
+    /// The size of the smallest complete replica in bytes, which best estimates a snapshot.
     pub fn bytes(&self, database: &str) -> Option<u64> {
         self.replicas_of(database)
             .filter(|(_, replica)| replica.has_copy)
@@ -193,7 +194,7 @@ impl Status {
             .min()
     }
 
-    /// Whether most of the voters of a database answer and can write.
+    /// Whether a majority of a database's voters is up and can write.
     pub fn has_quorum(&self, database: &str) -> bool {
         self.newest_of(database)
             .is_some_and(|(_, replica)| is_quorum(&self.up(database), &replica.voter_sets))
@@ -219,7 +220,7 @@ impl Status {
         Some(database)
     }
 
-    /// How many databases a node still has a part in, beside `_admin`.
+    /// The number of databases that still depend on a node, without `_admin`.
     pub fn left_on(&self, node: NodeId) -> usize {
         let has_part = |(name, database): &(&String, &DatabaseStatus)| {
             // Without a leader, the node may have the only replica.
@@ -237,7 +238,7 @@ impl Status {
             .count()
     }
 
-    /// How many committed entries a node lacks, of all databases together. `None` without a leader.
+    /// The number of committed entries that a node lacks, over all databases. `None` without a leader.
     pub fn lag(&self, node: NodeId) -> Option<u64> {
         let lags = self
             .placements
@@ -260,7 +261,8 @@ impl Status {
         self.leader.map(|_| lags.sum())
     }
 
-    /// What a node does: `leads`, `votes`, `follows`, `is leaving` or `is missing`; and whether it is the one that was asked.
+    /// The role of a node: `leads`, `votes`, `follows`, `is leaving` or `is missing`, with `, this one` for the
+    /// reporting node.
     pub fn state(&self, node: NodeId) -> String {
         let role = match self.nodes.get(&node) {
             Some(one) if one.is_up && one.is_leaving => "is leaving",
@@ -349,7 +351,7 @@ impl Status {
             })
     }
 
-    /// All steps that are under way, each with its database or its node. Copies come first.
+    /// All pending steps, each with its database or node. Snapshot transfers come first.
     pub fn steps(&self) -> Vec<String> {
         let mut steps = self
             .databases()
@@ -373,7 +375,7 @@ impl Status {
             .collect()
     }
 
-    /// What keeps the cluster from being as it should be: no leader, a missing or failing node, a step that is under way, or a policy that cannot be met.
+    /// The first health problem: no leader, a missing or failing node, a pending step, or an unsatisfiable policy.
     pub fn problem(&self) -> Option<String> {
         if self.leader.is_none() {
             return Some("this node reaches no leader".to_owned());

@@ -8,12 +8,12 @@ use tokio::time::sleep;
 
 use crate::Error;
 
-/// How often a node looks whether there is something to do.
+/// The interval at which background tasks poll for work.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// When a request is sent again that has found no leader.
+/// The pause before the retry of a request that found no leader.
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Waits for an answer, unless there is no point in it any more.
+/// Awaits a future while polling `should_abort`. Both an abort and a failure yield the retryable [`Error::NoLeader`].
 pub(crate) async fn abort_if<T>(
     should_abort: impl Fn() -> bool,
     answer: impl Future<Output = Result<T, Error>>,

@@ -1,8 +1,10 @@
-//! Forced failover: one node founds a new [epoch](crate::epoch) from what it has, and the others adopt it when they hear of it.
-//! It takes over `_admin` and the databases that follow that. The others are kept, and those without a quorum get a
-//! [failover of their own](generation).
+//! Forced failover: one node starts a new [epoch](crate::epoch) from its own data, and the others adopt it through
+//! gossip.
 //!
-//! The epoch is written to the file of the node first, with the [`Transition`] that is left to do. No group runs until that is done.
+//! The epoch takes over `_admin` and the databases with the default placement. Other databases continue unchanged, or
+//! start a new [generation](crate::epoch::generation) if they have no quorum.
+//!
+//! The node file records the epoch first, with the pending [`Transition`]. No group runs until that is complete.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +24,7 @@ use crate::replica_files::ReplicaFiles;
 use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, Status};
 
-/// For how long a leader may take to answer, an election included.
+/// The wait for a leader, including an election.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Begins and adopts epochs.
@@ -58,7 +60,7 @@ impl Failover {
     }
 
     pub async fn check_failover(&self) -> Result<Status, Error> {
-        // However far behind this node is.
+        // Only fetches the read index: this node may be too far behind to apply it.
         let admin = self.groups.admin()?;
         let confirmed = async {
             while self.reads.read_index(&admin).await.is_err() {
@@ -101,7 +103,7 @@ impl Failover {
         let stuck = status.databases().filter(|name| !status.has_quorum(name));
         let stuck = stuck.map(str::to_owned).collect::<Vec<_>>();
         self.membership.request(&Change::FailOver(stuck)).await?;
-        // Not for other steps, which may take long or never end.
+        // Waits for leaders only. Other steps may take long or never end.
         let is_led = |status: Status| {
             status
                 .databases()
@@ -112,11 +114,11 @@ impl Failover {
                 sleep(POLL_INTERVAL).await;
             }
         };
-        let _ = timeout(LEADER_TIMEOUT, elected).await; // Those that sleep elect one when they are needed.
+        let _ = timeout(LEADER_TIMEOUT, elected).await; // Quiesced groups elect on demand.
         Ok(())
     }
 
-    /// Adopts a higher epoch that another node has told of, if there is one.
+    /// Adopts the highest epoch that a peer has reported, if it is newer.
     pub async fn adopt_epoch(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<(), Error> {
         if self.node.file().state.transition.is_some() {
             self.files.offload(ReplicaFiles::finish_transition).await?;
@@ -152,7 +154,7 @@ impl Failover {
             this.files.finish_transition()
         })
         .await?;
-        let _ = self.groups.start_groups(guard).await; // A chore tries again.
+        let _ = self.groups.start_groups(guard).await; // A background task retries.
         Ok(())
     }
 }

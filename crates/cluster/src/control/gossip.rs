@@ -1,4 +1,5 @@
-//! Nodes greet each other twice a second. So each knows who is there and how far, and hears of new members and epochs without a leader.
+//! Gossip: nodes exchange heartbeats twice a second. They spread liveness, replica status, members and epochs without a
+//! leader.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
@@ -18,7 +19,6 @@ use crate::roster::{Roster, RosterDelta};
 use crate::tasks::Offload;
 use crate::{NodeId, NodeStatus, ReplicaStatus, lock};
 
-/// For how long a node may take to answer a greeting.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends and serves heartbeats.
@@ -50,7 +50,7 @@ impl Gossip {
         let (has, its_members) = self.peers.versions(to).unzip();
         let (lineage, members) = {
             let state = &self.node.file().state;
-            // An epoch that is being founded does not know its forks yet.
+            // The forks of an epoch are unknown until its transition is complete.
             let lineage = if state.transition.is_some() {
                 Lineage::default()
             } else {
@@ -93,7 +93,7 @@ impl Gossip {
     pub fn serve_heartbeat(&self, heartbeat: Heartbeat) -> Heartbeat {
         let (node, (incarnation, version)) = (heartbeat.node, heartbeat.has);
         if self.peers.record(heartbeat, false) {
-            // The connection to its last process would take seconds to time out.
+            // The peer has restarted, and the stale connection would take seconds to time out.
             self.node.mesh.disconnect(node);
         }
         let since = if incarnation == self.node.incarnation {
@@ -104,7 +104,7 @@ impl Gossip {
         self.heartbeat(node, || self.roster().since(since))
     }
 
-    /// Takes note of the newest members that `_admin` or another node knows.
+    /// Persists the newest member list that `_admin` or a peer has.
     pub async fn update_members(&self) {
         let mut newest = self.peers.newest_members();
         if let Ok(admin) = self.groups.admin() {
@@ -124,7 +124,7 @@ impl Gossip {
         }
     }
 
-    /// Without its replicas.
+    /// The status of this node, without its replicas.
     pub fn local_status(&self) -> NodeStatus {
         NodeStatus {
             is_up: true,
@@ -136,7 +136,7 @@ impl Gossip {
         }
     }
 
-    /// The replicas of this node as they are now.
+    /// Refreshes and returns the status of this node's replicas.
     pub fn roster(&self) -> MutexGuard<'_, Roster> {
         let mut roster = lock(&self.roster);
         let (groups, failed) = (self.groups.running(), self.groups.failed().clone());

@@ -1,4 +1,4 @@
-//! How a node joins a cluster.
+//! Invitations: the single-use secrets with which new nodes join the cluster.
 //!
 //! ```text
 //! new node -- invitation, its address --> any node -- who it is --> leader: a member of `_admin`
@@ -17,9 +17,7 @@ use crate::local_node::LocalNode;
 use crate::protocol::{Change, JoinRequest, JoinResponse};
 use crate::{Error, Invitation, Member, lock, random};
 
-/// For how long an invitation holds.
 const INVITATION_TTL: Duration = Duration::from_secs(60 * 60);
-/// How many are kept.
 const INVITATIONS_MAX: usize = 100;
 
 /// The open invitations of this node.

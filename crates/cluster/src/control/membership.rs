@@ -1,6 +1,6 @@
-//! Who is a member, who votes and who leads.
+//! Cluster membership: changes of the members, voters and leader of `_admin`.
 //!
-//! The leader of `_admin` decides for that group, by the mode that is wished for.
+//! The leader of `_admin` makes them, according to the configured mode.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::registry::{GroupRegistry, RunningGroup};
 use crate::tasks::{Offload, POLL_INTERVAL, RETRY_INTERVAL};
 use crate::{Error, Mode, NodeId, Status};
 
-/// For how long a command waits for a leader, and for its change.
+/// The time that a command waits for a leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serializes all changes of the cluster on the leader of `_admin`.
@@ -62,13 +62,13 @@ impl Membership {
         })
     }
 
-    /// Has the leader make a change, and waits until all groups have followed.
+    /// Requests a change from the leader, and waits until all groups have converged.
     pub async fn command(&self, change: Change) -> Result<(), Error> {
         self.request(&change).await?;
         self.monitor.wait_converged().await
     }
 
-    /// Changes the host of a node that no other one has reached.
+    /// Changes the advertised host of the only node.
     pub async fn set_host(&self, host: String) -> Result<(), Error> {
         if self.node.others().next().is_some() {
             return refused(
@@ -106,7 +106,7 @@ impl Membership {
         }
     }
 
-    /// Makes a change, on the leader.
+    /// Executes a change as the leader.
     pub async fn change(&self, change: &Change) -> Result<(), Error> {
         let _changing = self.changing.lock().await;
         let admin = self.groups.admin()?;
@@ -147,10 +147,10 @@ impl Membership {
         changed.unwrap_or_else(|_| refused("a node is missing or far behind: see `cluster status`"))
     }
 
-    /// The nodes that are ready for a vote. Those that have just come get a moment.
+    /// The live nodes that have caught up. Waits up to a second for new ones.
     async fn ready(&self, admin: &RunningGroup) -> BTreeSet<NodeId> {
         let begun = Instant::now();
-        self.gossip.broadcast_heartbeat().await; // One that was killed a moment ago is not among them.
+        self.gossip.broadcast_heartbeat().await; // Detects a node that has just died.
         while admin.group.ready().len() < self.node.members().len()
             && begun.elapsed() < Duration::from_secs(1)
         {
@@ -226,7 +226,7 @@ impl Membership {
             match admin.group.leader() {
                 Some(leader) if leader == node => return Ok(()),
                 Some(leader) if leader != self.node.id => return Err(Error::NoLeader),
-                // What fails is tried again.
+                // The loop retries after a failure.
                 Some(_) => _ = admin.group.step_down_for(node, &self.node.members()).await,
                 None => {}
             }
@@ -234,7 +234,7 @@ impl Membership {
         }
     }
 
-    /// Takes steps until a group has these members.
+    /// Changes the configuration of a group step by step, until it has these members and voters.
     async fn reconfigure(
         &self,
         running: &RunningGroup,
@@ -281,10 +281,11 @@ impl Membership {
         Ok(group.step(&members, &voters).await.map(drop)?)
     }
 
-    /// Hands each group that this node leads to another voter, before the node stops. Those that sleep elect one when they wake.
+    /// Transfers the leadership of each group to another voter before shutdown. Quiesced groups elect a leader when
+    /// they wake.
     pub async fn resign(&self) {
         self.node.set_stopping();
-        let _ = timeout(POLL_INTERVAL * 2, self.gossip.broadcast_heartbeat()).await; // So that no node hands them back.
+        let _ = timeout(POLL_INTERVAL * 2, self.gossip.broadcast_heartbeat()).await; // So that no peer transfers them back.
         let _changing = self.changing.lock().await;
         let resigned = self.groups.running().into_iter().map(|running| async move {
             let group = &running.group;
@@ -307,7 +308,7 @@ impl Membership {
             .await
     }
 
-    /// Does what nobody asks for: it replaces nodes that are dead or leaving, and balances in maintenance hours.
+    /// Completes removals and repairs placements, if this node leads `_admin`.
     pub async fn maintain_layout(&self) -> Result<(), Error> {
         let _changing = self.changing.lock().await;
         if !(self.groups.admin()?.group.is_leading() && self.groups.is_fit()) {

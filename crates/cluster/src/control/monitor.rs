@@ -1,4 +1,4 @@
-//! What a node says of itself, and the [`Status`] that it makes of what all have said.
+//! The cluster monitor: it derives the [`Status`] and the health of nodes from heartbeats and the catalog.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ impl Monitor {
         })
     }
 
-    /// Asks all nodes how they are.
+    /// Exchanges heartbeats with all peers, and returns the resulting status.
     pub async fn refresh_status(&self) -> Status {
         join(self.leases.renew_lease(), self.gossip.broadcast_heartbeat()).await;
         self.gossip.update_members().await;
@@ -103,7 +103,7 @@ impl Monitor {
         }
     }
 
-    /// Waits until no step is under way, for as long as any makes progress.
+    /// Waits until no step is pending. Fails if none makes progress.
     pub async fn wait_converged(&self) -> Result<(), Error> {
         let (mut last, mut since) = (Vec::new(), Instant::now());
         loop {
@@ -139,7 +139,8 @@ impl Monitor {
         }
     }
 
-    /// Who is to vote in `_admin`. A node that leaves does not, nor a dead one that another can replace. They are in different zones if they can be.
+    /// The target voters of `_admin`, spread over zones. Leaving nodes are excluded, and dead ones that can be
+    /// replaced.
     pub fn wanted_voters(&self, leader: NodeId, mut present: Nodes, mut ready: Nodes) -> Nodes {
         let layout = &self.groups.catalog().layout;
         for nodes in [&mut present, &mut ready] {

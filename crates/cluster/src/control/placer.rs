@@ -1,5 +1,5 @@
-//! The leader of `_admin` decides where databases are: when it is asked to, and when nodes come, go and die. It only stores its decisions;
-//! the groups [carry them out](super::steering).
+//! Placement decisions, which the leader of `_admin` makes on request and when nodes join, leave or die. It only stores
+//! them; the [reconciler](super::reconciler) of each node executes them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -75,7 +75,7 @@ impl Placer {
         )
     }
 
-    /// Chooses the nodes of each part of a new database.
+    /// Chooses the nodes for each shard of a new database.
     pub fn place_new(&self, name: &str, parts: usize) -> Result<Vec<Placement>, Error> {
         let (catalog, admin, selector) = (
             self.groups.catalog(),
@@ -105,7 +105,7 @@ impl Placer {
             .collect())
     }
 
-    /// What goes on the list with a new database.
+    /// Encodes the [`Origin`] of a new database.
     pub fn origin(
         &self,
         placement: &Placement,
@@ -156,7 +156,7 @@ impl Placer {
                 planner.changes().next().is_none()
                     && status.databases().all(|name| status.step(name).is_none())
             };
-            // Round by round, so that few moves are left when the hours end.
+            // One round at a time, so that few moves outlast the maintenance window.
             if hours.is_some_and(|hours| hours.contain(Timestamp::now().seconds)) && is_calm() {
                 planner.balance();
                 planner.keep_first_round();
@@ -175,7 +175,7 @@ impl Placer {
         *lock(&self.selector) = Some(selector);
     }
 
-    /// Decides it, on the leader of `_admin`.
+    /// Starts a new generation for each of these databases that has no quorum.
     pub async fn fail_over(self: &Arc<Self>, databases: &[String]) -> Result<(), Error> {
         // A node that is starting its groups does not show all its replicas yet.
         let status = loop {
@@ -226,7 +226,8 @@ impl Placer {
         }
     }
 
-    /// Stores what the leader has decided from `known`, unless another leader has written since. The caller holds `changing`.
+    /// Commits rows that were planned from `catalog`, unless another leader has written since. The caller holds the
+    /// change lock.
     pub async fn write_layout(
         self: &Arc<Self>,
         catalog: &Catalog,

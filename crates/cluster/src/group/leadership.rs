@@ -1,9 +1,10 @@
-//! When the store admits writes, and how they reach the library.
+//! Leadership of a group: write admission in the store, and the proposal of admitted writes to openraft.
 //!
 //! Invariants:
-//! 1. Proposals reach the library in the order in which the store has admitted them.
-//! 2. When a proposal is refused, the store stops admitting, since later ones rest on it.
-//! 3. The store begins to admit behind a *barrier*: an empty entry that follows all earlier proposals. Applying it undoes the refused ones.
+//! 1. Proposals reach openraft in the order in which the store has admitted them.
+//! 2. After a refused proposal the store stops admitting, since later proposals depend on it.
+//! 3. Admission resumes after a *barrier*: an empty entry that follows all earlier proposals. Applying it rolls back
+//!    the refused ones.
 //! 4. Writers wait for a decision only while this node has a quorum, and for [`QUORUM_TIMEOUT`] longer.
 
 use std::sync::Arc;
@@ -19,32 +20,32 @@ use tokio::time::{Instant, sleep};
 
 use crate::raft::{Activity, Pacing, Payload, Raft, ReplicaHandle};
 
-/// After this time without an answer from a quorum, writers are told that their writes are undecided.
+/// Pending writes fail as undecided after this time without a quorum.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
-/// For how long followers grant no vote after a heartbeat.
+/// The time after a heartbeat in which followers grant no vote.
 pub(super) const LEADER_LEASE: Duration = Duration::from_millis(600);
-/// How often a quorum is checked, and a refused barrier is proposed again.
+/// The interval of quorum checks, and of retries of a refused barrier.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// The same right after an election: the library refuses the barrier until a quorum has answered the new leader.
+/// The interval right after an election: openraft refuses the barrier until a quorum has acknowledged the new leader.
 const FIRST_CHECK_INTERVAL: Duration = Duration::from_millis(5);
-/// After so many refused barriers in a row, the group of a sole voter fails, so that it is started again. The library refuses all writes after
-/// a transfer of the lead until the next election, and there is no other voter to begin one.
+/// The group of a sole voter restarts after this many refused barriers in a row. After a leadership transfer, openraft
+/// refuses writes until the next election, which no other voter could start.
 const REFUSALS_MAX: usize = 10;
-/// How many write sets go to the library at once.
+/// The most write sets in one call to openraft.
 const BATCH_MAX: usize = 1_024;
 
-/// Has the store admit writes while this node leads.
+/// Enables write admission while this node leads.
 pub(super) struct Leadership {
     pub raft: Raft,
     pub handle: ReplicaHandle,
     /// The queue that the store proposes to.
     pub proposals: mpsc::UnboundedSender<Payload>,
-    /// Told when the store has stopped admitting.
+    /// Notified when the store stops admitting.
     pub interrupted: Arc<Notify>,
     pub floor: EntryId,
     pub activity: Arc<Activity>,
     pub may_quiesce: bool,
-    /// Whether the lease of a leader has run out in its sleep.
+    /// Whether the leader's lease has expired during quiescence.
     pub was_quiesced: AtomicBool,
     pub pacing: Arc<Pacing>,
     /// Whether a barrier was proposed and is not decided yet.
@@ -57,7 +58,7 @@ pub(super) fn may_campaign(handle: &ReplicaHandle, floor: EntryId) -> bool {
     handle.with(|replica| replica.entries().last() >= floor)
 }
 
-/// Whether a leader that has heard no quorum for so long holds back its heartbeats. If it is still heard, they prevent elections.
+/// Whether a leader without a quorum suspends its heartbeats. In an asymmetric partition they would prevent elections.
 fn is_muted(silence: Duration) -> bool {
     silence
         .checked_sub(LEADER_LEASE)
@@ -65,7 +66,7 @@ fn is_muted(silence: Duration) -> bool {
 }
 
 impl Leadership {
-    /// Hands proposals to the library, and watches for refusals.
+    /// Submits proposals to openraft, and detects refusals.
     pub async fn propose(self: Arc<Self>, mut proposals: mpsc::UnboundedReceiver<Payload>) {
         let (sender, mut outcomes) = mpsc::unbounded_channel();
         let send = async {
@@ -119,12 +120,12 @@ impl Leadership {
         }
         self.has_barrier.store(false, Ordering::Release);
         if term.is_some() {
-            // Another entry may have come behind it, or another leader.
+            // Another entry or another leader may have followed the barrier.
             self.interrupted.notify_one();
         }
     }
 
-    /// Follows the state of the library, until that fails.
+    /// Tracks openraft's state until the group terminates.
     pub async fn watch(self: Arc<Self>) {
         let mut server = self.raft.server_metrics();
         let data = self.raft.data_metrics();
@@ -147,7 +148,7 @@ impl Leadership {
             }
             elected = is_leader.then(|| elected.unwrap_or_else(Instant::now));
             let is_new = elected.is_some_and(|elected| elected.elapsed() < CHECK_INTERVAL);
-            // The library tells when a message was sent. A slow quorum counts from when it answers.
+            // openraft reports the send time. A slow quorum counts from the arrival of its acknowledgement instead.
             let latest = data.borrow_watched().last_quorum_acked;
             let is_acked = latest.is_some() && latest != acknowledged;
             acknowledged = latest;
@@ -179,7 +180,7 @@ impl Leadership {
         server.membership_config.voter_ids().eq([server.id])
     }
 
-    /// Tells the store whether to admit writes, and whether to let writers wait.
+    /// Sets whether the store admits writes, and whether writers may wait.
     pub fn update(&self, has_quorum: bool) {
         let (state, leader) = {
             let server = self.raft.server_metrics();
@@ -204,10 +205,10 @@ impl Leadership {
         }
     }
 
-    /// Lets no writer wait for this group any more.
+    /// Terminates the group, and releases all waiting writers.
     pub fn end(&self) {
         self.is_terminated.store(true, Ordering::Release);
-        self.activity.touch(); // Messages that wait for it end.
+        self.activity.touch(); // Ends the back-off of failed RPCs.
         let replica = self.handle.get();
         replica.expect_lead(false);
         replica.abandon();

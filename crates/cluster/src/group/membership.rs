@@ -1,4 +1,5 @@
-//! Changing the members and the leader of a group, one step at a time. Any leader can take the next step after a crash.
+//! The reconfiguration of a Raft group: stepwise changes of members, voters and leader. Any leader can resume them
+//! after a crash.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -13,12 +14,12 @@ use super::Group;
 use crate::member::MemberList;
 use crate::{NodeId, raft};
 
-/// How many entries a node may lack when it gets a vote or the lead, and for how long it may have been silent.
+/// The most entries that a node may lack when it becomes a voter or the leader.
 const LAG_MAX: u64 = 1_000;
 const ACK_AGE_MAX: Duration = Duration::from_millis(600);
 
 impl Group {
-    /// The nodes that writes would not have to wait for, if this one leads.
+    /// The responsive nodes that have caught up. Only the leader knows them.
     pub fn ready(&self) -> BTreeSet<NodeId> {
         let (silent, applied) = (self.ack_ages(), self.progress().0.index.as_u64());
         let ready = self.replicated().into_iter().filter(|(node, matched)| {
@@ -36,14 +37,14 @@ impl Group {
         self.raft.voter_ids().collect()
     }
 
-    /// Whether the group has agreed on this member.
+    /// Whether the committed configuration includes `node`.
     pub fn is_member(&self, node: NodeId) -> bool {
         let metrics = self.raft.server_metrics();
         let stored = &metrics.borrow_watched().committed_membership_config;
         stored.membership().get_node(&node).is_some()
     }
 
-    /// The members that the group has agreed on, and the entry that says so.
+    /// The committed members, and the id of their entry.
     pub fn committed_members(&self) -> (EntryId, MemberList) {
         let metrics = self.raft.server_metrics();
         let stored = &metrics.borrow_watched().committed_membership_config;
@@ -64,7 +65,7 @@ impl Group {
             .iter()
             .any(|(node, member)| nodes.get(node) != Some(member))
         {
-            // A certificate stays with its node, so a new address leads to no other one.
+            // This is safe because certificates are pinned: a new address cannot lead to another node.
             ChangeMembers::SetNodes(members.clone())
         } else if *voters != present {
             let ready = self.ready();
@@ -121,7 +122,7 @@ impl Group {
         stored.membership().get_joint_config().clone()
     }
 
-    /// Takes the next step towards another leader: that becomes a member, then a voter, and takes over.
+    /// Takes the next step of a switchover: `next` becomes a member, a voter, and then the leader.
     #[boxed]
     pub async fn step_down_for(&self, next: NodeId, others: &MemberList) -> io::Result<()> {
         let (mut members, mut voters) = self.members();
@@ -133,7 +134,7 @@ impl Group {
         Ok(())
     }
 
-    /// Has another voter take the lead.
+    /// Transfers the leadership to another voter.
     #[boxed]
     pub async fn transfer_leadership(&self, to: NodeId) -> io::Result<()> {
         self.touch();
@@ -141,11 +142,11 @@ impl Group {
         handed.map_err(io::Error::other)
     }
 
-    /// Begins an election without waiting for a timeout, where the group has no leader.
+    /// Starts an election without waiting for the election timeout.
     #[boxed]
     pub async fn campaign(&self) {
         if super::may_campaign(&self.handle, self.lead.floor) {
-            let _ = self.raft.trigger().elect(true).await; // One that has failed is started again.
+            let _ = self.raft.trigger().elect(true).await; // A failed group is restarted.
         }
     }
 }

@@ -1,4 +1,4 @@
-//! One replicated database on this node.
+//! A Raft group: the openraft instance of one replicated database on this node.
 
 mod leadership;
 mod membership;
@@ -30,18 +30,18 @@ use crate::raft::{
     SnapshotTransfer, StateMachine, Throttle,
 };
 
-/// A group that this node is in.
+/// This node's member of a Raft group.
 pub(crate) struct Group {
     raft: Raft,
     handle: ReplicaHandle,
     lead: Arc<Leadership>,
     tasks: Mutex<JoinSet<()>>,
-    /// Ends the streams that are being answered.
+    /// Ends the streams that are being served.
     stopped: Notify,
     snapshots: Arc<SnapshotTransfer>,
 }
 
-/// What all groups of a node have in common.
+/// The resources that all groups of a node share.
 pub(crate) struct GroupContext<T = Mesh> {
     pub node: NodeId,
     pub store: Store,
@@ -64,8 +64,8 @@ impl<T> Clone for GroupContext<T> {
     }
 }
 
-/// The greater election timeout is also for how long a leader that was cut off may believe that it leads. Followers wait for that
-/// lease and then for their timeout, so an election begins 0.9 to 1.2 s after the last message of a leader.
+/// The maximum election timeout is also the leader's lease. Followers wait for the lease and then for their timeout, so
+/// an election starts 0.9 to 1.2 s after the leader's last message.
 fn config(may_campaign: bool) -> io::Result<Arc<Config>> {
     let config = Config {
         cluster_name: "bonsaidb".to_owned(),
@@ -73,19 +73,19 @@ fn config(may_campaign: bool) -> io::Result<Arc<Config>> {
         election_timeout_min: 300,
         election_timeout_max: 600,
         enable_elect: may_campaign,
-        // It is decided elsewhere which entries are given up.
+        // `retention` decides when to purge.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 0,
         replication_lag_threshold: u64::MAX,
         max_payload_entries: 1_024,
         enable_pre_vote: Some(true),
-        // `Leadership` does this. The library would take a leader that has slept for one that has lost its quorum.
+        // `Leadership` does this. openraft would mistake quiescence for the loss of the quorum.
         quorum_loss_probe_interval: None,
         enable_tick: false,
-        // It could answer from an old state after a restart.
+        // A restored leader could serve stale state after a restart.
         enable_leader_restore: Some(false),
         broadcast_submitted_on_append: Some(true),
-        // A node that is back soon has what it lacks soon.
+        // Short, so that a restarted node catches up quickly.
         backoff: "50ms 100ms ...200ms".to_owned(),
         ..Config::default()
     };
@@ -93,10 +93,10 @@ fn config(may_campaign: bool) -> io::Result<Arc<Config>> {
 }
 
 impl Group {
-    /// Begins to replicate a database, which the store has as a replicated one.
-    /// `floor` is an entry that every leader has: this node neither campaigns nor votes for another one without it.
+    /// Starts the group of a replicated database. `floor` is an entry that every leader must have: this node neither
+    /// campaigns without it nor votes for a candidate that lacks it.
     ///
-    /// Fails as long as the disk has no room for what an earlier run of the group has left.
+    /// Fails while the disk has no room for the unwritten entries of an earlier run.
     #[boxed]
     pub async fn start(
         context: &GroupContext<impl Transport>,
@@ -140,7 +140,7 @@ impl Group {
         let config = config(may_campaign(&handle, floor))?;
         let raft = Raft::new(context.node, config, network, log, machine).await;
         let raft = raft.map_err(io::Error::other)?;
-        // The metrics are empty until the library has handled a first message.
+        // The metrics are empty until openraft has handled a first message.
         raft.with_raft_state(|_| ())
             .await
             .map_err(io::Error::other)?;
@@ -171,7 +171,7 @@ impl Group {
         })
     }
 
-    /// Answers another node, until the stream ends or the group stops.
+    /// Serves a peer's stream until it ends or the group stops.
     pub async fn serve(&self, kind: StreamKind, stream: impl MessageStream) -> io::Result<()> {
         let stopped = self.stopped.notified();
         if self.is_terminated() {
@@ -200,13 +200,13 @@ impl Group {
         }
     }
 
-    /// The bytes that are done and their estimated total, while this node receives a copy. The total is the size of the sender's file, so
-    /// most copies end before they reach it.
+    /// The received and the estimated total bytes of an incoming snapshot. The estimate is the sender's file size, and
+    /// usually too high.
     pub fn received(&self) -> Option<(u64, u64)> {
         self.snapshots.received()
     }
 
-    /// Whether writes are taken here.
+    /// Whether this node admits writes.
     pub fn is_leading(&self) -> bool {
         self.handle.with(Replica::is_leading)
     }
@@ -216,7 +216,7 @@ impl Group {
         self.lead.is_terminated.load(Ordering::Acquire)
     }
 
-    /// Why the library has given up, if it has.
+    /// The fatal error of openraft, if any.
     pub fn failure(&self) -> Option<String> {
         match &self.raft.metrics().borrow_watched().running_state {
             Ok(()) | Err(Fatal::Stopped) => None,
@@ -235,7 +235,7 @@ impl Group {
         Ok(applied.index.as_u64())
     }
 
-    /// How far each node has the entries, if this one leads.
+    /// The match index of each node. Only the leader knows them.
     pub fn replicated(&self) -> BTreeMap<NodeId, u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -245,7 +245,7 @@ impl Group {
             .collect()
     }
 
-    /// For how long nothing was heard of each node, if this one leads.
+    /// The age of each follower's last acknowledgement. Only the leader knows them.
     pub fn ack_ages(&self) -> BTreeMap<NodeId, Duration> {
         let metrics = self.raft.data_metrics();
         let metrics = metrics.borrow_watched();
@@ -261,7 +261,7 @@ impl Group {
             .collect()
     }
 
-    /// Who is in the group, and who votes.
+    /// The effective members and voters, which may be uncommitted.
     pub fn members(&self) -> GroupMembers {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
@@ -270,12 +270,12 @@ impl Group {
         (nodes.collect(), members.voter_ids().collect())
     }
 
-    /// Takes no more writes, and releases those that wait. For a node that is dropped without being stopped.
+    /// Stops admitting writes, and releases waiting writers. For a node that is dropped without a shutdown.
     pub fn abandon(&self) {
         self.lead.end();
     }
 
-    /// Takes part no more. What is on its way is decided by the others.
+    /// Shuts the group down. The other nodes decide the entries in flight.
     pub async fn stop(&self) {
         let mut tasks = self.tasks.lock().await;
         if tasks.is_empty() {

@@ -1,7 +1,7 @@
-//! An idle group sleeps. Its leader stays the leader, and a dead one is replaced when somebody needs it.
+//! Quiescence: an idle group stops its timers. The leader stays in office, and a dead one is replaced on demand.
 //!
-//! No message says so. Whatever keeps a follower awake reaches the leader as well, and the leader stays awake for longer. So no
-//! follower misses the heartbeats of a leader that is well.
+//! Nodes quiesce independently. All activity of a follower also reaches the leader, which has the longer idle timeout.
+//! So no follower misses the heartbeats of a healthy leader.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -22,19 +22,20 @@ impl Group {
         self.lead.activity.is_quiesced()
     }
 
-    /// Keeps the group awake, and has a leader that has slept hear its followers.
+    /// Keeps the group awake, and renews the lease of a leader that was quiesced.
     pub async fn wake(&self) {
         self.lead.wake().await;
     }
 
-    /// Keeps the group awake. Returns whether it was asleep.
+    /// Keeps the group awake. Returns whether it was quiesced.
     pub fn touch(&self) -> bool {
         self.lead.activity.touch()
     }
 }
 
 impl Leadership {
-    /// Keeps the group awake. After a sleep it takes one round trip: the library refuses writes until a quorum has answered.
+    /// Keeps the group awake. After quiescence this takes a round trip: openraft refuses writes until a quorum has
+    /// responded.
     pub async fn wake(&self) {
         self.activity.touch();
         if self.was_quiesced.load(Ordering::Acquire) {
@@ -70,7 +71,8 @@ impl Leadership {
         is_asleep
     }
 
-    /// Stops the timers until the group is used, or changes. Returns when a follower starts them again: its leader gets time to wake.
+    /// Stops the timers until the group is used or changes. Returns the time at which a follower restarts them, which
+    /// lets its leader wake first.
     pub async fn sleep(&self) -> Instant {
         self.raft.runtime_config().tick(false);
         self.activity.set_muted(false);

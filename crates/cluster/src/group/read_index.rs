@@ -1,4 +1,4 @@
-//! How far a node has to be for a linearizable read.
+//! The read index and the applied index of a group, for linearizable reads.
 
 use std::io;
 
@@ -11,7 +11,8 @@ use super::Group;
 use crate::raft::entry_id;
 
 impl Group {
-    /// Has a quorum confirm that this node leads. Returns an index that every acknowledged write is at or before. No clock is trusted.
+    /// Confirms the leadership with a quorum, and returns an index that covers every acknowledged write. It relies on
+    /// no clock.
     #[boxed]
     pub async fn read_index(&self) -> io::Result<u64> {
         self.touch();
@@ -20,7 +21,7 @@ impl Group {
         self.applied().map_err(io::Error::other)
     }
 
-    /// Has followers hear of commits at once for a while: one of them has a reader.
+    /// Suspends the batching of commit notifications, since a follower has a reader.
     pub fn expedite(&self) {
         self.lead.pacing.expedite();
     }
@@ -37,7 +38,7 @@ impl Group {
         Ok(())
     }
 
-    /// The last entry that is applied, and the last one of the log, as of a moment ago. The file is not opened for it.
+    /// The last applied and the last logged entry, from slightly stale metrics. It does not open the file.
     pub fn progress(&self) -> (EntryId, EntryId) {
         let metrics = self.raft.data_metrics();
         let metrics = metrics.borrow_watched();

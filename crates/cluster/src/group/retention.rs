@@ -1,7 +1,9 @@
-//! Which entries a node keeps in memory for followers. A follower that lacks earlier ones gets a copy.
+//! Raft log retention: the entries that stay in memory for followers. A follower that lacks purged entries gets a
+//! snapshot.
 //!
-//! The log on disk does not wait for followers; see [`Replica::trim_log`](bonsaidb_store::Replica::trim_log). What it has released stays in
-//! memory only for followers that answer. So idle groups and dead followers take no more memory together than the log is long.
+//! The WAL does not wait for followers; see [`Replica::trim_log`](bonsaidb_store::Replica::trim_log). Entries that it
+//! has released stay in memory only for responsive followers. So the length of the WAL bounds the memory of idle groups
+//! and dead followers.
 
 use std::io;
 use std::time::Duration;
@@ -11,19 +13,18 @@ use openraft::async_runtime::WatchReceiver;
 use super::Group;
 use crate::raft::{blocking, entry_id};
 
-/// For how long the library may take to note what is applied. It purges no further.
+/// The wait for openraft to register a snapshot. It purges only up to its last one.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// How many bytes of entries a group keeps at most.
+/// The limits on the retained entries of a group.
 #[derive(Clone, Copy)]
 pub(crate) struct Retention {
-    /// Those that no follower is known to lack.
+    /// For entries that no follower is known to lack.
     pub spare_bytes: usize,
-    /// For a silent follower.
     pub unresponsive_bytes: usize,
-    /// For a follower that answers. It needs all that is written while it receives a copy, or it would need the next copy.
+    /// A follower needs all entries that are written during its snapshot transfer, or it would need another snapshot.
     pub responsive_bytes: usize,
-    /// After this time without an answer, a follower is silent.
+    /// A follower is unresponsive after this time without an acknowledgement.
     pub silence: Duration,
 }
 
@@ -35,7 +36,7 @@ const RETENTION: Retention = Retention {
 };
 
 impl Group {
-    /// Frees memory and segments of the log. Call it about once a second, on every node, also for an idle group.
+    /// Frees memory and WAL segments. Call it about once a second on every node, also for an idle group.
     pub async fn purge_log(&self) -> io::Result<()> {
         self.retain(RETENTION).await
     }
@@ -45,7 +46,7 @@ impl Group {
         let replica = self.handle.get();
         let purged_in_store = replica.entries().purged().index.as_u64();
         let purged = self.raft.data_metrics().borrow_watched().purged;
-        // The file may not have had them when the library purged them.
+        // They may not have been checkpointed when openraft purged them.
         let purged = entry_id(purged.as_ref()).index;
         blocking(move || {
             replica.purge(purged);

@@ -1,7 +1,7 @@
-//! Has the messages of many groups share a packet.
+//! Packet coalescing: a runtime for quinn that lets the messages of many groups share a packet.
 //!
-//! Tokio runs a task that was just woken next. So a connection would send each message as soon as a group has written it, in a packet of its
-//! own. Here the tasks of QUIC first let all others run that are ready. That takes no timer, and delays nothing on an idle node.
+//! Tokio runs a newly woken task next, so a connection would send each message in its own packet. Here quinn's tasks
+//! first yield to all other ready tasks. That needs no timer, and adds no delay on an idle node.
 
 use std::future::poll_fn;
 use std::io;

@@ -1,7 +1,7 @@
-//! Connections between nodes: QUIC, with certificates on both sides.
+//! The mesh: QUIC connections between nodes, with mutual TLS.
 //!
-//! There is one connection to each node, and in it a stream for everything that may have to wait: what one group sends does not hold up another,
-//! nor a copy the heartbeats.
+//! A node opens one connection to each peer. Raft groups, snapshots and RPC lanes have separate streams in it, which
+//! avoids head-of-line blocking.
 
 mod coalescing;
 mod rpc;
@@ -32,30 +32,28 @@ pub(crate) use self::tls::Identity;
 use crate::epoch::EpochId;
 use crate::{Member, NodeId, lock};
 
-/// For how long a node may take to answer a new connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// For how long a node may be connected that was not a member when it came.
+/// The time that a non-member may stay connected.
 const NON_MEMBER_TIMEOUT: Duration = Duration::from_secs(60);
-/// How many of those may be connected. Each has one stream, which buffers up to 1.25 MB.
+/// Each non-member has one stream, which buffers up to 1.25 MB.
 const NON_MEMBERS_MAX: usize = 64;
-/// How many handshakes may be under way. When one more comes, the oldest ends.
+/// The most concurrent handshakes. A further one aborts the oldest.
 const HANDSHAKES_MAX: usize = 256;
-/// How soon one that has become a member gets its streams.
 const MEMBERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// How many streams a member may open.
+/// The most concurrent streams of a member.
 const STREAMS_MAX: VarInt = VarInt::from_u32(10_000);
-/// For how long others may take to hear that this node stops.
+/// The wait for peers to receive the close frames at shutdown.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
-/// What closed connections say: that this one wants nothing of the other, or that the other was removed from the cluster.
+/// QUIC close codes.
 const NOT_A_MEMBER: VarInt = VarInt::from_u32(1);
 const REMOVED: VarInt = VarInt::from_u32(2);
 
-/// What a stream is for. It is the first message of each.
+/// The content of a stream, declared in its header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum StreamKind {
-    /// Messages of this Raft group.
+    /// Raft RPCs for the group on this channel.
     Raft(u64),
-    /// A copy of the database of this group.
+    /// A snapshot for the group on this channel.
     Snapshot(u64),
     /// Multiplexed requests.
     Rpc(Lane),
@@ -76,12 +74,11 @@ type ClientSlot = Slot<(EpochId, Arc<Client>)>;
 #[derive(Debug)]
 pub(crate) struct Mesh {
     endpoint: Endpoint,
-    /// Each stream says it first.
+    /// Sent in the header of each stream.
     epoch: Mutex<EpochId>,
     members: Mutex<BTreeMap<NodeId, Member>>,
-    /// The certificates of nodes that were members once.
+    /// The certificates of former members.
     removed: Mutex<BTreeSet<[u8; 32]>>,
-    /// Whether another node has said that this one was removed.
     is_removed: Arc<AtomicBool>,
     non_members: Mutex<VecDeque<Connection>>,
     connections: Mutex<HashMap<NodeId, Slot<Connection>>>,
@@ -89,7 +86,7 @@ pub(crate) struct Mesh {
 }
 
 impl Mesh {
-    /// Listens to other nodes.
+    /// Binds the endpoint.
     pub fn listen(identity: &Identity, address: SocketAddr) -> io::Result<Self> {
         let (server, client) = identity.configurations()?;
         let (socket, runtime) = (UdpSocket::bind(address)?, Arc::new(Coalescing));
@@ -107,7 +104,7 @@ impl Mesh {
         })
     }
 
-    /// Says who is in the cluster. Others are not listened to.
+    /// Sets the nodes that are admitted, and disconnects from those that have changed.
     pub fn set_members(&self, members: BTreeMap<NodeId, Member>) {
         let known = std::mem::replace(&mut *lock(&self.members), members);
         for (node, member) in known {
@@ -117,7 +114,7 @@ impl Mesh {
         }
     }
 
-    /// Ends the connection to a node. The next stream makes another one.
+    /// Closes the connection to a node. The next use reconnects.
     pub fn disconnect(&self, node: NodeId) {
         lock(&self.clients).retain(|(peer, _), _| *peer != node);
         if let Some(slot) = lock(&self.connections).remove(&node)
@@ -128,17 +125,17 @@ impl Mesh {
         }
     }
 
-    /// Refuses new streams of other epochs.
+    /// Refuses new streams and requests of other epochs.
     pub fn set_epoch(&self, epoch: EpochId) {
         *lock(&self.epoch) = epoch;
     }
 
-    /// Says who was a member once, and is told so.
+    /// Sets the former members, whose connections are closed with [`REMOVED`].
     pub fn set_removed(&self, removed: BTreeSet<[u8; 32]>) {
         *lock(&self.removed) = removed;
     }
 
-    /// Whether another node has said that this one was removed.
+    /// Whether a peer has reported that this node was removed.
     pub fn is_removed(&self) -> bool {
         self.is_removed.load(Ordering::Acquire)
     }
@@ -236,7 +233,7 @@ impl Mesh {
         Ok(connection)
     }
 
-    /// Hands streams of other nodes to `take`, with the certificate of the node, until the endpoint is [closed](Self::close).
+    /// Passes admitted streams to `take`, until the endpoint is [closed](Self::close).
     pub async fn serve(
         self: Arc<Self>,
         take: impl Fn(Caller, StreamKind, Stream) + Send + Sync + 'static,
@@ -310,7 +307,7 @@ impl Mesh {
         }
     }
 
-    /// Gives a stranger a place. If all are taken, the oldest connection of the address that has the most is closed.
+    /// Registers a non-member. At the limit, it evicts the oldest connection of the address that has the most.
     fn add_non_member(&self, connection: Connection) {
         let mut non_members = lock(&self.non_members);
         if non_members.len() >= NON_MEMBERS_MAX {
@@ -335,7 +332,7 @@ impl Mesh {
         non_members.push_back(connection);
     }
 
-    /// Gives a stranger time to become a member: it may have an invitation.
+    /// Closes the connection unless the peer becomes a member in time.
     async fn watch_non_member(self: Arc<Self>, connection: Connection, certificate: [u8; 32]) {
         let admitted = async {
             while !self.is_member(certificate) {
@@ -354,10 +351,10 @@ impl Mesh {
         self.endpoint.close(VarInt::from_u32(0), b"the node stops");
     }
 
-    /// Waits until others know of that, and gives up the port.
+    /// Waits until the peers are notified, and releases the port.
     pub async fn wait_closed(&self) {
         let _ = timeout(CLOSE_TIMEOUT, self.endpoint.wait_idle()).await;
-        // The endpoint itself ends with the last of its users, in the background. It keeps the last socket beside the present one.
+        // The endpoint is dropped later, with its last user. It retains its previous socket, so this rebinds twice.
         for _ in 0..2 {
             if let Ok(other) = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)) {
                 let _ = self.endpoint.rebind(other);

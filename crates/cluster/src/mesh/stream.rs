@@ -1,16 +1,15 @@
-//! Messages, each behind its length.
+//! Length-prefixed messages on a QUIC stream, for Raft RPCs and snapshots.
 
 use std::io;
 
 use quinn::{ReadExactError, RecvStream, SendStream};
 
-/// How much room a message gets before any of it is there.
+/// The initial allocation for a message. It doubles as bytes arrive.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// How long a message of a stranger may be.
 const HEADER_BYTES_MAX: usize = 4 << 10;
 
-/// Messages to and from another node, in order.
+/// An ordered, bidirectional message stream.
 #[derive(Debug)]
 pub(crate) struct Stream {
     pub(super) send: SendStream,
@@ -20,7 +19,7 @@ pub(crate) struct Stream {
 impl Stream {
     pub async fn write(&mut self, message: &[u8]) -> io::Result<()> {
         let length = u32::try_from(message.len()).map_err(io::Error::other)?;
-        // In one piece, so that the length does not leave in a packet of its own.
+        // One write, so that the prefix does not get its own packet.
         let framed = [&length.to_le_bytes(), message].concat();
         self.send.write_chunk(framed.into()).await?;
         Ok(())
@@ -36,7 +35,7 @@ impl Stream {
         tokio::io::join(self.receive, self.send)
     }
 
-    /// Returns the next message from a node that may not be a member.
+    /// Reads a message of limited size, since the peer is not admitted yet.
     pub(super) async fn read_header(&mut self) -> io::Result<Option<Vec<u8>>> {
         self.read_up_to(HEADER_BYTES_MAX).await
     }

@@ -1,5 +1,5 @@
-//! Node identities. Each node has a certificate that it signed itself, and the members of a cluster know the hashes of all: there is no authority that
-//! could be robbed, and nothing that expires.
+//! Node identities and mutual TLS. Certificates are self-signed and pinned by their fingerprints, so there is no
+//! authority to compromise and nothing expires.
 
 use std::io;
 use std::sync::Arc;
@@ -16,10 +16,9 @@ use rustls::{DigitallySignedStruct, DistinguishedName, SignatureScheme};
 use crate::NodeId;
 use crate::sha256::hash;
 
-/// The name in all certificates. Nodes are told apart by their hashes.
+/// The subject name of all certificates.
 pub(super) const NAME: &str = "bonsaidb-node";
 const PROTOCOL: &[u8] = b"bonsaidb-cluster/5";
-/// After this time without a sound, a connection has ended.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The certificate of a node, with its key.
@@ -30,7 +29,6 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Makes a new one.
     pub fn generate() -> io::Result<Self> {
         let made = rcgen::generate_simple_self_signed([NAME.to_owned()]);
         let made = made.map_err(io::Error::other)?;
@@ -53,7 +51,7 @@ impl Identity {
         }
     }
 
-    /// What others know the node by.
+    /// The fingerprint of the certificate.
     pub fn certificate(&self) -> [u8; 32] {
         hash(&self.certificate)
     }
@@ -65,7 +63,7 @@ impl Identity {
         NodeId::from_be_bytes(id)
     }
 
-    /// How to listen to other nodes, and to connect to them.
+    /// The QUIC configurations for accepting and for connecting.
     pub(super) fn configurations(&self) -> io::Result<(quinn::ServerConfig, quinn::ClientConfig)> {
         let provider = Arc::new(aws_lc_rs::default_provider());
         let verifier = Arc::new(AnyCertificate(Arc::clone(&provider)));
@@ -96,9 +94,9 @@ impl Identity {
             .max_concurrent_bidi_streams(VarInt::from_u32(1))
             .max_concurrent_uni_streams(VarInt::from_u32(0))
             .datagram_receive_buffer_size(None)
-            // Each copy can fill 1.25 MB of it on a slow link. When it is full, streams of any priority wait.
+            // Each snapshot can fill 1.25 MB of it on a slow link. A full window blocks streams of any priority.
             .send_window(64 << 20)
-            // A node that is back is found soon.
+            // Retransmits handshakes early, to reconnect quickly.
             .initial_rtt(Duration::from_millis(20))
             .max_idle_timeout(IdleTimeout::try_from(IDLE_TIMEOUT).ok())
             .keep_alive_interval(Some(IDLE_TIMEOUT / 4));
@@ -109,21 +107,21 @@ impl Identity {
     }
 }
 
-/// The hash of the certificate that the other side has shown.
+/// The fingerprint of the peer's certificate.
 pub(super) fn certificate_of(connection: &quinn::Connection) -> Option<[u8; 32]> {
     let shown = connection.peer_identity()?;
     let chain = shown.downcast::<Vec<CertificateDer<'static>>>().ok()?;
     Some(hash(chain.first()?))
 }
 
-/// Sees to it that the other side has the key of the certificate that it shows. Whose it is, is looked at before anything is said.
+/// Verifies only that the peer has the key of its certificate. The mesh checks the fingerprint before it uses the
+/// connection.
 #[derive(Debug)]
 struct AnyCertificate(Arc<CryptoProvider>);
 
-/// What both sides verify alike.
+/// The methods that both verifier traits have.
 macro_rules! signatures {
     () => {
-        /// TLS 1.2 is not spoken.
         fn verify_tls12_signature(
             &self,
             _: &[u8],

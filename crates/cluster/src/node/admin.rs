@@ -11,7 +11,8 @@ use crate::tasks::Offload;
 use crate::{Error, Labels, Mode, NodeId, PlacementPolicy, Plan, SelectNodes, Settings, Status};
 
 impl Node {
-    /// Has another node lead the cluster and all databases that it has, without losing a write.
+    /// Performs a switchover: `node` becomes the leader of the cluster and of all databases that it has. No write is
+    /// lost.
     ///
     /// # Errors
     ///
@@ -22,7 +23,7 @@ impl Node {
             .await
     }
 
-    /// Removes a node for good, and waits until that is done. Its replicas move to other nodes first.
+    /// Removes a node permanently, and waits for completion. Its replicas move to other nodes first.
     ///
     /// # Errors
     ///
@@ -33,7 +34,7 @@ impl Node {
         self.wait_converged().await
     }
 
-    /// The same without waiting.
+    /// Starts to [remove](Self::remove) a node, without waiting.
     ///
     /// # Errors
     ///
@@ -48,7 +49,7 @@ impl Node {
             .await
     }
 
-    /// Has a node stay that is [being removed](Self::begin_removal). What has moved already does not come back.
+    /// Cancels the [removal](Self::begin_removal) of a node. Replicas that have moved do not return.
     ///
     /// # Errors
     ///
@@ -69,7 +70,8 @@ impl Node {
             .await
     }
 
-    /// Changes the mode of all databases that have none [of their own](crate::PlacementPolicy::mode), while writes go on. Until this is called, a cluster has a quorum from its third node on.
+    /// Changes the mode of all databases without [their own](crate::PlacementPolicy::mode), while writes continue. By
+    /// default, a cluster forms a quorum when its third node joins.
     ///
     /// # Errors
     ///
@@ -80,7 +82,8 @@ impl Node {
             .await
     }
 
-    /// Returns what there is to know before [`force_failover`](Self::force_failover): how far each node is, or was when it was last heard.
+    /// Checks that a [forced failover](Self::force_failover) is possible, and returns the last known position of each
+    /// node.
     ///
     /// # Errors
     ///
@@ -91,22 +94,26 @@ impl Node {
             .await
     }
 
-    /// Has this node lead with what it has, since the leader or the quorum is gone. Acknowledged writes that it lacks are lost to the cluster.
-    /// A node that has some sets them aside in its folder `_lost` when it is back, and becomes a replica.
+    /// Makes this node the leader after the loss of the leader or the quorum. The cluster loses the acknowledged writes
+    /// that this node lacks. A node that returns with such writes quarantines them in its folder `_lost`, and becomes a
+    /// replica.
     ///
-    /// A database with nodes or a leader of its own is left alone while it has a quorum. Otherwise it goes on from its
-    /// [newest replica](Status::newest_of). If the cluster has a leader, that is all that happens.
+    /// A database with its own nodes or leader is unaffected while it has a quorum. Otherwise it continues from its
+    /// [newest replica](Status::newest_of). If the cluster has a leader, only such databases fail over.
     ///
     /// # Errors
     ///
-    /// [`Error::LeaderReachable`], [`Error::Refused`] if this node has no copy yet, and those of writing.
+    /// [`Error::LeaderReachable`], [`Error::Refused`] if this node has no data yet, and storage errors.
     #[boxed]
     pub async fn force_failover(&self) -> Result<(), Error> {
         self.run(|services| async move { services.failover.force_failover().await })
             .await
     }
 
-    /// Says where a database is to be, with each of its shards; or one shard.
+    /// Sets the placement policy of a database with all its shards, or of one shard.
+    ///
+    /// Like all placement changes, it returns once the decision is durable. The moves follow, and survive crashes;
+    /// [`wait_converged`](Self::wait_converged) waits for them.
     ///
     /// # Errors
     ///
@@ -127,7 +134,7 @@ impl Node {
         self.decide(Decision::Labels(node, labels)).await
     }
 
-    /// Replaces the settings of the cluster, which [`Status::settings`] has.
+    /// Replaces the [settings](Status::settings) of the cluster.
     ///
     /// # Errors
     ///
@@ -169,7 +176,7 @@ impl Node {
         self.decide(Decision::Apply(plan)).await
     }
 
-    /// Has `selector` choose the nodes of databases that are created through this node, until it stops.
+    /// Sets the selector for databases that are created through this node. It is not persisted.
     pub fn set_selector(&self, selector: Arc<dyn SelectNodes>) {
         self.services.placer.set_selector(selector);
     }

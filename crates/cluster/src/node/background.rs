@@ -1,4 +1,4 @@
-//! What a node does all the time. Each chore has a task, so that one that waits holds up no other.
+//! The background tasks of a node. They run independently, so that a stalled one blocks no other.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, lock};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
-/// About how many sleeping groups a chore looks at each time.
+/// The approximate number of quiesced groups that a task visits in one round.
 const QUIESCED_PER_ROUND: usize = 64;
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -82,7 +82,7 @@ impl Services {
         });
     }
 
-    /// The groups that a chore with this pause sees to now: those that are awake, and the others in turns.
+    /// The groups for this round of a task with this pause: all that are awake, and a rotating share of the others.
     fn due(&self, pause: Duration) -> Vec<Arc<RunningGroup>> {
         let (mut groups, round) = (
             self.groups.running(),
@@ -96,7 +96,7 @@ impl Services {
     }
 
     fn tend(&self) -> Result<(), Error> {
-        // How far each group has applied goes to the disk with the next write, which may never come.
+        // Applied indexes are otherwise persisted with the next write, which may never come.
         let mut result = self
             .node
             .store()
@@ -113,7 +113,7 @@ impl Services {
         Ok(result?)
     }
 
-    /// Greets each member and sends it messages, for as long as it is one.
+    /// Runs a heartbeat task and a pub/sub sender for each current member.
     async fn run_peer_tasks(self: Arc<Self>) {
         let mut peers = BTreeMap::new();
         loop {
@@ -139,7 +139,7 @@ impl Services {
         }
     }
 
-    /// Logs each new leader, and then removes what the cluster has deleted while this node was away.
+    /// Logs each new leader, and then removes the databases that were deleted while this node was down.
     async fn watch_leader(self: Arc<Self>) {
         let mut last_leader = None;
         loop {

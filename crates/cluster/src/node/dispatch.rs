@@ -13,7 +13,7 @@ use crate::protocol::PeerRequest;
 use crate::registry::LEASE;
 
 impl Services {
-    /// Answers other nodes until this one stops.
+    /// Serves peers until this node stops.
     pub async fn serve(self: Arc<Self>) {
         let this = Arc::downgrade(&self);
         let serve = Arc::clone(&self.node.mesh).serve(move |caller, kind, stream| {

@@ -1,6 +1,7 @@
-//! A node: the databases of a storage, replicated.
+//! [`Node`]: the public handle of a cluster node.
 //!
-//! It has a runtime of its own. So a busy program does not delay heartbeats, and any thread may wait for another node.
+//! A node has its own Tokio runtime, so that a busy application does not delay heartbeats, and any thread may wait for
+//! a peer.
 
 mod admin;
 mod background;
@@ -24,19 +25,20 @@ use crate::node_file::NodeFile;
 use crate::tasks::POLL_INTERVAL;
 use crate::{Error, Invitation, Member, NodeId, Status, lock};
 
-/// A node of a cluster, which replicates all databases of a storage. Dropping it is a crash to the others; [`stop`](Self::stop) is not.
+/// A cluster node, which replicates the databases of a storage. Dropping it looks like a crash to its peers;
+/// [`stop`](Self::stop) is the graceful shutdown.
 pub struct Node {
     services: Opaque<Arc<Services>>,
     runtime: Option<Runtime>,
 }
 
 impl Node {
-    /// Makes a cluster of a storage that is in use. Others reach this node at `address`, a host and a port; it listens at that port of every
-    /// address.
+    /// Creates a cluster of one node from a storage, which may be in use. The node advertises `address` (`host:port`),
+    /// and listens on that UDP port on all interfaces.
     ///
     /// # Errors
     ///
-    /// [`Error::IsMember`], [`Error::Io`] if the host is unknown or the port is taken, and those of writing.
+    /// [`Error::IsMember`], [`Error::Io`] if the host is unknown or the port is taken, and storage errors.
     #[boxed]
     pub async fn bootstrap(storage: &Storage, address: &str) -> Result<Self, Error> {
         let mut file = NodeFile::new(storage, address).await?;
@@ -56,17 +58,17 @@ impl Node {
         Ok(node)
     }
 
-    /// Invites a node, which [joins](Self::join) within an hour, while this one runs.
+    /// Creates an invitation to [join](Self::join). It expires after an hour, or when this node stops.
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] without random numbers.
+    /// [`Error::Io`] if the system provides no entropy.
     pub fn invite(&self) -> Result<Invitation, Error> {
         self.services.invitations.invite()
     }
 
-    /// Joins the cluster of the node at `address` with a new storage. Others reach this node at `own_address`. Returns when the users and the
-    /// list of databases are here; what is in the databases follows. After a crash from there on, [`open`](Self::open) goes on.
+    /// Joins the cluster of the node at `address` with a new storage, and advertises `own_address`. Returns once the
+    /// users and the catalog have arrived; the databases follow. After a later crash, [`open`](Self::open) resumes.
     ///
     /// # Errors
     ///
@@ -88,17 +90,17 @@ impl Node {
             .run(|services| services.join(host, invitation.secret))
             .await
         {
-            node.stop().await; // The port is free for the next attempt.
+            node.stop().await; // Frees the port for the next attempt.
             return Err(error);
         }
         Ok(node)
     }
 
-    /// Waits until this node has a copy of every database that it is to have.
+    /// Waits until this node serves every database that is assigned to it.
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`] if no leader is reached for long, [`Error::Refused`] if a database cannot be written.
+    /// [`Error::NoLeader`] after 30 seconds without a leader, and [`Error::Refused`] if a database cannot be written.
     #[boxed]
     pub async fn wait_for_data(&self) -> Result<(), Error> {
         let (services, mut heard) = (&self.services, Instant::now());
@@ -138,11 +140,11 @@ impl Node {
         }
     }
 
-    /// Goes on with a storage that is part of a cluster. Returns `None` if it is not. It does not wait for a leader.
+    /// Starts the node of a storage, without waiting for a leader. Returns `None` if the storage is in no cluster.
     ///
     /// # Errors
     ///
-    /// Those of reading, [`Error::Removed`], and [`Error::Io`] if the port is taken.
+    /// [`Error::Removed`], [`Error::Io`] if the port is taken or the node file is damaged, and storage errors.
     #[boxed]
     pub async fn open(storage: &Storage) -> Result<Option<Self>, Error> {
         let Some(mut file) = NodeFile::read(storage)? else {
@@ -156,7 +158,7 @@ impl Node {
         Ok(Some(node))
     }
 
-    /// Takes the port. Nothing is written yet.
+    /// Binds the port. Nothing is written yet.
     fn listen(storage: &Storage, file: NodeFile) -> Result<Self, Error> {
         let mut runtime = Builder::new_multi_thread();
         let runtime = runtime.thread_name("bonsaidb-node").enable_all().build()?;
@@ -172,7 +174,7 @@ impl Node {
         }
     }
 
-    /// Has the runtime of the node do something, to its end.
+    /// Runs `work` to completion on the node's runtime, even if the returned future is dropped.
     fn run<T: Send + 'static, F>(
         &self,
         work: impl FnOnce(Arc<Services>) -> F,
@@ -188,12 +190,12 @@ impl Node {
         Box::pin(async { task.await? })
     }
 
-    /// Where others reach this node.
+    /// The advertised address, as `host:port`.
     pub fn address(&self) -> String {
         self.services.node.file().state.address.clone()
     }
 
-    /// Changes the host of that address. The port stays.
+    /// Changes the host of the advertised address.
     ///
     /// # Errors
     ///
@@ -210,7 +212,7 @@ impl Node {
         self.services.node.id
     }
 
-    /// Whether this node leads, as far as it knows. For work that one node is to do, and that two may do for a moment.
+    /// Whether this node believes that it leads the cluster. Two nodes may briefly both do so.
     pub fn is_leading(&self) -> bool {
         self.services
             .groups
@@ -218,13 +220,13 @@ impl Node {
             .is_ok_and(|admin| admin.group.is_leading())
     }
 
-    /// The node that leads, if this one reaches it. Unlike a [`Status`], it costs the same with any number of databases.
+    /// The leader, if it is reachable. Unlike a [`Status`], this takes constant time.
     pub fn leader(&self) -> Option<NodeId> {
         let leader = self.services.groups.admin().ok()?.group.leader();
         leader.filter(|_| !self.services.leases.is_isolated())
     }
 
-    /// Whether every database is to be on every node.
+    /// Whether every database is placed on every node.
     pub fn has_full_replication(&self) -> bool {
         self.services
             .groups
@@ -240,7 +242,7 @@ impl Node {
         !self.services.groups.failed().is_empty()
     }
 
-    /// Asks all nodes how they are.
+    /// Polls all nodes, and returns the status of the cluster.
     ///
     /// # Errors
     ///
@@ -251,12 +253,12 @@ impl Node {
             .await
     }
 
-    /// Returns what the nodes have last said, which they do twice a second. It does not wait.
+    /// Returns the status as of the last heartbeats, which arrive twice a second. It does not wait.
     pub fn last_status(&self) -> Status {
         self.services.monitor.status()
     }
 
-    /// Waits until another node says that this one was removed.
+    /// Waits until a peer reports that this node was removed.
     #[boxed]
     pub async fn removed(&self) {
         while !self.services.node.mesh.is_removed() {
@@ -264,13 +266,13 @@ impl Node {
         }
     }
 
-    /// Hands over the lead if another voter can take it, and stops taking part. The storage stays open, and takes no writes.
+    /// Transfers leaderships where possible, and shuts the node down. The storage stays open, but refuses writes.
     #[boxed]
     pub async fn stop(&self) {
         let _ = self.run(Services::stop).await; // It cannot fail.
     }
 
-    /// Returns whether it has [stopped](Self::stop) taking part.
+    /// Whether the node has [stopped](Self::stop).
     pub fn is_stopped(&self) -> bool {
         self.services.node.is_stopped()
     }

@@ -30,7 +30,7 @@ use crate::router::Router;
 use crate::tasks::Offload;
 use crate::{Error, Member, group, lock};
 
-/// For how long the leader may take to reach a new node.
+/// The time that a new node waits to be contacted by the leader.
 pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Services {
@@ -119,13 +119,13 @@ impl Services {
             .set_cluster(Arc::downgrade(&self.router) as Weak<dyn Cluster>);
         self.files.offload(ReplicaFiles::finish_transition).await?;
         lock(&self.tasks).spawn(Arc::clone(&self).serve());
-        // Before any write is taken: there may have been a failover while this node was off.
+        // Before any write is admitted: a failover may have been forced while this node was down.
         self.gossip.broadcast_heartbeat().await;
         if self.node.mesh.is_removed() {
             return Err(Error::Removed);
         }
         self.failover.adopt_epoch(&mut guard).await?;
-        let _ = self.groups.start_groups(&mut guard).await; // A chore tries again.
+        let _ = self.groups.start_groups(&mut guard).await; // A background task retries.
         self.spawn_background_tasks();
         Ok(())
     }
@@ -139,7 +139,7 @@ impl Services {
         let _ = self
             .groups
             .offload(GroupRegistry::write_elsewhere_file)
-            .await; // Otherwise commands take a new database for a lost one.
+            .await; // Otherwise offline commands report a new database as lost.
         self.groups.stop_groups(&mut guard).await;
         self.node.mesh.close();
         self.node.mesh.wait_closed().await;
@@ -185,7 +185,7 @@ impl Services {
         })?
     }
 
-    /// Fails if the storage has something that would be replaced.
+    /// Fails if joining would replace users or databases.
     fn check_is_new(&self) -> Result<(), Error> {
         let users = User::all(&self.node.storage.admin())
             .count()

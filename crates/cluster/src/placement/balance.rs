@@ -1,7 +1,7 @@
-//! Evens out the bytes and the leaders of nodes.
+//! The balancer, which evens out bytes and leaderships among nodes.
 //!
-//! Each move of a replica lowers the number of replicas that fail together, or keeps it and lowers the sum of the squares of the loads.
-//! So planning ends, and a second plan is empty.
+//! Each move reduces the replicas that share a failure domain, or keeps their number and reduces the sum of squared
+//! loads. So planning terminates, and a second plan is empty.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,18 +10,18 @@ use serde::{Deserialize, Serialize};
 use super::{Goal, Health, Nodes, Planner};
 use crate::NodeId;
 
-/// Two nodes are even when they differ by less than one part in so many.
+/// Two loads are even if they differ by less than `1 / TOLERANCE`.
 const TOLERANCE: u64 = 10;
 
-/// What balancing does.
+/// A balancing plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Plan {
     /// The databases that get other nodes or another leader.
     pub moves: Vec<Move>,
-    /// What each node has before.
+    /// The load of each node before the moves.
     pub before: BTreeMap<NodeId, Load>,
-    /// And afterwards.
+    /// The load of each node after them.
     pub after: BTreeMap<NodeId, Load>,
 }
 
@@ -31,23 +31,23 @@ pub struct Plan {
 pub struct Move {
     /// The name of the database.
     pub database: String,
-    /// The size of one replica.
+    /// The size of one replica, in bytes.
     pub bytes: u64,
-    /// Where it is.
+    /// The current placement.
     pub from: Goal,
-    /// Where it goes.
+    /// The target placement.
     pub to: Goal,
 }
 
-/// What a node has, without `_admin`.
+/// The load of a node, without `_admin`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Load {
     /// The size of its replicas. In a plan, each counts a mebibyte at least.
     pub bytes: u64,
-    /// How many there are.
+    /// The number of its replicas.
     pub replicas: u64,
-    /// How many of them it leads.
+    /// The number of groups that it leads.
     pub leaders: u64,
 }
 
@@ -89,7 +89,7 @@ impl Planner {
         }
     }
 
-    /// Takes back all changes but one for each node that gets a replica.
+    /// Reverts changes so that each node receives at most one replica.
     pub fn keep_first_round(&mut self) {
         let mut busy = Nodes::new();
         for (id, former) in self.former.clone() {
@@ -110,7 +110,7 @@ impl Planner {
         self.health.get(&node) == Some(&Health::Up)
     }
 
-    /// The nodes whose replica of a database could be on another one.
+    /// The nodes with a movable replica of a database.
     fn nodes_of(&self, id: u64) -> Nodes {
         self.placement(id).nodes.clone().unwrap_or_default()
     }
@@ -123,7 +123,7 @@ impl Planner {
             .collect()
     }
 
-    /// The first of these nodes that can take a replica, with `fewer` neighbours less than it has now.
+    /// The first of `nodes` that can take the replica, and reduces its neighbours in the failure domain by `fewer`.
     fn target<'a>(
         &self,
         id: u64,
@@ -159,7 +159,7 @@ impl Planner {
         ranking.extend([from, to].map(|node| (self.loads[&node].bytes, node)));
     }
 
-    /// Separates replicas that fail together. Returns whether any has moved, as the next two do.
+    /// Separates replicas in one failure domain. Like the next two methods, it returns whether anything moved.
     fn spread(&mut self, free: &[u64]) -> bool {
         let (mut ranking, mut has_moved) = (self.ranking(), false);
         for &id in free {
@@ -173,7 +173,7 @@ impl Planner {
         has_moved
     }
 
-    /// The fullest node gives away its largest replica that makes things more even, again and again.
+    /// Repeatedly moves the largest replica that improves the balance off the fullest node.
     fn even_out_bytes(&mut self, free: &[u64]) -> bool {
         let mut held = BTreeMap::<NodeId, BTreeSet<(u64, u64)>>::new();
         for &id in free {
@@ -224,7 +224,7 @@ impl Planner {
         has_moved
     }
 
-    /// If anything has changed, has all leaders stay as they are. Otherwise some would follow the next leader of `_admin`.
+    /// Pins all leaders if anything has changed. Otherwise some would follow the next leader of `_admin`.
     pub fn fix_leaders(&mut self) {
         if self.changes().next().is_some() {
             for id in self.ids() {

@@ -1,4 +1,4 @@
-//! What an operator asks of the planner. A refusal says why.
+//! Operator commands on the planner, and their validation. Errors are messages for the operator.
 
 use super::{Health, Labels, Move, Nodes, PlacementPolicy, Planner, Replicas};
 use crate::{Mode, NodeId};
@@ -45,7 +45,7 @@ impl Planner {
         Ok(())
     }
 
-    /// A node that runs leaves only if others can take all its replicas.
+    /// A live node may leave only if others can take all its replicas.
     pub fn set_leaving(&mut self, node: NodeId, is_leaving: bool) -> Result<(), String> {
         self.layout.nodes.entry(node).or_default().is_leaving = is_leaving;
         for id in self.ids() {
@@ -93,7 +93,7 @@ impl Planner {
     pub fn begin_move(&mut self, id: u64, one: Move) -> Result<(), String> {
         let placement = self.placement(id);
         let nodes = self.layout.goal(placement, &self.admin).nodes;
-        // It may be sent again after a change of the leader.
+        // The request may be retried after a leader change.
         let is_current = nodes == one.from.nodes || nodes == one.to.nodes;
         if !is_current
             || !(&one.to.nodes - &nodes)
@@ -112,7 +112,7 @@ impl Planner {
         Ok(())
     }
 
-    /// Says why the nodes cannot meet a policy.
+    /// Checks that the nodes can satisfy a policy.
     pub fn check(&self, name: &str, policy: &PlacementPolicy) -> Result<(), String> {
         let labels = PlacementPolicy {
             labels: policy.labels.clone(),

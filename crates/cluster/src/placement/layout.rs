@@ -1,4 +1,4 @@
-//! All that a cluster has decided about its nodes and databases, and what follows from it for each group.
+//! The cluster layout: settings, node labels and placements, and the goal that they imply for each group.
 
 use std::collections::BTreeMap;
 
@@ -42,7 +42,7 @@ pub(crate) struct Placement {
     /// `None` for all.
     pub nodes: Option<Nodes>,
     pub leader: Option<NodeId>,
-    /// Dead nodes among more than can vote. They are the last to do so.
+    /// Dead nodes, if there are more replicas than voters. They are chosen as voters last.
     pub dead: Nodes,
     pub failover: Option<FailoverRecord>,
 }
@@ -55,7 +55,7 @@ pub(crate) struct FailoverRecord {
     pub fork: Fork,
 }
 
-/// The group of `_admin`, as it is now.
+/// The current configuration of `_admin`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AdminGroup {
     pub nodes: Nodes,
@@ -63,15 +63,15 @@ pub(crate) struct AdminGroup {
     pub leader: Option<NodeId>,
 }
 
-/// The nodes that a database has when no step is left.
+/// The target configuration of a database's Raft group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Goal {
-    /// Those with a replica.
+    /// The nodes with a replica.
     pub nodes: Nodes,
-    /// Those of them that vote.
+    /// The voters among them.
     pub voters: Nodes,
-    /// The voter that leads while it runs.
+    /// The preferred leader.
     pub leader: Option<NodeId>,
 }
 
@@ -100,7 +100,7 @@ impl Layout {
         self.nodes.get(&node).map_or(&NONE, |record| &record.labels)
     }
 
-    /// How many of `others` fail together with a node.
+    /// The number of `others` in the failure domain of `node`.
     pub fn neighbours(&self, node: NodeId, others: &Nodes) -> usize {
         let zone = |node| self.labels(node).get(&self.settings.spread_by);
         let own = zone(node);
@@ -110,7 +110,7 @@ impl Layout {
 
     /// Passes votes to `ready` nodes until as few voters as possible share a zone. The leader keeps its vote.
     pub fn spread_votes(&self, mut voters: Nodes, leader: NodeId, ready: &Nodes) -> Nodes {
-        // Each change leaves fewer pairs of voters in one zone, so this ends, and its result stays as it is.
+        // Each swap leaves fewer pairs of voters in one zone, so this reaches a fixed point.
         let better = |voters: &Nodes| {
             let mut followers = voters.iter().filter(|node| **node != leader);
             followers.find_map(|&from| {
@@ -128,12 +128,12 @@ impl Layout {
         voters
     }
 
-    /// How many replicas a database is to have.
+    /// The replication factor of a database.
     pub fn replicas(&self, name: &str, policy: &PlacementPolicy) -> Replicas {
         match policy.replicas {
             _ if !policy.nodes.is_empty() => Replicas::Count(policy.nodes.len()),
             Some(replicas) => replicas,
-            // Every server needs its own databases.
+            // Every server needs the system databases.
             None if name.starts_with('_') => Replicas::All,
             None => self.settings.replicas,
         }

@@ -1,4 +1,5 @@
-//! Which nodes have which database. All of it is pure: nodes store the decisions and carry them out.
+//! Placement: the assignment of databases to nodes, as pure functions. The control plane stores and executes their
+//! results.
 //!
 //! ```text
 //! policy        what an operator or a program asks for: three replicas in a region
@@ -29,5 +30,5 @@ pub(crate) use self::step::{GroupState, Step};
 
 pub(crate) type Nodes = std::collections::BTreeSet<crate::NodeId>;
 
-/// How many of the groups that a node leads get new replicas at once.
+/// The most groups for which a leader sends snapshots to new replicas at once.
 pub(crate) const SNAPSHOTS_MAX: usize = 8;

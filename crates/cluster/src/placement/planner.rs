@@ -1,4 +1,4 @@
-//! Chooses nodes for policies. It moves as little as it can: a replica stays where it is for as long as it may.
+//! The placement planner, which chooses nodes that satisfy the policies while moving as few replicas as possible.
 
 use std::collections::BTreeMap;
 
@@ -6,26 +6,26 @@ use super::{AdminGroup, Layout, Listing, Load, Nodes, Placement, PlacementPolicy
 use crate::NodeId;
 use crate::member::VOTERS_MAX;
 
-/// What a replica counts for at least, so that empty databases are spread as well.
+/// The minimum weight of a replica, so that empty databases are spread as well.
 const REPLICA_BYTES_MIN: u64 = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Health {
     Up,
-    /// It answers, but has a full disk or has lost files. It keeps its replicas, and gets no others while another node can take them.
+    /// Reachable, but with a full disk or lost files. It keeps its replicas, and gets new ones only as a last resort.
     Failing,
     Missing,
     /// Missing for so long that it is replaced.
     Dead,
 }
 
-/// Why a node may get a replica, the best reason first.
+/// The rank of a candidate for a replica, best first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Claim {
     Pinned,
     Holder,
     Fits,
-    /// It should give it up, and no other node can take it.
+    /// It should lose its replica, but no other node can take it.
     UnreplaceableHolder,
     FitsWhenBack,
 }
@@ -38,7 +38,7 @@ pub(crate) struct Planner {
     /// The size of each database that has a quorum. Others cannot move.
     pub(super) bytes: BTreeMap<u64, u64>,
     pub(super) loads: BTreeMap<NodeId, Load>,
-    /// What the placements were that have changed.
+    /// The original values of the changed placements.
     pub(super) former: BTreeMap<u64, Placement>,
 }
 
@@ -125,7 +125,7 @@ impl Planner {
             && policy.allows(self.layout.labels(node))
     }
 
-    /// Gives other nodes to each database whose policy is not met, as far as there are any.
+    /// Reassigns each database whose policy is not satisfied, where possible.
     pub fn repair(&mut self) {
         for id in self.bytes.keys().copied().collect::<Vec<_>>() {
             self.place(id);
@@ -140,7 +140,8 @@ impl Planner {
         }
     }
 
-    /// The next call prefers other nodes, however full they are: shards are made to be apart.
+    /// Places a new database or shard. The next call prefers other nodes regardless of their load, to spread the
+    /// shards.
     pub fn choose_for_new(&mut self, name: &str, policy: PlacementPolicy) -> Placement {
         let placement = self.choose(
             name,

@@ -1,4 +1,4 @@
-//! What an operator or a program asks of the nodes of a database.
+//! Placement policies: constraints on the nodes of a database.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Error, Mode, NodeId};
 
-/// What an operator says of a node, such as `region` = `eu`.
+/// The labels of a node, such as `region` = `eu`.
 pub type Labels = BTreeMap<String, String>;
 
-/// Where a database is to be. The default follows the [settings](crate::Settings) of the cluster.
+/// Constraints on the nodes of a database. The default follows the [settings](crate::Settings) of the cluster.
 ///
 /// ```
 /// # use bonsaidb_cluster::PlacementPolicy;
@@ -23,13 +23,14 @@ pub type Labels = BTreeMap<String, String>;
 #[serde(default)]
 #[must_use]
 pub struct PlacementPolicy {
-    /// How many nodes have it.
+    /// The replication factor.
     pub replicas: Option<Replicas>,
-    /// Only nodes with all these labels get it.
+    /// The labels that a node must have.
     pub labels: Labels,
-    /// Exactly these nodes have it, and the first one leads. Balancing leaves it there. A node with the labels stands in for one that is lost.
+    /// Pins the database to these nodes, of which the first leads. Balancing skips it. A node with the labels replaces
+    /// a lost one.
     pub nodes: Vec<NodeId>,
-    /// When its writes are answered.
+    /// The replication mode, instead of the cluster's.
     pub mode: Option<Mode>,
 }
 
@@ -84,12 +85,12 @@ impl fmt::Display for PlacementPolicy {
     }
 }
 
-/// How many nodes have a database. It is written as a number, or `all`.
+/// A replication factor. Its text form is a number, or `all`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Replicas {
-    /// All that may have it, also those that join later.
+    /// All eligible nodes, including those that join later.
     All,
-    /// So many, at least one.
+    /// A fixed number, at least one.
     Count(usize),
 }
 
@@ -116,7 +117,8 @@ impl FromStr for Replicas {
     }
 }
 
-/// Chooses the nodes of new databases. It runs once for each, on the node that creates it, before any of it is written. The answer is stored.
+/// Chooses the policy of each new database. It runs once, on the creating node, before any data is written. The result
+/// is stored.
 ///
 /// ```
 /// # use std::collections::BTreeMap;
@@ -134,7 +136,7 @@ impl FromStr for Replicas {
 /// }
 /// ```
 pub trait SelectNodes: Send + Sync + 'static {
-    /// Returns where a database is to be. It is not created if these nodes cannot meet the policy.
+    /// Returns the policy of a database. The creation fails if `nodes` cannot satisfy it.
     fn select_nodes(&self, database: &str, nodes: &BTreeMap<NodeId, Labels>) -> PlacementPolicy;
 }
 

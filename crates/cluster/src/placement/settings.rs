@@ -1,4 +1,4 @@
-//! What an operator chooses for the whole cluster.
+//! Cluster-wide placement settings and the maintenance window.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,20 +11,21 @@ use crate::Error;
 
 const DAY_MINUTES: u64 = 24 * 60;
 
-/// How a cluster places and moves its databases.
+/// The cluster-wide settings for placing and moving databases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[serde(default)]
 pub struct Settings {
-    /// How many nodes have a database whose [policy](crate::PlacementPolicy) does not say, and whose name does not begin with `_`. Defaults to all.
+    /// The replication factor of databases whose [policy](crate::PlacementPolicy) has none, unless their name begins
+    /// with `_`. Defaults to all.
     pub replicas: Replicas,
-    /// The label of nodes that fail together. The replicas of a database get different values of it, where there are enough. Defaults to `zone`.
+    /// The label that names a node's failure domain. Replicas are spread over its values. Defaults to `zone`.
     pub spread_by: String,
-    /// When the cluster balances itself. Defaults to never.
+    /// The window for automatic balancing. Defaults to none.
     pub maintenance: Option<Hours>,
     /// After this time, other nodes take over the replicas and the vote of a missing one. Defaults to 15 minutes.
     pub replace_after: Option<Duration>,
-    /// How fast each node sends copies of databases, and receives them. Defaults to 50 MB a second; the least is 1 MB.
+    /// The rate limit of each node for snapshots, in each direction. Defaults to 50 MB/s; the minimum is 1 MB/s.
     pub copy_bytes_per_second: u64,
 }
 
@@ -40,7 +41,7 @@ impl Default for Settings {
     }
 }
 
-/// A part of each day, in UTC. It is written as `22:00-04:30`; the whole day is `00:00-24:00`.
+/// A daily time window in UTC. Its text form is `22:00-04:30`; the whole day is `00:00-24:00`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hours {
     from_minute: u64,

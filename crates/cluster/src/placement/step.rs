@@ -1,9 +1,10 @@
-//! The next step of a group towards its goal. It depends on nothing but the group, so any leader goes on after a crash.
+//! The next reconfiguration step of a group towards its goal. It depends only on the group's state, so any leader can
+//! resume a move.
 //!
 //! Invariants:
 //! 1. A replica is removed only when all nodes of the goal have theirs, so a move never leaves fewer than before.
-//! 2. A node gets a vote or the lead only when it has caught up, and most of the new voters have.
-//! 3. A leader keeps its vote until it has handed over.
+//! 2. A node becomes a voter or the leader only when it and a majority of the new voters have caught up.
+//! 3. A leader remains a voter until it has transferred the leadership.
 
 use super::{Goal, Nodes};
 use crate::NodeId;
@@ -18,20 +19,20 @@ pub(crate) struct GroupState {
     pub up: Nodes,
     /// Those that have caught up.
     pub ready: Nodes,
-    /// Those without a replica that counts: they have none yet, or the operator has given them up.
+    /// Those without a useful replica: they have none yet, or are down and being removed.
     pub empty: Nodes,
-    /// Whether a change of members is half done.
+    /// Whether a membership change is incomplete.
     pub is_changing: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// These nodes begin to get a replica, without a vote.
+    /// Adds learners.
     Add(Nodes),
     SetVoters(Nodes),
     TransferLeadership(NodeId),
     Remove(Nodes),
-    /// The change that is half done.
+    /// Completes the pending change.
     Finish,
 }
 
@@ -89,7 +90,7 @@ mod tests {
         Some((next, whole))
     }
 
-    /// Every order of steps, finished copies, crashes, elections and changes of mind, for three replicas on six nodes.
+    /// Explores every order of steps, snapshots, crashes, elections and changed goals, for three replicas on six nodes.
     #[test]
     fn no_history_has_fewer_whole_replicas_and_each_can_reach_its_goal() {
         let all = (1..=6).collect::<Nodes>();

@@ -1,6 +1,6 @@
-//! When a group was last used, and whether it sleeps: then it sends no heartbeats and begins no elections.
+//! The idle tracking of a group. A quiesced group sends no heartbeats and starts no elections.
 //!
-//! Sleep stops timers and nothing else. A group that sleeps answers every message, so the safety of Raft does not depend on it.
+//! Quiescence only stops timers. The group still handles every message, so Raft's safety does not depend on it.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,21 +11,21 @@ use tokio::time::{Instant, timeout};
 
 use crate::lock;
 
-/// When a group that sleeps tries a node again that it has not reached.
+/// The retry interval of a quiesced group for an unreachable node.
 const PROBE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// A group begins asleep.
+/// A group starts quiesced.
 #[derive(Default)]
 pub(crate) struct Activity {
-    /// `None` while it sleeps.
+    /// `None` while it is quiesced.
     used_at: Mutex<Option<Instant>>,
     woken: Notify,
-    /// Whether a leader holds back its heartbeats.
+    /// Whether the leader suspends its heartbeats.
     is_muted: AtomicBool,
 }
 
 impl Activity {
-    /// Takes note of a use. Returns whether that has woken the group.
+    /// Records a use. Returns whether that woke the group.
     pub fn touch(&self) -> bool {
         let was_asleep = lock(&self.used_at).replace(Instant::now()).is_none();
         if was_asleep {
@@ -38,7 +38,7 @@ impl Activity {
         lock(&self.used_at).is_none()
     }
 
-    /// Has the group sleep if it was idle for so long. Returns whether it does.
+    /// Quiesces the group if it was unused for `idle`. Returns whether it is quiesced.
     pub fn quiesce_after(&self, idle: Duration) -> bool {
         let mut used_at = lock(&self.used_at);
         used_at.take_if(|at| at.elapsed() >= idle);

@@ -1,4 +1,5 @@
-//! The messages of a copy, cut into chunks that are throttled one by one. So neither bursts nor waits depend on the length of a row.
+//! The chunking of snapshot messages. Each chunk is throttled separately, so that bursts and waits do not depend on row
+//! sizes.
 
 use std::io;
 use std::time::Duration;
@@ -11,9 +12,9 @@ use super::transport::MessageStream;
 
 /// A shorter chunk, which may be empty, ends its message.
 const CHUNK_BYTES: usize = 64 << 10;
-/// More than a part with the longest row has.
+/// Enough for a part with the longest row.
 const MESSAGE_BYTES_MAX: usize = VALUE_BYTES_MAX + 4 * KEY_BYTES_MAX;
-/// For how long a chunk may take. The connection notices a dead node much sooner; this is for one whose disk hangs.
+/// Detects a hanging disk. The connection detects a dead node much sooner.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(super) struct Chunks<'a> {

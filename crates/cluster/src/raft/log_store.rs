@@ -1,4 +1,4 @@
-//! The entries of a replica, as the library wants them. They are in the log of the node, which all its databases share.
+//! openraft's log storage, implemented on the WAL that all databases of a node share.
 
 use std::fmt::Debug;
 use std::io;
@@ -18,21 +18,21 @@ use super::{
 use crate::member::GroupMembers;
 use crate::mesh::{decode, encode};
 
-/// How many bytes of entries are sent at once, unless one alone is longer.
+/// The size at which an append request is full.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Told when something is durable.
+/// Receives the result of a sync.
 type FlushCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// Syncs the log, and tells a group.
+/// Syncs the WAL, and runs a callback.
 type Flush = Box<dyn FnOnce() + Send>;
 
-/// Makes durable what the groups of a node have appended, and tells them in order. One sync serves all that waits.
+/// Group commit for the Raft logs of a node: one sync covers all waiting appends, and callbacks run in order.
 #[derive(Clone)]
 pub(crate) struct LogSyncer(Arc<dyn Fn(Flush) + Send + Sync>);
 
 impl LogSyncer {
-    /// Starts a thread for it, which ends with the last of its users.
+    /// Starts the sync thread, which ends with the last clone.
     pub fn start() -> io::Result<Self> {
         let (sender, flushes) = mpsc::channel::<Flush>();
         let thread = std::thread::Builder::new().name("bonsaidb-entries".to_owned());
@@ -40,7 +40,7 @@ impl LogSyncer {
         Ok(Self::new(move |flush| _ = sender.send(flush)))
     }
 
-    /// `enqueue` has flushes run one after the other.
+    /// `enqueue` must run the flushes sequentially.
     pub fn new(enqueue: impl Fn(Flush) + Send + Sync + 'static) -> Self {
         Self(Arc::new(enqueue))
     }
@@ -62,7 +62,7 @@ pub(crate) struct LogStore {
     pub writer: LogSyncer,
 }
 
-/// What a node must not forget.
+/// Raft's persistent state apart from the log.
 #[derive(Serialize, Deserialize)]
 struct HardState {
     /// The group, since another database may get the name of one that was deleted.
@@ -96,7 +96,7 @@ pub(crate) fn term_of(replica: &Replica) -> u64 {
     vote.map_or(0, |vote| vote.term)
 }
 
-/// Has a replica belong to a group. Returns false if it belongs to another one.
+/// Assigns a replica to a group. Returns false if it belongs to another one.
 pub(crate) fn claim(replica: &Replica, group: u64) -> io::Result<bool> {
     if let Some(saved) = HardState::of(replica)? {
         return Ok(saved.group == group);
@@ -106,13 +106,13 @@ pub(crate) fn claim(replica: &Replica, group: u64) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Has a replica begin without a vote. Only a new epoch allows that.
+/// Clears the vote, which is safe only in a new epoch.
 pub(crate) fn forget_vote(replica: &Replica, group: u64) -> io::Result<()> {
     HardState { group, vote: None }.save(replica)?;
     replica.entries().sync().map_err(io::Error::other)
 }
 
-/// Has a group go on from the log of this node with these members, by an entry of this term that counts at once. It can be repeated.
+/// Forces a configuration: appends and applies a membership entry of `term` without consensus. It is idempotent.
 pub(crate) fn bootstrap(
     replica: &Replica,
     group: u64,

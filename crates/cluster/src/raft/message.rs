@@ -1,7 +1,7 @@
-//! What the nodes of a group say to each other.
+//! The wire format of Raft RPCs.
 //!
-//! A message is a head, which says what is asked, and behind it the contents of entries one after the other. Types of the library are never sent:
-//! nodes with different versions of it have to understand each other.
+//! A request is a header followed by the payloads of its entries. No type of openraft is serialized, so nodes with
+//! different versions of it interoperate.
 
 use std::io;
 
@@ -33,7 +33,6 @@ pub(super) fn id_at((term, index): Position) -> Option<LogId> {
 enum Header {
     Append(Append),
     Vote(Candidate),
-    /// Whether a vote would be given.
     PreVote(Candidate),
     TransferLeader {
         from: StoredVote,
@@ -55,7 +54,7 @@ struct Append {
 struct EntryHeader {
     position: Position,
     kind: Kind,
-    /// How long the content is.
+    /// The length of the payload, in bytes.
     length: u32,
 }
 
@@ -73,7 +72,7 @@ struct Candidate {
     is_transfer: bool,
 }
 
-/// What one node asks another.
+/// A decoded Raft request.
 pub(super) enum Request {
     Append(AppendEntriesRequest<Types>),
     Vote(VoteRequest<Types>),
@@ -193,15 +192,15 @@ impl From<Candidate> for VoteRequest<Types> {
     }
 }
 
-/// What a node answers when it was sent entries.
+/// The response to an append.
 #[derive(Serialize, Deserialize)]
 pub(super) enum AppendResult {
     All,
-    /// Up to here.
+    /// The entries were accepted up to this one.
     Some(Position),
-    /// It does not have the entry before.
+    /// The follower lacks the preceding entry.
     Conflict,
-    /// There is another leader.
+    /// The follower has a higher vote.
     Higher(StoredVote),
 }
 
@@ -227,7 +226,7 @@ impl From<AppendResult> for AppendEntriesResponse<Types> {
     }
 }
 
-/// What a node answers a candidate.
+/// The response to a vote or pre-vote request.
 #[derive(Serialize, Deserialize)]
 pub(super) struct VoteResult {
     vote: StoredVote,

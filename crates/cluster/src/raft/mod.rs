@@ -1,6 +1,6 @@
-//! What the consensus library openraft is told of our entries, and we of its decisions. Nothing else names it but `group`.
+//! Adapters for openraft's log, state machine and network traits. Only this module and `group` use openraft.
 //!
-//! It counts entries from 0, we count from 1.
+//! openraft counts entries from 0, the store from 1.
 
 mod activity;
 mod chunks;
@@ -60,12 +60,12 @@ type Vote = openraft::alias::VoteOf<Types>;
 type RaftEntry = openraft::alias::EntryOf<Types>;
 type StoredMembers = openraft::alias::StoredMembershipOf<Types>;
 
-/// A write set on its way through the library.
+/// The application data of a Raft entry.
 #[derive(Clone, Debug)]
 pub(crate) enum Payload {
-    /// This node has planned it.
+    /// A write set that this node has planned, but not yet logged.
     Proposed(Proposal),
-    /// The leader has it.
+    /// A write set from the leader's log.
     Logged(WriteSet),
     /// An empty entry. When it is applied, all earlier proposals are decided.
     Barrier,
@@ -77,7 +77,7 @@ impl fmt::Display for Payload {
     }
 }
 
-/// Uses the store in a thread that may block.
+/// Runs a store operation on the blocking pool.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, bonsaidb_store::Error> + Send + 'static,
 ) -> io::Result<T> {
@@ -97,7 +97,7 @@ pub(crate) fn entry_id(id: Option<&LogId>) -> EntryId {
     })
 }
 
-/// What a node appends for an entry of the library's.
+/// Converts an entry of openraft for the store.
 fn step(entry: RaftEntry) -> io::Result<(EntryId, Step)> {
     let step = match entry.payload {
         EntryPayload::Normal(Payload::Proposed(proposal)) => Step::Proposed(proposal),
@@ -110,7 +110,7 @@ fn step(entry: RaftEntry) -> io::Result<(EntryId, Step)> {
     Ok((entry_id(Some(&entry.log_id)), step))
 }
 
-/// The library's entry for one that is there.
+/// Converts an entry of the store for openraft.
 fn raft_entry(entry: Entry) -> io::Result<RaftEntry> {
     let payload = match entry.content {
         Content::Writes(set) => EntryPayload::Normal(Payload::Logged(set)),
@@ -121,7 +121,7 @@ fn raft_entry(entry: Entry) -> io::Result<RaftEntry> {
     Ok(RaftEntry { log_id, payload })
 }
 
-/// Who is in a group, as it is stored. While voters change there are two sets of them, of which each has to agree.
+/// The stored form of a membership. A joint configuration has two voter sets.
 #[derive(Serialize, Deserialize)]
 struct StoredConfig {
     voters: Vec<BTreeSet<NodeId>>,
@@ -141,7 +141,7 @@ fn decode_members(members: &[u8]) -> io::Result<Members> {
     Members::new(voters, nodes).map_err(io::Error::other)
 }
 
-/// Who is in a group, by what a replica has stored.
+/// Decodes the membership of a replica.
 fn stored_members(stored: Option<bonsaidb_store::Members>) -> io::Result<StoredMembers> {
     let Some((id, members)) = stored else {
         return Ok(StoredMembers::default());

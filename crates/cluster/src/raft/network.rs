@@ -1,4 +1,4 @@
-//! How the nodes of a group reach each other: one stream for each kind of message between two of them, and one for each copy.
+//! openraft's network traits, with one stream for each of its clients and one for each snapshot.
 
 use std::future::Future;
 use std::io;
@@ -29,12 +29,11 @@ use crate::{Member, NodeId};
 type Snapshot = openraft::alias::SnapshotOf<Types, SnapshotData>;
 type RpcResult<T> = Result<T, RPCError<Types>>;
 
-/// For how long an answer may take that needs no disk.
+/// The timeout of an RPC that needs no sync.
 const RPC_TIMEOUT: Duration = Duration::from_millis(250);
-/// For how long it may take to write entries.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The other nodes of a group.
+/// The factory of a group's RPC clients.
 pub(crate) struct Network {
     pub mesh: Arc<dyn Transport>,
     pub snapshots: Arc<SnapshotTransfer>,
@@ -43,7 +42,7 @@ pub(crate) struct Network {
     pub activity: Arc<Activity>,
 }
 
-/// The way to one of them.
+/// The RPC client for one peer.
 pub(crate) struct Peer {
     mesh: Arc<dyn Transport>,
     snapshots: Arc<SnapshotTransfer>,
@@ -78,7 +77,7 @@ impl Peer {
     ) -> Result<A, RPCError<Types>> {
         let response = async {
             let message = request.encode()?;
-            // One that is not put back has an answer on its way that would be taken for the next one.
+            // A timeout drops the stream, so that a late response is not mistaken for the next one.
             let mut stream = match self.stream.take() {
                 Some(stream) => stream,
                 None => {
@@ -201,13 +200,13 @@ impl RaftNetworkV2<Types> for Peer {
     }
 }
 
-/// What a node answers that is to take the lead.
+/// The response to a leadership transfer.
 #[derive(Serialize, Deserialize)]
 enum TransferResult {
     Yes,
-    /// There was another vote than this one since.
+    /// The expected and the actual vote.
     VoteChanged(StoredVote, StoredVote),
-    /// It lacks entries.
+    /// The expected and the actual end of the log.
     Behind((u64, u64), (u64, u64)),
 }
 
@@ -243,7 +242,7 @@ impl From<TransferResult> for TransferLeaderResponse<Types> {
     }
 }
 
-/// Answers the messages of another node, until it has no more.
+/// Serves a peer's Raft RPCs until the stream ends.
 pub(crate) async fn serve(
     raft: &Raft,
     activity: &Activity,
@@ -274,7 +273,7 @@ pub(crate) async fn serve(
                 let voted = raft.pre_vote(request).await;
                 encode(&VoteResult::from(voted.map_err(io::Error::other)?))?
             }
-            // The library would campaign although elections are disabled.
+            // openraft would campaign although elections are disabled.
             Request::TransferLeader(_) if !may_campaign() => {
                 return Err(io::Error::other("this node must not lead yet"));
             }

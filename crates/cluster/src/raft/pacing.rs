@@ -1,7 +1,7 @@
-//! Fewer and larger messages to followers, where no reader and no commit waits for them.
+//! The batching of append requests that no reader and no commit waits for.
 //!
-//! The library tells of each commit at once, and the next entries then wait behind that message. It also sends a replica that has no vote
-//! every entry by itself. Both wait for a moment here, unless followers have readers.
+//! openraft announces each commit at once, which delays the next entries. It also sends entries to learners one by one.
+//! Both kinds of request linger here, unless followers have readers.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep, timeout};
 use super::Types;
 use crate::lock;
 
-/// For how long a message may wait. Timers add up to a millisecond.
+/// The longest delay of a request. Timers add up to a millisecond.
 const LINGER: Duration = Duration::from_millis(2);
-/// For how long none does after a follower has asked for a read index.
+/// The time without lingering after a follower has requested a read index.
 const EXPEDITE_PERIOD: Duration = Duration::from_millis(500);
 
 type Request = AppendEntriesRequest<Types>;
@@ -32,7 +32,7 @@ impl Pacing {
         self.is_sole_voter.store(is_sole_voter, Ordering::Relaxed);
     }
 
-    /// Takes note that a follower has a reader.
+    /// Records that a follower has a reader.
     pub fn expedite(&self) {
         *lock(&self.read_at) = Some(Instant::now());
     }
@@ -51,7 +51,7 @@ impl Pacing {
                 sleep(LINGER).await;
             }
             let mut request = requests.next().await?;
-            // The next request goes on from the same entry, and tells of the commit as well.
+            // The next request continues from the same entry, and also carries the commit index.
             if request.entries.is_empty()
                 && pacing.may_linger()
                 && let Ok(Some(next)) = timeout(LINGER, requests.next()).await

@@ -1,4 +1,4 @@
-//! Sending and receiving the copy of a database, on a stream of its own.
+//! The resumable transfer of a Raft snapshot, on its own stream.
 //!
 //! ```text
 //! sender                          receiver
@@ -35,16 +35,16 @@ use crate::sha256::hash;
 type Snapshot = openraft::alias::SnapshotOf<Types, SnapshotData>;
 type Meta = openraft::alias::SnapshotMetaOf<Types>;
 
-/// What the throttle counts for one message of digests. Rows that are only read and hashed count a quarter.
+/// The throttle's charge for one message of digests. Rows that are only hashed count a quarter.
 const COMPARISON_BYTES: usize = SnapshotReceiver::COMPARED_BYTES / 4;
 
-/// The copies that one group sends and receives on this node.
+/// Sends and receives the snapshots of one group.
 pub(crate) struct SnapshotTransfer {
     handle: ReplicaHandle,
     throttle: Arc<Throttle>,
     /// Ends a transfer when another one begins: its sender may be gone.
     superseded: Notify,
-    /// The transfer that is being received owns it.
+    /// Owned by the incoming transfer.
     progress: Mutex<Weak<Progress>>,
 }
 
@@ -53,14 +53,14 @@ struct Progress {
     estimated_bytes: u64,
 }
 
-/// What is said before the parts of a copy.
+/// The first message of a transfer.
 #[derive(Serialize, Deserialize)]
 struct SnapshotHeader {
     leader: StoredVote,
     last: (u64, u64),
     sequence: u64,
     is_encrypted: bool,
-    /// Who is in the group, and the entry that says so.
+    /// The id and the content of the membership entry.
     members: ((u64, u64), Vec<u8>),
     estimated_bytes: u64,
 }
@@ -75,14 +75,14 @@ impl SnapshotTransfer {
         }
     }
 
-    /// The bytes that are done and their estimated total, while a copy is received.
+    /// The received and the estimated total bytes of an incoming snapshot.
     pub fn received(&self) -> Option<(u64, u64)> {
         let progress = lock(&self.progress).upgrade()?;
         let done = progress.done_bytes.load(Ordering::Relaxed);
         Some((done, progress.estimated_bytes.max(done)))
     }
 
-    /// Sends a copy. Returns the vote of the other node when it has taken it in.
+    /// Sends a snapshot. Returns the receiver's vote once it is installed.
     pub(super) async fn send(
         &self,
         vote: Vote,
@@ -132,7 +132,7 @@ impl SnapshotTransfer {
         Ok(decode::<StoredVote>(&stream.read().await?)?.into())
     }
 
-    /// Takes in a copy that another node sends.
+    /// Receives and installs a snapshot.
     pub async fn receive(&self, raft: &Raft, mut stream: impl MessageStream) -> io::Result<()> {
         let mut stream = Chunks {
             stream: &mut stream,
@@ -191,7 +191,7 @@ async fn fill(
     }
 }
 
-/// Hands a whole copy to the library, and returns the vote of this node.
+/// Passes a complete snapshot to openraft, and returns this node's vote.
 async fn install(raft: &Raft, begin: SnapshotHeader, copy: SnapshotReceiver) -> io::Result<Vote> {
     let last = id_at(begin.last);
     let ((term, index), members) = begin.members;
@@ -204,8 +204,8 @@ async fn install(raft: &Raft, begin: SnapshotHeader, copy: SnapshotReceiver) -> 
         },
         snapshot: SnapshotData::Incoming(Box::new(copy)),
     };
-    // The library's progress would go backwards with a copy that ends before the entries of this node. If the node has the last entry of
-    // the copy, this commits it, and the library ignores the copy.
+    // A snapshot that ends before this node's log would move openraft's progress backwards. If the node has the
+    // snapshot's last entry, this commits it, and openraft ignores the snapshot.
     let commit = AppendEntriesRequest {
         vote: begin.leader.into(),
         prev_log_id: last,

@@ -1,4 +1,4 @@
-//! The database of a replica, to which the entries are applied that the group has agreed on.
+//! openraft's state machine, which applies committed entries and snapshots to a replica.
 
 use std::io;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -16,20 +16,20 @@ use super::{LogId, StoredMembers, Types, blocking, entry_id, log_id, stored_memb
 type Meta = openraft::alias::SnapshotMetaOf<Types>;
 type Snapshot = openraft::alias::SnapshotOf<Types, SnapshotData>;
 
-/// What a node adds to entries of others in tables of its own.
+/// Adds node-local rows to entries from another leader.
 pub(crate) type LocalEffects =
     Arc<dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error> + Send + Sync>;
 
 type Propose = Arc<dyn Fn(Proposal) + Send + Sync>;
 
-/// The replica of a group on this node. When a copy takes its place it is opened anew.
+/// The current replica of a group. Installing a snapshot replaces it.
 #[derive(Clone)]
 pub(crate) struct ReplicaHandle {
     replica: Arc<RwLock<Replica>>,
     store: Store,
     name: Arc<str>,
     propose: Propose,
-    /// Locked while entries are applied or a copy is installed.
+    /// Locked while entries are applied or a snapshot is installed.
     is_stopped: Arc<Mutex<bool>>,
 }
 
@@ -60,12 +60,12 @@ impl ReplicaHandle {
         self.with(Replica::clone)
     }
 
-    /// Does something that must not be lost with a replica that is replaced meanwhile.
+    /// Runs `work` while the replica cannot be replaced.
     pub fn with<T>(&self, work: impl FnOnce(&Replica) -> T) -> T {
         work(&self.replica.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Begins to receive a copy, beside the replica.
+    /// Starts to receive a snapshot into a separate file.
     pub fn receive(
         &self,
         state: bonsaidb_store::RaftSnapshotMeta,
@@ -73,7 +73,7 @@ impl ReplicaHandle {
         self.store.receive(&self.name, state)
     }
 
-    /// Waits for the state machine, and has it change nothing more. Its task outlives the shutdown of the library.
+    /// Waits for the state machine, and blocks further changes. Its task outlives the shutdown of openraft.
     pub async fn stop(&self) {
         *self.is_stopped.lock().await = true;
     }
@@ -87,7 +87,7 @@ impl ReplicaHandle {
     }
 
     fn install(&self, copy: SnapshotReceiver) -> Result<(), Error> {
-        // Its memory is freed after the lock is released: threads of the runtime wait for that.
+        // Frees the old replica only after the lock is released, since runtime threads wait for the lock.
         let _old = self.get();
         let mut replica = self.replica.write().unwrap_or_else(PoisonError::into_inner);
         self.store.install(copy)?;
@@ -96,19 +96,17 @@ impl ReplicaHandle {
     }
 }
 
-/// A copy, on either of its ends.
+/// A snapshot at its sender or its receiver.
 #[derive(Debug)]
 pub(crate) enum SnapshotData {
-    /// To be read.
     Outgoing(Box<RaftSnapshot>),
-    /// To be installed.
     Incoming(Box<SnapshotReceiver>),
 }
 
 pub(crate) struct StateMachine {
     pub handle: ReplicaHandle,
     pub local_effects: LocalEffects,
-    /// Told when an entry has made the store stop admitting writes.
+    /// Notified when an entry makes the store stop admitting writes.
     pub interrupted: Arc<Notify>,
 }
 
@@ -121,7 +119,7 @@ impl StateMachine {
             let local_effects = Arc::clone(&self.local_effects);
             return blocking(move || replica.apply(index, &*local_effects)).await;
         }
-        // That is quick: the rows are in memory.
+        // This does not block: the leader has the rows in memory.
         replica
             .apply(index, &*self.local_effects)
             .map_err(io::Error::other)?;
@@ -148,7 +146,7 @@ pub(crate) struct SnapshotBuilder(ReplicaHandle);
 impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
     type SnapshotData = SnapshotData;
 
-    /// Costs next to nothing: a copy is read when it is sent.
+    /// Only pins an MVCC snapshot. The rows are read when they are sent.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         snapshot(self.0.get().snapshot().map_err(io::Error::other)?)
     }
@@ -195,7 +193,7 @@ impl RaftStateMachine<Types> for StateMachine {
         if let Some(last) = meta.last_log_id
             && self.handle.get().entries().contains(entry_id(Some(&last)))
         {
-            // Installing would drop the entries behind the copy, which this node may have acknowledged.
+            // Installing would drop later entries, which this node may have acknowledged.
             return self.apply_up_to(last).await;
         }
         let _running = self.handle.lock_running().await?;

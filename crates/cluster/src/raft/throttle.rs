@@ -1,4 +1,4 @@
-//! Limits the rate of all copies of a node, with one token bucket for each direction. Copies take turns.
+//! The rate limit for all snapshots of a node: one fair token bucket for each direction.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, timeout_at};
 
 const UNLIMITED: u64 = u64::MAX;
-/// In bytes per second. At this rate, a hundred copies at once stay within their timeouts.
+/// In bytes per second. At this rate, a hundred concurrent snapshots stay within their timeouts.
 const RATE_MIN: u64 = 1_000_000;
 
 /// The limit of a node. There is none by default.
@@ -27,7 +27,8 @@ impl Default for Throttle {
 }
 
 impl Throttle {
-    /// Sets the limit for each direction, also for copies that wait. It is at least 1 MB/s; 0 and `u64::MAX` remove it.
+    /// Sets the limit for each direction, also for waiting transfers. It is at least 1 MB/s; 0 and `u64::MAX` remove
+    /// it.
     pub fn set_rate(&self, bytes_per_second: u64) {
         let rate = match bytes_per_second {
             0 => UNLIMITED,
@@ -44,9 +45,9 @@ impl Throttle {
 pub(super) struct Bucket {
     rate: AtomicU64,
     changed: Notify,
-    /// How much unused time is saved up.
+    /// The capacity of the bucket, as a time.
     burst: Duration,
-    /// Up to when the time is used. The lock is fair, and held while waiting.
+    /// The end of the time that is spent. The lock is fair, and held while waiting.
     used_until: Mutex<Instant>,
 }
 

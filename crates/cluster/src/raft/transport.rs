@@ -1,4 +1,4 @@
-//! What a group needs of the network. The mesh provides it, and in tests the simulation.
+//! The transport traits of a Raft group, implemented by the mesh and by the simulation.
 
 use std::io;
 use std::pin::Pin;

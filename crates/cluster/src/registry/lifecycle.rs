@@ -1,5 +1,5 @@
-//! Which groups run on a node. It takes part in those that it founds and those whose leader calls it, until it [leaves](super::moves::leaving) them
-//! or they are off the list.
+//! The lifecycle of groups. A node starts a group that it bootstraps or that a leader contacts, and runs it until the
+//! replica is evicted or the database is deleted.
 
 use std::io::Write;
 use std::sync::Arc;
@@ -24,17 +24,17 @@ use crate::{Error, lock};
 const FORWARDED_READS_MAX: usize = 32;
 
 impl GroupRegistry {
-    /// Brings the groups in line with the list, if that may have changed.
+    /// Starts and stops groups to match the catalog, if that may have changed.
     pub async fn sync_catalog(self: &Arc<Self>) -> Result<(), Error> {
         if self.synced.load(Ordering::Acquire) != self.admin()?.group.applied()? {
             let this = Arc::clone(self);
-            // In a task, so that a caller who gives up leaves no group half started.
+            // Spawned, so that cancellation leaves no group half started.
             tokio::spawn(async move { this.start_groups(&mut *this.lock().await).await }).await??;
         }
         Ok(())
     }
 
-    /// The same for a lease. If work on files takes long, it is enough that the layout as of `index` is in force.
+    /// The same for a lease renewal. If file operations are slow, it returns once the layout as of `index` is in force.
     pub async fn await_layout(self: &Arc<Self>, index: u64) -> Result<(), Error> {
         let in_force = async {
             loop {
@@ -59,8 +59,8 @@ impl GroupRegistry {
         }
     }
 
-    /// Starts the groups that are new or have failed, and removes those of deleted databases. What fails is tried again by the next call.
-    /// It returns an error only if the layout cannot be read.
+    /// Starts new and failed groups, and removes those of deleted databases. The next call retries failures. It returns
+    /// an error only if the catalog cannot be read.
     pub async fn start_groups(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<(), Error> {
         self.start_group(ADMIN_GROUP, guard).await;
         if let Err(error) = self.reload_catalog(guard).await {
@@ -82,7 +82,7 @@ impl GroupRegistry {
                 let state = &self.node.file().state;
                 state.groups.contains(&id) || is_founder && !state.was_in(id)
             };
-            // A founder that has failed is tried again as well.
+            // A failed bootstrap is retried as well.
             if takes_part || self.failed().contains(&catalog.layout.databases[&id].name) {
                 self.start_group(id, guard).await;
             }
@@ -109,7 +109,7 @@ impl GroupRegistry {
         for &id in catalog.layout.databases.keys().filter(|id| {
             self.node.first_term(&former, **id) != self.node.first_term(&catalog, **id)
         }) {
-            self.routes.forget(id); // Its indexes count anew.
+            self.routes.forget(id); // The new generation reuses indexes.
             is_in_force = false; // The old generation still runs.
         }
         let mut deleted = Vec::from_iter(&former.layout.databases);
@@ -151,7 +151,7 @@ impl GroupRegistry {
         }
     }
 
-    /// The group that another node calls. It is started if this node is to have a replica.
+    /// Returns the group that a peer addresses, and starts it if it is assigned to this node.
     pub async fn start_on_demand(self: &Arc<Self>, on: u64) -> Result<Arc<RunningGroup>, Error> {
         let id = group_on(on);
         let is_wanted = || self.group(id).is_err() && self.catalog().is_assigned(id, self.node.id);
@@ -247,7 +247,7 @@ impl GroupRegistry {
         })
     }
 
-    /// Brings the [`ELSEWHERE_FILE`] up to date. The caller holds `listing`.
+    /// Updates the [`ELSEWHERE_FILE`]. The caller holds the lifecycle lock.
     pub fn write_elsewhere_file(&self) -> Result<(), Error> {
         let (catalog, groups) = (self.catalog(), self.node.file().state.groups.clone());
         let elsewhere = catalog
@@ -265,7 +265,7 @@ impl GroupRegistry {
         Ok(())
     }
 
-    /// Removes the replicas of deleted databases that a crash has left. The caller holds `listing` and a lease.
+    /// Removes replicas of deleted databases that survived a crash. The caller holds the lifecycle lock and a lease.
     pub fn remove_deleted(&self) -> Result<(), Error> {
         let catalog = Catalog::read(&self.node.storage)?;
         for (id, name, _) in self.files.replicas()? {

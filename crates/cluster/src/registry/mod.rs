@@ -21,14 +21,14 @@ use crate::{Error, Goal, group, lock};
 
 pub(crate) const LEASE: Duration = Duration::from_secs(1);
 
-/// Shows that the caller holds `listing`, and may start and stop groups.
+/// Proof that the caller holds the lifecycle lock.
 #[derive(Default)]
 pub(crate) struct LifecycleGuard {
-    /// Whether the log already says that the layout cannot be read.
+    /// Whether an unreadable catalog was already logged.
     is_reported: bool,
 }
 
-/// In place of an index: the groups follow no list yet.
+/// The value of `synced` before the first catalog is loaded.
 pub(crate) const NOT_SYNCED: u64 = u64::MAX;
 
 /// The Raft groups of this node, and the catalog that they follow.
@@ -92,12 +92,12 @@ impl GroupRegistry {
         self.group(self.catalog().id(database)?).ok()
     }
 
-    /// What this node calls a group by.
+    /// The id of a group on the wire.
     pub fn channel(&self, id: u64) -> u64 {
         channel(id, self.node.first_term(&self.catalog(), id))
     }
 
-    /// The group that another node calls, if it runs here in the same generation.
+    /// The group that a peer addresses, if it runs here in the same generation.
     pub fn on_channel(&self, on: u64) -> Result<Arc<RunningGroup>, Error> {
         Some(self.group(group_on(on))?)
             .filter(|running| channel(running.id, running.floor.term) == on)
@@ -131,7 +131,7 @@ impl GroupRegistry {
         passed.is_some_and(|passed| passed.elapsed() < LEASE)
     }
 
-    /// Whether this node may be given replicas and the lead of groups.
+    /// Whether this node is eligible for replicas and leaderships.
     pub fn is_fit(&self) -> bool {
         self.holds_lease() && !self.node.is_stopping()
     }

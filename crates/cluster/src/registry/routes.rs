@@ -6,16 +6,16 @@ use std::sync::{Arc, Mutex};
 
 use crate::{NodeId, lock};
 
-/// What a node remembers of a database, whether it has a replica or not.
+/// The routing state of a database, with or without a local replica.
 #[derive(Default)]
 pub(crate) struct RouteState {
-    /// How far the leader was when it last answered a write that this node had forwarded.
+    /// The leader's applied index at the last write that this node forwarded.
     pub written: AtomicU64,
     /// Whether that covers the writes from before this node started.
     pub is_seeded: AtomicBool,
-    /// Whether another node is asked to tell of the next commit.
+    /// Whether a long poll for the next commit is in flight.
     pub is_watched: AtomicBool,
-    /// The node that is asked next.
+    /// The peer to try next.
     pub next: Mutex<Option<NodeId>>,
 }
 

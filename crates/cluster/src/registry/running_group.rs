@@ -1,4 +1,4 @@
-//! A group that runs on this node.
+//! An entry of the group registry: a running Raft group with its read barrier and snapshot state.
 
 use std::io;
 use std::sync::Mutex;
@@ -20,21 +20,21 @@ pub(crate) struct RunningGroup {
     pub id: u64,
     pub database: String,
     pub epoch: EpochId,
-    /// Earlier entries are of another generation, or of a former time of this node in the group.
+    /// Earlier entries belong to another generation, or to an earlier membership of this node.
     pub floor: EntryId,
     pub group: Group,
     pub started: Instant,
-    /// Whether the replica was empty then.
+    /// Whether the replica was empty at the start.
     pub is_new: bool,
     pub barrier: Barrier,
-    /// Turns for the reads of other nodes.
+    /// Limits the concurrent reads for other nodes.
     pub forwarded_reads: tokio::sync::Semaphore,
-    /// Why the last copy could not be written.
+    /// The reason that the last snapshot could not be written.
     pub snapshot_error: Mutex<Option<String>>,
 }
 
 impl RunningGroup {
-    /// Takes in a copy from the leader.
+    /// Receives a snapshot from the leader.
     pub async fn receive(&self, stream: Stream) -> io::Result<()> {
         if lock(&self.snapshot_error).is_some() {
             sleep(SNAPSHOT_RETRY_DELAY).await;
@@ -71,12 +71,12 @@ impl RunningGroup {
         self.group.progress().0 >= self.floor && self.group.is_member(node)
     }
 
-    /// Whether a new replica still lacks what was written while it was copied.
+    /// Whether a new replica still lacks the writes since its snapshot.
     pub fn is_catching_up(&self) -> bool {
         self.is_new && self.barrier.passed().is_none()
     }
 
-    /// The level of reads that ask for none.
+    /// The default read level.
     pub fn level(&self) -> ReadLevel {
         if self.group.voters().len() == 1 {
             ReadLevel::OwnWrites
@@ -90,7 +90,7 @@ impl RunningGroup {
 pub(crate) struct Barrier {
     /// This node has every write that was acknowledged before this time.
     passed: Mutex<Option<Instant>>,
-    /// Held by the reader that asks the leader.
+    /// Held by the reader that requests the read index.
     guard: tokio::sync::Mutex<()>,
 }
 

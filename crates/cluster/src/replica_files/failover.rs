@@ -1,9 +1,10 @@
-//! Forced failover of single databases, while the cluster has a leader. `_admin` says which node each goes on from, in a new
-//! [generation](crate::epoch::generation), and each node follows when it starts the group.
+//! The effects of a forced failover on replica files: entering a new epoch, or a new
+//! [generation](crate::epoch::generation) of one database. The catalog names the source of a generation, and each node
+//! enters it when it starts the group.
 //!
 //! Invariants:
 //! 1. Generations exchange no messages. A leader of the old one takes no writes, since it has no lease without the decision.
-//! 2. A node keeps its log only if that is a prefix of the founder's. Otherwise it sets the database aside.
+//! 2. A node keeps its log only if that is a prefix of the founder's. Otherwise it quarantines the database.
 
 use std::collections::BTreeMap;
 
@@ -93,7 +94,7 @@ impl ReplicaFiles {
         Ok(replica.entries().sync()?)
     }
 
-    /// Sets aside all databases that are not kept, unless the new epoch has all of their data.
+    /// Quarantines all databases that do not continue unchanged, unless the new epoch has all their data.
     fn leave_epoch(&self, former: &Lineage, lineage: &Lineage) -> Result<(), Error> {
         let mut replicas = self.replicas()?;
         replicas.retain(|(id, _, replica)| !lineage.keeps(former, *id, term_of(replica)));
@@ -108,7 +109,7 @@ impl ReplicaFiles {
             former.id().number,
             former.id().founder
         ))?;
-        // A database whose own failover the new epoch does not know of has nothing in common for sure.
+        // If the new epoch missed a database's own failover, no transaction is known to be common.
         self.export_lost(&folder, &replicas, |id| {
             Some(lineage.common_transaction(former, id))
                 .filter(|last| *last < u64::MAX)
@@ -124,7 +125,7 @@ impl ReplicaFiles {
         self.node.update_file(|state| state.retain_groups(is_kept))
     }
 
-    /// Brings a replica whose group does not run into the present generation. It can be repeated after a crash.
+    /// Moves a stopped replica into the current generation. It is idempotent.
     pub fn enter_generation(&self, catalog: &Catalog, id: u64, name: &str) -> Result<(), Error> {
         let replica = self.node.store().replica(name)?;
         let is_due = |failover: &FailoverRecord| {
@@ -142,10 +143,10 @@ impl ReplicaFiles {
         else {
             return Ok(());
         };
-        // A crash must not take this node back to the old one.
+        // A crash must not revert this node to the old generation.
         self.node.store().database(ADMIN_DATABASE_NAME)?.flush()?;
         let last = replica.entries().last();
-        // After an epoch that did not know of a later failover, the source may have set its data aside.
+        // After an epoch that missed a later failover, the source may have quarantined its data.
         if source == self.node.id && last.index.as_u64() > 0 {
             tracing::warn!(db.namespace = name, "a failover to this node was forced");
             let mut members = self.node.members();

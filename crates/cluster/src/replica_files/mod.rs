@@ -1,10 +1,11 @@
-//! The files that a node has of each database. Where it takes no part in the group, they are empty or not there.
+//! The replica files of a node. They are empty or absent for groups of which it is no member.
 //!
 //! Invariants:
-//! 1. The id of a group is that of its database on the list, and a replica belongs to one group for good.
-//! 2. All nodes that found a group do so with the same first entry.
-//! 3. Files are deleted only when their group is known to be off the list. Others that are in the way are set aside.
-//! 4. A node takes no part in a group whose files it has lost: it has forgotten its votes.
+//! 1. A group has the catalog id of its database, and a replica belongs to one group permanently.
+//! 2. All founders of a group bootstrap it with the same first entry.
+//! 3. Files are deleted only when their group is known to be gone from the catalog. Other conflicting files are
+//!    quarantined.
+//! 4. A node never rejoins a group whose files it has lost, since it has lost its votes.
 
 mod failover;
 mod quarantine;
@@ -20,7 +21,7 @@ use crate::catalog::{Catalog, Origin};
 use crate::local_node::LocalNode;
 use crate::raft::{bootstrap, claim, group_of};
 
-/// Creates, quarantines and deletes replicas. All methods block, and callers hold the lifecycle lock of the registry.
+/// Creates, quarantines and deletes replicas. Methods block, and changes require the lifecycle lock of the registry.
 pub(crate) struct ReplicaFiles {
     node: Arc<LocalNode>,
 }
@@ -32,7 +33,7 @@ impl ReplicaFiles {
         })
     }
 
-    /// Sees to it that this node has a replica that belongs to the group. The caller holds `listing`.
+    /// Creates the replica of a group unless it exists.
     pub fn ensure_replica(&self, catalog: &Catalog, id: u64, name: &str) -> Result<(), Error> {
         let was_member = self.node.file().state.was_in(id);
         match self.replica(name)? {
@@ -40,7 +41,7 @@ impl ReplicaFiles {
             _ if was_member => Err(Error::Refused(format!(
                 "the files of database `{name}` are lost: stop this node, `cluster remove` it, and join with a new folder"
             ))),
-            // `_admin` is being copied anew, and has not got as far.
+            // `_admin` is being replicated from scratch, and is still behind this replica.
             Some((group, replica)) if group > id && replica.entries().last().index.as_u64() > 0 => {
                 Err(Error::NoLeader)
             }
@@ -62,7 +63,7 @@ impl ReplicaFiles {
             && origin.source.is_none_or(|node| node == self.node.id)
     }
 
-    /// The origin of the databases that the cluster was made of.
+    /// The origin of the databases that predate the cluster.
     pub fn first_origin(&self) -> Origin {
         let first = self
             .node
@@ -111,10 +112,10 @@ impl ReplicaFiles {
         Ok(())
     }
 
-    /// Deletes what this node has of a database that is off the list.
+    /// Deletes the replica of a database that is gone from the catalog.
     pub fn delete(&self, catalog: &Catalog, id: u64, name: &str) -> Result<(), Error> {
         if self.replica(name)?.is_some_and(|(group, _)| group == id) {
-            // A crash must not take back that it is off the list.
+            // A crash must not revert the deletion from the catalog.
             self.node.store().database(ADMIN_DATABASE_NAME)?.flush()?;
             self.node.storage.catalog().delete_replica(name)?;
         }

@@ -1,5 +1,5 @@
-//! Data that this node has and its cluster has not. It is never deleted: it goes to a folder below `_lost`, which is a storage that
-//! can be read.
+//! The quarantine for data that has diverged from the cluster. It is never deleted, but moved to a readable storage
+//! below `_lost`.
 
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -14,13 +14,13 @@ use crate::node_file::mark_as_quarantined;
 
 const LOST: &str = "_lost";
 const DATA_FILE: &str = "data.redb";
-/// What it takes beside the databases to open a storage. One of a former version has its id in `server-id`.
+/// The files that a storage needs apart from its databases. Older versions have their id in `server-id`.
 const STORAGE_FILES: [&str; 4] = ["storage-id", "server-id", "master-keys", "vault-keys"];
 /// The file with the transactions that the new epoch lacks.
 const LOST_WRITES: &str = "lost-writes.jsonl";
 
 impl ReplicaFiles {
-    /// Lists what the replicas have behind the last transaction that is `kept` of each group.
+    /// Exports the transactions of each group after the last one that is `kept`.
     pub fn export_lost(
         &self,
         folder: &Path,
@@ -45,7 +45,7 @@ impl ReplicaFiles {
     pub fn quarantine_folder(&self, name: &str) -> io::Result<PathBuf> {
         let storage = self.node.storage.path();
         let folder = storage.join(LOST).join(name);
-        // For its owner alone, like the folders that the files come from.
+        // Accessible only to its owner, like the source folders.
         DiskFolder::new(&folder).create_folder("")?;
         for file in STORAGE_FILES {
             copy(&storage.join(file), &folder.join(file))?;
@@ -65,7 +65,7 @@ impl ReplicaFiles {
         folders.flatten().map(|folder| folder.path()).collect()
     }
 
-    /// Moves a database to a folder, and leaves an empty replica. It takes no space, and can be repeated after a crash.
+    /// Moves a database to a folder, and leaves an empty replica. It needs no disk space, and is idempotent.
     pub fn quarantine(&self, name: &str, folder: &Path) -> Result<(), Error> {
         self.node.store().replicate(name, None)?;
         self.node.store().replica(name)?.complete_file()?;
@@ -82,7 +82,7 @@ impl ReplicaFiles {
         self.empty(name)
     }
 
-    /// Puts an empty replica in the place of a database.
+    /// Replaces a database with an empty replica.
     pub fn empty(&self, name: &str) -> Result<(), Error> {
         let store = self.node.store();
         store.replicate(name, None)?;

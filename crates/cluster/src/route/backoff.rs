@@ -1,6 +1,6 @@
-//! The pauses of a request that finds no leader and is sent again.
+//! Exponential back-off for requests that find no leader.
 //!
-//! They grow, so that the requests that wait leave processor time for the election and for heartbeats.
+//! It leaves processor time for the election and for heartbeats.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tokens for writes whose callers have none, so that a node can repeat them with the next leader.
+//! Idempotency tokens for writes that arrive without one, so that the node can retry them with the next leader.
 
 use std::sync::{Arc, Mutex};
 
@@ -8,7 +8,7 @@ use bonsaidb_core::Error;
 
 use crate::lock;
 
-/// The slots that no write has now. Each is used again, so that databases keep few outcomes.
+/// The pool of free slots. Reusing them bounds the results that databases store.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tokens(Arc<Mutex<Vec<WriteToken>>>);
 

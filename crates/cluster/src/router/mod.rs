@@ -1,4 +1,5 @@
-//! The node's side of [`Cluster`] and [`Peers`]. Their futures may be polled anywhere: all timers and I/O run on the node's runtime.
+//! The router: the node's implementation of [`Peers`]. Its futures may be polled anywhere, since all timers and I/O run
+//! on the node's runtime.
 
 mod remote;
 mod storage;
@@ -40,7 +41,7 @@ use crate::tasks::{RETRY_INTERVAL, abort_if};
 
 /// The most forwarded reads that run at once. Each may occupy one of the 512 blocking threads.
 const FORWARDED_READS_MAX: usize = 128;
-/// For how long a read waits for a leader that it can do without.
+/// The time that a read waits for a leader that it can do without.
 const SEED_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Decides whether this node serves a request, and forwards it otherwise.
@@ -88,7 +89,7 @@ impl Router {
         })
     }
 
-    /// Whether reads are answered here. Otherwise they go to another node.
+    /// Whether the local replica serves reads. Otherwise they are forwarded.
     pub fn serves_reads(&self, running: &RunningGroup) -> bool {
         let has_arrived = !running.is_catching_up() || self.leases.is_isolated();
         running.id == ADMIN_GROUP
@@ -98,7 +99,7 @@ impl Router {
                 && running.has_copy(self.node.id)
     }
 
-    /// Whether a read needs no word from the leader.
+    /// Whether a read can proceed without contacting the leader.
     fn may_read(&self, running: &RunningGroup, context: &RequestContext) -> bool {
         if running.group.voters().iter().eq([&self.node.id]) && !running.group.is_terminated() {
             // No other node can lead. But after a start, this one has not applied all that it has acknowledged.
@@ -115,7 +116,7 @@ impl Router {
                     .written
                     .load(Ordering::Acquire)
                     .max(brought.map_or(0, |mark| mark.index));
-                // Which writes went through this node before it started, only the leader knows.
+                // Only the leader knows the writes that went through this node before its restart.
                 (running.barrier.passed().is_some()
                     || self.leases.is_isolated()
                     || running
@@ -154,7 +155,7 @@ impl Router {
             .map_err(|_| Error::Stopped)?
     }
 
-    /// Gives up when the read of `call` needs it no more.
+    /// Waits for a read barrier. Returns false on timeout, or once the read of `context` no longer needs it.
     async fn confirm_until(
         &self,
         running: Arc<RunningGroup>,
@@ -176,8 +177,8 @@ impl Router {
         confirmed.await.is_ok()
     }
 
-    /// Asks the leader once how far it is: only it knows which writes went through this node before a restart.
-    /// Without a leader the read goes on, and the next one asks again.
+    /// Initializes the read-your-writes index from the leader, to cover writes through this node before its restart.
+    /// Without a leader the read proceeds, and the next one retries.
     async fn seed_route(&self, id: u64, database: &str) {
         let route = self.groups.routes.get(id);
         if route.is_seeded.load(Ordering::Acquire) {
@@ -205,7 +206,7 @@ impl Router {
         }
     }
 
-    /// Pauses before the next attempt, or says why there is none.
+    /// Sleeps before a retry, or fails after the deadline.
     async fn pause(&self, database: &str, deadline: Instant) -> Result<(), core::Error> {
         if self.node.is_stopped() || Instant::now() >= deadline {
             return Err(self.unavailable(database));
@@ -308,7 +309,7 @@ impl Peers for Router {
 
     async fn forward(&self, database: &str, request: &LeaderRequest) -> WriteResult {
         let catalog = self.groups.catalog();
-        // Until then, the handle may be that of a deleted database of this name.
+        // Until the catalog is in force, the handle may belong to a deleted database of this name.
         let is_current =
             database == ADMIN_DATABASE_NAME || catalog.is_in_force.load(Ordering::Acquire);
         let (group, request) = (catalog.id(database).filter(|_| is_current), request.clone());

@@ -1,4 +1,4 @@
-//! Reads of a database that this node does not have. Each has a stream to a node that does, for as long as it has more pages.
+//! Forwarded requests: the execution of writes and reads for peers, remote scans, and long polls for remote commits.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,9 +18,9 @@ use crate::protocol::PeerRequest;
 use crate::route::{ForwardedRead, LeaderRequest, Peers, ReadOutput, Reader, lead, retryable};
 use crate::tasks::{Offload, POLL_INTERVAL, abort_if};
 
-/// For how long a forwarded read or write waits for its turn.
+/// The time that a forwarded read waits for a permit.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
-/// For how long a node waits for the next commit on behalf of another.
+/// The duration of a long poll.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) type ReadResult<T = ReadOutput> = Result<T, core::Error>;
@@ -70,7 +70,7 @@ impl Router {
             self.locator.wake(&running).await; // It may be the only one that can lead.
             return Err(Error::NoLeader);
         }
-        // Reads that wait for a quorum of this database leave turns for the others.
+        // A limit for each database, so that one without a quorum does not starve the others.
         let permit = timeout(QUEUE_TIMEOUT, running.forwarded_reads.acquire())
             .await
             .map_err(|_| Error::NoLeader)?;
@@ -121,7 +121,7 @@ impl Router {
             .map(|(_, output)| output))
     }
 
-    /// Wakes those who follow the changes of a database on this node, when another node has the next commit.
+    /// Wakes the local change feeds of a remote database at its next commit.
     pub fn watch_elsewhere(self: Arc<Self>, id: u64, database: String) {
         let route = self.groups.routes.get(id);
         let after = route.written.load(Ordering::Acquire);

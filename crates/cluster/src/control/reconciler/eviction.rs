@@ -1,10 +1,10 @@
-//! How a node gives up a replica that has moved to others.
+//! The eviction of a replica that has moved to other nodes.
 //!
 //! Invariants:
-//! 1. The data goes only when a confirmed leader says that this node is no member. The group has stopped here by then, so it has
-//!    acknowledged nothing to a leader that adds it again.
-//! 2. The node keeps its vote, and an entry that was committed without it. When it is added again, it helps no candidate that lacks
-//!    this entry. Otherwise former members with empty logs could elect one of them.
+//! 1. The data is deleted only after a confirmed leader reports that this node is no member. The group has stopped here
+//!    by then, so it has acknowledged nothing to a leader that adds it again.
+//! 2. The node keeps its vote, and the id of an entry that was committed without it. If it is added again, it votes for
+//!    no candidate that lacks this entry. Otherwise former members with empty logs could elect one of them.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -19,7 +19,7 @@ use crate::registry::RunningGroup;
 use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, NodeId};
 
-/// For how long streams and backups may go on reading a replica that has moved.
+/// The time that streams and backups may keep reading a replica that has moved.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 const RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -29,7 +29,7 @@ impl Reconciler {
         loop {
             let (replica, name) = (running.group.replica(), running.database.clone());
             let is_read = self.offload(move |this| {
-                let _ = this.node.storage.wake_readers(&name); // They ask another node from here on.
+                let _ = this.node.storage.wake_readers(&name); // Long polls move to another node.
                 Ok(replica.is_read())
             });
             if self.groups.catalog().is_assigned(id, self.node.id) {
@@ -44,7 +44,7 @@ impl Reconciler {
         if !std::ptr::eq(&raw const *self.groups.group(id)?, running) {
             return Ok(());
         }
-        // Reads still see what was written through this node.
+        // Preserves read-your-writes through this node.
         let route = self.groups.routes.get(id);
         route
             .written
@@ -57,7 +57,7 @@ impl Reconciler {
             self.offload(move |this| {
                 this.node
                     .update_file(|state| _ = state.left.insert(id, entry))?;
-                // Closing would write the memtables, while requests of this node's clients wait. A full disk does not matter here.
+                // Otherwise closing would flush the memtables while requests wait. A full disk does not matter here.
                 let _ = replica.complete_file();
                 this.files.empty(&name)?;
                 tracing::info!(db.namespace = name, "the database has moved to other nodes");

@@ -1,6 +1,8 @@
-//! Each node steers its own groups towards their goals. A group that needs something gets a task; all others sleep on.
+//! The reconciler: the control loop that moves this node's groups towards their goals. Each divergent group gets a
+//! task.
 //!
-//! Groups are woken one by one, and few are copied at once. So a node with thousands of them is not flooded when another one comes or goes.
+//! Wake-ups are spaced out and snapshots are limited, so that a membership change does not overload a node with
+//! thousands of groups.
 
 mod eviction;
 
@@ -24,32 +26,32 @@ use crate::replica_files::ReplicaFiles;
 use crate::tasks::{Offload, POLL_INTERVAL, RETRY_INTERVAL};
 use crate::{Error, Goal, NodeId};
 
-/// The pause between two groups that are woken. It is ten times as long while so many are awake.
+/// The pause between two wake-ups. It is ten times as long while [`AWAKE_MAX`] groups are awake.
 const WAKE_PAUSE: Duration = Duration::from_millis(10);
 const AWAKE_MAX: usize = 128;
-/// How often sleeping groups are looked at while the cluster stays as it is.
+/// The interval between scans of the quiesced groups, while the cluster is unchanged.
 const SCAN_INTERVAL: Duration = Duration::from_secs(1);
-/// For how long a step may wait for a quorum.
+/// The time that a step waits for a quorum.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 enum Action {
-    /// This step, once the nodes that run have caught up.
+    /// A reconfiguration step, once the live nodes have caught up.
     Step(Step),
     /// No node leads, or a follower lacks entries.
     Wake,
-    /// The same, but another node is the first to see to it.
+    /// The same after a delay, since another node should act first.
     WakeLater,
-    /// A new replica builds its views, and gets what was written meanwhile.
+    /// A new replica builds its views, and applies the writes since its snapshot.
     CatchUp,
     Evict,
 }
 
-/// What all groups are steered by.
+/// The input of reconciliation that is common to all groups.
 struct ClusterView {
     catalog: Arc<Catalog>,
     admin: AdminGroup,
-    /// The nodes that answer, have a lease, and are not about to stop.
+    /// The nodes that are up, hold a lease, and are not stopping.
     fit: Nodes,
 }
 
@@ -131,7 +133,7 @@ impl Reconciler {
         }
     }
 
-    /// `None` while this node may have an old layout.
+    /// Returns `None` while the catalog may be stale.
     fn view(&self) -> Option<ClusterView> {
         let (admin, mut fit) = (self.groups.admin_group(), self.peers.fit());
         fit.insert(self.node.id);
@@ -163,7 +165,7 @@ impl Reconciler {
             let next_action = match actual.step(&goal) {
                 Some(step) => Some(Action::Step(step)),
                 None if running.is_catching_up() => Some(Action::CatchUp),
-                // A copy is under way, and keeps its turn.
+                // A snapshot is in flight, and keeps its permit.
                 None if group
                     .replicated()
                     .iter()
@@ -205,7 +207,7 @@ impl Reconciler {
         )
     }
 
-    /// A group that this node leads, in which `ready` have caught up.
+    /// The state of a group that this node leads, assuming that `ready` have caught up.
     fn actual(&self, running: &RunningGroup, view: &ClusterView, ready: &Nodes) -> GroupState {
         let (replicated, name) = (running.group.replicated(), &running.database);
         let nodes = replicated.keys().copied().collect::<Nodes>();
@@ -228,14 +230,14 @@ impl Reconciler {
         }
     }
 
-    /// Sees to a group until it needs nothing.
+    /// Performs actions until the group needs none.
     async fn reconcile(self: Arc<Self>, running: Arc<RunningGroup>) {
         let (mut copying, mut has_waited) = (None, false);
         let next_action = || self.next_action(&running, &self.view()?);
         while let Some(next) = next_action() {
             match next {
                 Action::Step(Step::Add(_)) if copying.is_none() => {
-                    // The group may need something else before its turn comes.
+                    // The next action may change during the wait.
                     let Ok(permit) = timeout(SCAN_INTERVAL, self.copies.acquire()).await else {
                         continue;
                     };
@@ -294,7 +296,7 @@ impl Reconciler {
         }
     }
 
-    /// Takes a step, if the nodes have caught up that it needs.
+    /// Takes a step if the nodes that it involves have caught up.
     async fn take_step(&self, running: &RunningGroup) -> Result<(), Error> {
         let group = &running.group;
         group.wake().await;
