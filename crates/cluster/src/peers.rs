@@ -136,7 +136,7 @@ impl PeerTable {
         let (node, incarnation) = (heartbeat.node, heartbeat.incarnation);
         let before = self.insert(heartbeat, is_response);
         if !before.as_ref().is_some_and(|peer| peer.is_up) {
-            tracing::info!(node = format!("{node:016x}"), "a node answers");
+            tracing::info!(node = format!("{node:016x}"), "a peer is up");
         }
         before.is_some_and(|peer| peer.heartbeat.incarnation != incarnation)
     }

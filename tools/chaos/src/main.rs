@@ -1,4 +1,4 @@
-//! Runs clusters of real processes, to test them under faults and to measure them. This program is also their server.
+//! Fault-injection tests and benchmarks for clusters of real processes. This program is also their server.
 
 mod bench;
 mod cluster;

@@ -24,7 +24,7 @@ const RANKS: [(&str, u8, &[&str]); 26] = [
         5,
         &["bonsaidb-engine", "bonsaidb-local", "bonsaidb-store"],
     ),
-    ("bonsaidb-cluster", 5, &["bonsaidb-wire"]),
+    ("bonsaidb-cluster", 5, &[]),
     ("bonsaidb-server", 6, &["bonsaidb-store"]),
     ("bonsaidb-http", 7, &["bonsaidb-store"]),
     ("bonsaidb-maintenance", 5, &["bonsaidb-wire"]),

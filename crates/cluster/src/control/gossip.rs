@@ -82,7 +82,7 @@ impl Gossip {
         if let Ok(Ok(heartbeat)) = timeout(HEARTBEAT_TIMEOUT, response).await {
             self.peers.record(heartbeat, true);
         } else if self.peers.mark_down(node, begun) {
-            tracing::warn!(node = format!("{node:016x}"), "a node does not answer");
+            tracing::warn!(node = format!("{node:016x}"), "a peer is down");
         }
     }
 
@@ -119,7 +119,7 @@ impl Gossip {
                 .node
                 .offload(|node| node.update_file(|state| state.update_members(newest)));
             if let Err(error) = noted.await {
-                tracing::debug!(%error, "the members of the cluster are not noted");
+                tracing::debug!(%error, "the members of the cluster cannot be persisted");
             }
         }
     }

@@ -326,7 +326,7 @@ impl Mesh {
                 .max_by_key(count)
                 .and_then(|slot| non_members.remove(slot))
             {
-                oldest.close(NOT_A_MEMBER, b"too many strangers are connected");
+                oldest.close(NOT_A_MEMBER, b"too many non-members are connected");
             }
         }
         non_members.push_back(connection);

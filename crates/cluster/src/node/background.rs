@@ -47,14 +47,14 @@ impl Services {
         self.every(SECOND, "placing databases", |services| async move {
             services.membership.maintain_layout().await
         });
-        self.every(SECOND, "giving up entries", |services| async move {
+        self.every(SECOND, "purging Raft logs", |services| async move {
             let mut result = Ok(());
             for running in services.due(SECOND) {
                 result = result.and(running.group.purge_log().await);
             }
             Ok(result?)
         });
-        self.every(SECOND / 4, "tending databases", |services| async move {
+        self.every(SECOND / 4, "maintaining databases", |services| async move {
             services.offload(Self::tend).await
         });
         let mut tasks = lock(&self.tasks);
@@ -75,7 +75,7 @@ impl Services {
         lock(&self.tasks).spawn(async move {
             loop {
                 if let Err(error) = work(Arc::clone(&services)).await {
-                    tracing::debug!(%error, task, "a chore is tried again");
+                    tracing::debug!(%error, task, "a background task has failed, and is retried");
                 }
                 sleep(pause).await;
             }

@@ -22,7 +22,7 @@ impl Services {
             };
             tokio::spawn(async move {
                 if let Err(error) = services.serve_stream(caller, kind, stream).await {
-                    tracing::debug!(%error, ?kind, "another node got no answer");
+                    tracing::debug!(%error, ?kind, "a peer's stream has failed");
                 }
             });
         });

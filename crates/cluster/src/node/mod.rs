@@ -53,7 +53,7 @@ impl Node {
             .run(|services| async move { services.monitor.wait_converged().await })
             .await
         {
-            tracing::warn!(%error, "the cluster is founded");
+            tracing::warn!(%error, "the cluster is bootstrapped, but has not converged");
         }
         Ok(node)
     }

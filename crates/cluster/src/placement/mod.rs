@@ -2,10 +2,10 @@
 //! results.
 //!
 //! ```text
-//! policy        what an operator or a program asks for: three replicas in a region
+//! policy      the constraints of an operator or a program: three replicas in a region
 //! placement   the nodes that were chosen for it; stored in `_admin`
 //! goal        the members, voters and leader that follow from that
-//! step        what the leader of the group does next to get there
+//! step        the next reconfiguration towards the goal
 //! ```
 
 mod balance;

@@ -1,5 +1,5 @@
-//! A large cluster on paper: the real planner decides, and copies share the bandwidth of nodes second by second.
-//! `docs/operations/scale.md` has the results, where the costs are from, and what is left out.
+//! A cost model of a large cluster: the real planner decides, and snapshots share the bandwidth of nodes.
+//! `docs/operations/scale.md` has the results and the assumptions.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -9,16 +9,16 @@ use super::{Health, Nodes, Placement, Planner};
 use crate::NodeId;
 use crate::placement::SNAPSHOTS_MAX;
 
-/// What a copy has reached under load, at the default limit.
+/// The measured snapshot throughput under load, at the default limit.
 const COPY_BYTES_PER_SECOND: u64 = 38_000_000;
-/// What a move costs beside its copy: changes of members, and the greetings in between.
+/// The fixed cost of a move: membership changes, and the heartbeats between them.
 const MOVE_SECONDS: u64 = 2;
-/// Until a dead node is noticed; and what a restart takes without databases.
+/// The time to detect a dead node.
 const NOTICE: Duration = Duration::from_millis(1_500);
 const RESTART: Duration = Duration::from_secs(2);
 /// For each replica of a node that starts.
 const START: Duration = Duration::from_millis(4);
-/// For each group that a node elects itself in, or hands over.
+/// The time for each election or leadership transfer.
 const LEAD: Duration = Duration::from_millis(30);
 
 struct Transfer {

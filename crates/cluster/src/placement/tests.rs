@@ -1,4 +1,4 @@
-//! What the planner chooses.
+//! Tests of the placement planner and the balancer.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{Mode, NodeId};
 
-/// A cluster on paper, with three replicas of each database.
+/// A model cluster, with three replicas of each database.
 #[derive(Clone)]
 pub(super) struct Fleet {
     pub layout: Layout,

@@ -147,7 +147,7 @@ fn push_entry(entry: RaftEntry, contents: &mut Vec<u8>) -> io::Result<EntryHeade
             Kind::Empty
         }
         openraft::EntryPayload::Normal(Payload::Proposed(_)) => {
-            return Err(io::Error::other("an entry that has no place yet"));
+            return Err(io::Error::other("an entry that has no index yet"));
         }
     };
     Ok(EntryHeader {

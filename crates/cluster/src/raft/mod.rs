@@ -117,7 +117,7 @@ fn raft_entry(entry: Entry) -> io::Result<RaftEntry> {
         Content::Members(members) => EntryPayload::Membership(decode_members(&members)?),
         _ => EntryPayload::Blank,
     };
-    let log_id = log_id(entry.id).ok_or_else(|| io::Error::other("an entry without a place"))?;
+    let log_id = log_id(entry.id).ok_or_else(|| io::Error::other("an entry without an index"))?;
     Ok(RaftEntry { log_id, payload })
 }
 

@@ -2,12 +2,12 @@
 //!
 //! ```text
 //! sender                          receiver
-//! Begin                       ->
+//! header                      ->
 //!                             <-  digests of rows from earlier attempts  } as long as
 //! the parts that differ, end  ->                                         } it has any
 //!                             <-  no digests
 //! all further parts, end      ->
-//!                             <-  its vote, when the copy is installed
+//!                             <-  its vote, when the snapshot is installed
 //! ```
 
 use std::io;
@@ -90,10 +90,10 @@ impl SnapshotTransfer {
         stream: &mut dyn MessageStream,
     ) -> io::Result<Vote> {
         let SnapshotData::Outgoing(mut copy) = snapshot.snapshot else {
-            return Err(io::Error::other("a copy that cannot be read"));
+            return Err(io::Error::other("a snapshot that cannot be read"));
         };
         let (members, replica) = (&snapshot.meta.last_membership, self.handle.get());
-        let begin = SnapshotHeader {
+        let header = SnapshotHeader {
             leader: (&vote).into(),
             last: position(snapshot.meta.last_log_id.as_ref()),
             sequence: copy.state().sequence.as_u64(),
@@ -106,7 +106,7 @@ impl SnapshotTransfer {
         };
         let bucket = &self.throttle.sending;
         let mut stream = Chunks { stream, bucket };
-        stream.write(&encode(&begin)?).await?;
+        stream.write(&encode(&header)?).await?;
         loop {
             let digests = stream.read().await?;
             copy.compare(&digests, hash)
@@ -138,22 +138,22 @@ impl SnapshotTransfer {
             stream: &mut stream,
             bucket: &self.throttle.receiving,
         };
-        let begin = decode::<SnapshotHeader>(&stream.read().await?)?;
-        if begin.leader.term < raft.server_metrics().borrow_watched().vote.leader_id.term {
-            return Err(io::Error::other("a copy from a former leader"));
+        let header = decode::<SnapshotHeader>(&stream.read().await?)?;
+        if header.leader.term < raft.server_metrics().borrow_watched().vote.leader_id.term {
+            return Err(io::Error::other("a snapshot from a former leader"));
         }
         self.superseded.notify_waiters();
         let superseded = self.superseded.notified();
         let state = RaftSnapshotMeta {
-            last: entry_id(id_at(begin.last).as_ref()),
-            sequence: Sequence::from(begin.sequence),
-            is_encrypted: begin.is_encrypted,
+            last: entry_id(id_at(header.last).as_ref()),
+            sequence: Sequence::from(header.sequence),
+            is_encrypted: header.is_encrypted,
         };
         let handle = self.handle.clone();
         let copy = blocking(move || handle.receive(state)).await?;
         let progress = Arc::new(Progress {
             done_bytes: AtomicU64::new(0),
-            estimated_bytes: begin.estimated_bytes,
+            estimated_bytes: header.estimated_bytes,
         });
         *lock(&self.progress) = Arc::downgrade(&progress);
         let copy = tokio::select! {
@@ -161,7 +161,7 @@ impl SnapshotTransfer {
             () = superseded => return Err(io::ErrorKind::Interrupted.into()),
             copy = fill(copy, &mut stream, &progress.done_bytes) => copy?,
         };
-        let vote = install(raft, begin, copy).await?;
+        let vote = install(raft, header, copy).await?;
         stream.write(&encode(&StoredVote::from(&vote))?).await
     }
 }
@@ -192,9 +192,9 @@ async fn fill(
 }
 
 /// Passes a complete snapshot to openraft, and returns this node's vote.
-async fn install(raft: &Raft, begin: SnapshotHeader, copy: SnapshotReceiver) -> io::Result<Vote> {
-    let last = id_at(begin.last);
-    let ((term, index), members) = begin.members;
+async fn install(raft: &Raft, header: SnapshotHeader, copy: SnapshotReceiver) -> io::Result<Vote> {
+    let last = id_at(header.last);
+    let ((term, index), members) = header.members;
     let index = LogIndex::from(index);
     let members = Some((EntryId { term, index }, members));
     let snapshot = Snapshot {
@@ -207,7 +207,7 @@ async fn install(raft: &Raft, begin: SnapshotHeader, copy: SnapshotReceiver) -> 
     // A snapshot that ends before this node's log would move openraft's progress backwards. If the node has the
     // snapshot's last entry, this commits it, and openraft ignores the snapshot.
     let commit = AppendEntriesRequest {
-        vote: begin.leader.into(),
+        vote: header.leader.into(),
         prev_log_id: last,
         entries: Vec::new(),
         leader_commit: last,
@@ -215,6 +215,6 @@ async fn install(raft: &Raft, begin: SnapshotHeader, copy: SnapshotReceiver) -> 
     raft.append_entries(commit)
         .await
         .map_err(io::Error::other)?;
-    let installed = raft.install_full_snapshot(begin.leader.into(), snapshot);
+    let installed = raft.install_full_snapshot(header.leader.into(), snapshot);
     Ok(installed.await.map_err(io::Error::other)?.vote)
 }

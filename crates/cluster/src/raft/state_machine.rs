@@ -188,7 +188,7 @@ impl RaftStateMachine<Types> for StateMachine {
 
     async fn install_snapshot(&mut self, meta: &Meta, copied: SnapshotData) -> io::Result<()> {
         let SnapshotData::Incoming(copy) = copied else {
-            return Err(io::Error::other("a copy that was not received"));
+            return Err(io::Error::other("a snapshot that was not received"));
         };
         if let Some(last) = meta.last_log_id
             && self.handle.get().entries().contains(entry_id(Some(&last)))

@@ -1,7 +1,7 @@
 //! Cases of the storage suite of openraft that need only the log, run on a replica in memory.
 //!
-//! Most others do not apply. They purge entries that were never applied, begin the log behind a gap, or apply entries that are not
-//! in the log. A replica has no gaps, applies only its own entries, and gives up only what it has applied.
+//! Most others do not apply. They purge unapplied entries, start the log after a gap, or apply entries that are not in
+//! the log. A replica does none of these.
 
 use std::sync::Arc;
 

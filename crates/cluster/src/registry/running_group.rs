@@ -58,7 +58,7 @@ impl RunningGroup {
                 tracing::error!(
                     db.namespace = self.database,
                     error,
-                    "a copy of the database cannot be written"
+                    "a snapshot of the database cannot be written"
                 );
                 Some(error)
             }

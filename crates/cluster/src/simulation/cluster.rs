@@ -1,4 +1,4 @@
-//! Simulated nodes together: time passes, writers write, and in the end everything is compared.
+//! The simulated cluster: it advances time, submits writes, and finally compares all replicas.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,8 +13,8 @@ use super::network::Network;
 use super::node::{DATABASES, FOUNDERS, Node};
 use crate::{Member, NodeId};
 
-/// For how long a cluster without faults may take to get somewhere.
-const PROGRESS: Duration = Duration::from_secs(20);
+/// The timeout for progress in a cluster without faults.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) struct Cluster {
     pub nodes: Vec<Node>,
@@ -41,7 +41,7 @@ impl Cluster {
         cluster
     }
 
-    /// The place of a node that admits writes.
+    /// The index of a node that admits writes.
     pub fn leader(&self) -> Option<usize> {
         self.nodes.iter().position(Node::is_leading)
     }
@@ -52,13 +52,13 @@ impl Cluster {
             if let Some(leader) = self.leader() {
                 return leader;
             }
-            assert!(begin.elapsed() < PROGRESS, "4: no node leads");
+            assert!(begin.elapsed() < PROGRESS_TIMEOUT, "4: no node leads");
             self.wake();
             sleep(Duration::from_millis(10)).await;
         }
     }
 
-    /// Each node has a request.
+    /// Wakes the group on each node, as a request would.
     fn wake(&self) {
         for group in self.nodes.iter().filter_map(Node::group) {
             group.touch();
@@ -75,7 +75,7 @@ impl Cluster {
         }
     }
 
-    /// Lets time pass, and takes the answers.
+    /// Advances time, and collects the results of writes.
     pub async fn pass(&mut self, time: Duration) {
         sleep(time).await;
         for node in &mut self.nodes {
@@ -162,7 +162,7 @@ impl Cluster {
                 break;
             }
             assert!(
-                begin.elapsed() < PROGRESS,
+                begin.elapsed() < PROGRESS_TIMEOUT,
                 "4: no progress\n{}",
                 self.describe()
             );

@@ -1,4 +1,4 @@
-//! Random histories: a few faults, with writes before, during and after each.
+//! Random fault injection, with writes before, during and after each fault.
 
 use std::time::Duration;
 
@@ -59,7 +59,7 @@ pub(super) async fn run(faults: usize) -> Cluster {
             eprintln!("{state}\n{:?}: {fault:?}, node {id}", begin.elapsed());
         }
         if chance(20) {
-            cluster.pass(up_to_ms(5_000)).await; // The group may fall asleep.
+            cluster.pass(up_to_ms(5_000)).await; // The group may quiesce.
         }
         cluster.inject(fault, node).await;
         cluster.work(&[3, 30, 300, 1_500]).await;

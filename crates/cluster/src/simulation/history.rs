@@ -1,6 +1,7 @@
-//! What writers do, what they were told, and whether the replicas agree with that.
+//! The simulated workload, its history of results, and the check of replicas against that history.
 //!
-//! A transaction appends its number, the *mark*, and mixes it into a checksum that it has read. Each node also notes marks in a table of its own.
+//! A transaction appends its number, the *mark*, and mixes it into a checksum that it has read. Each node also records
+//! the marks in a node-local table.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -18,7 +19,7 @@ pub(super) struct History {
     pub acknowledged: BTreeSet<u64>,
     pub refused: BTreeSet<u64>,
     pub undecided: BTreeSet<u64>,
-    /// What some node had after each index.
+    /// The first checksum that was observed at each index.
     checksums: BTreeMap<LogIndex, u64>,
 }
 
@@ -33,8 +34,8 @@ impl History {
         Some((mark, pending.ok()?))
     }
 
-    /// Notes the answer to a transaction that is ready.
-    pub fn answer(&mut self, (mark, pending): Write) {
+    /// Records the result of a completed transaction.
+    pub fn record(&mut self, (mark, pending): Write) {
         match pending.wait() {
             Ok(_) => self.acknowledged.insert(mark),
             Err(Error::Undecided { .. }) => self.undecided.insert(mark),
@@ -75,7 +76,7 @@ impl History {
             found.unwrap(),
             "2: a write rests on a missing one"
         );
-        // A copy comes without the earlier notes.
+        // A snapshot does not include node-local rows.
         assert!(
             marks.ends_with(&read(Scope::Node)),
             "2: the notes of a node differ"
@@ -103,7 +104,7 @@ pub(super) fn transact(plan: &mut Plan<'_>, mark: u64) -> Result<(), Error> {
     append(plan, Scope::Node, mark)
 }
 
-/// Notes the mark of an entry that another node has planned.
+/// Records the mark of an entry from another leader.
 pub(super) fn local_effects(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), Error> {
     let marks = plan.find_table("marks", Scope::Replicated);
     let mut mark = None;

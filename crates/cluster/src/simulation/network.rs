@@ -15,7 +15,7 @@ use crate::group::Group;
 use crate::mesh::StreamKind;
 use crate::raft::transport::{Io, MessageStream, Transport};
 
-/// For how long a broken stream stays unnoticed at most.
+/// The longest time until a broken stream is detected.
 const UNNOTICED_MS: u64 = 1_000;
 
 #[derive(Clone, Default)]
@@ -30,13 +30,13 @@ pub(super) struct Links {
     /// So many messages are lost, and as many are late by up to two seconds.
     pub loss_percent: usize,
     pub delay_ms_max: u64,
-    /// How much longer the messages of a copy take.
-    pub copy_delay: Duration,
-    /// Whether the message behind the parts of a copy is lost.
-    pub loses_copy_ends: bool,
-    /// How often a receiver has asked for the rest of a copy.
+    /// The extra latency of snapshot messages.
+    pub snapshot_delay: Duration,
+    /// Whether the end marker of a snapshot is lost.
+    pub loses_snapshot_ends: bool,
+    /// The number of requests for the remainder of a snapshot.
     pub snapshots: usize,
-    /// Of all messages, in their order.
+    /// A hash of all messages, in order.
     pub digest: DefaultHasher,
 }
 
@@ -65,7 +65,7 @@ impl Transport for Port {
         let end = |link, sender, receiver| End {
             network: self.0.clone(),
             link,
-            is_copy: matches!(kind, StreamKind::Snapshot(_)),
+            is_snapshot: matches!(kind, StreamKind::Snapshot(_)),
             is_answering: link.0 == to,
             sender,
             receiver,
@@ -94,7 +94,7 @@ type Sent = Option<(Instant, Vec<u8>)>;
 struct End {
     network: Network,
     link: (NodeId, NodeId),
-    is_copy: bool,
+    is_snapshot: bool,
     is_answering: bool,
     sender: mpsc::UnboundedSender<Sent>,
     receiver: mpsc::UnboundedReceiver<Sent>,
@@ -106,9 +106,9 @@ impl MessageStream for End {
         let mut is_lost = links.cuts.contains(&self.link) || chance(links.loss_percent);
         let is_late = chance(links.loss_percent);
         let mut delay = up_to_ms(if is_late { 2_000 } else { links.delay_ms_max });
-        if self.is_copy {
-            delay += links.copy_delay;
-            is_lost |= links.loses_copy_ends && !self.is_answering && message.is_empty();
+        if self.is_snapshot {
+            delay += links.snapshot_delay;
+            is_lost |= links.loses_snapshot_ends && !self.is_answering && message.is_empty();
             links.snapshots += usize::from(self.is_answering && message.is_empty());
         }
         (self.link, delay, message).hash(&mut links.digest);

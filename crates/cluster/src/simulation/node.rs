@@ -21,11 +21,12 @@ use crate::{Member, NodeId};
 /// The databases, by the numbers of their groups. Writers use the first.
 pub(super) const DATABASES: [&str; 2] = ["busy", "idle"];
 pub(super) const FOUNDERS: RangeInclusive<NodeId> = 1..=3;
-/// How many transactions wait on a node at most. They must fit into half a memtable, or `submit` would block the only thread.
+/// The most pending transactions on a node. They must fit into half a memtable, or `submit` would block the only
+/// thread.
 const WAITING_MAX: usize = 8;
 const MEMTABLE_BYTES: usize = 24_000;
 
-/// So little that followers soon need copies.
+/// Small, so that followers soon need snapshots.
 const RETENTION: Retention = Retention {
     spare_bytes: 500,
     unresponsive_bytes: 1_000,
@@ -65,7 +66,7 @@ fn open(folder: &FaultyFolder) -> Store {
 pub(super) struct Node {
     pub id: NodeId,
     pub folder: FaultyFolder,
-    /// How many of the databases it runs. This and the next two take effect when it starts.
+    /// The number of databases that it runs. This and the next two fields take effect at its start.
     pub databases: usize,
     pub sync_time: Duration,
     pub first_term: u64,
@@ -201,7 +202,7 @@ impl Node {
         }
     }
 
-    /// Does what a node does in the background: it restarts failed groups, writes checkpoints, and gives up entries.
+    /// Runs the background work of a node: restarts of failed groups, checkpoints and log purges.
     pub async fn maintain(&mut self) {
         let Some(up) = &mut self.up else {
             return;
@@ -228,13 +229,13 @@ impl Node {
 }
 
 impl Up {
-    /// Takes the answers that are ready.
+    /// Collects the results of completed writes.
     pub fn collect(&mut self, history: &mut History) {
         for write in self
             .waiting
             .extract_if(.., |(_, pending)| pending.is_ready())
         {
-            history.answer(write);
+            history.record(write);
         }
     }
 

@@ -1,4 +1,5 @@
-//! The runtime of groups in unit tests. In a thread that simulates, a seed decides on all that is random, and no other thread is used.
+//! The async runtime of groups in unit tests. During a simulation it is single-threaded, and a seed determines all
+//! randomness.
 
 use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};

@@ -1,4 +1,4 @@
-//! Random histories, and scenarios for single promises. All times are simulated.
+//! Simulation tests: random histories, and scenarios for single guarantees. All times are simulated.
 
 use std::collections::BTreeSet;
 use std::hash::Hasher;
@@ -15,7 +15,7 @@ use super::runtime::{simulate, up_to_ms, with_seeds};
 #[test]
 fn replicas_agree_and_keep_acknowledged_writes_through_all_faults() {
     let counts = with_seeds(30, |seed| {
-        // Long histories have more checkpoints and copies.
+        // Long histories have more checkpoints and snapshots.
         let faults = if seed % 10 == 0 { 15 } else { 2 };
         let Cluster {
             history, network, ..
@@ -221,7 +221,7 @@ fn one_slow_snapshot_is_enough_under_steady_load() {
         let follower = (cluster.wait_for_leader().await + 1) % 3;
         cluster.crash(follower).await;
         cluster.load(30, 2).await;
-        cluster.network.links().copy_delay = Duration::from_secs(1);
+        cluster.network.links().snapshot_delay = Duration::from_secs(1);
         cluster.heal().await;
         cluster.load(70, 2).await;
         assert!(cluster.nodes[follower].group().unwrap().applied().unwrap() > 190);
@@ -238,7 +238,7 @@ fn a_snapshot_reports_progress_and_resumes_after_both_nodes_crash() {
         let follower = (leader + 1) % 3;
         cluster.crash(follower).await;
         cluster.load(30, 2).await;
-        cluster.network.links().copy_delay = Duration::from_millis(200);
+        cluster.network.links().snapshot_delay = Duration::from_millis(200);
         cluster.heal().await;
         let received = |cluster: &Cluster| cluster.nodes[follower].group().unwrap().received();
         let has_begun = |cluster: &Cluster| received(cluster).is_some_and(|(done, _)| done > 0);
@@ -246,14 +246,14 @@ fn a_snapshot_reports_progress_and_resumes_after_both_nodes_crash() {
             cluster.load(1, 1).await;
         }
         // The part arrives, and the end behind it does not.
-        cluster.network.links().loses_copy_ends = true;
+        cluster.network.links().loses_snapshot_ends = true;
         while !has_begun(&cluster) {
             cluster.pass(Duration::from_millis(10)).await;
         }
         cluster.crash(follower).await;
         cluster.load(5, 2).await;
         cluster.crash(leader).await;
-        cluster.network.links().loses_copy_ends = false;
+        cluster.network.links().loses_snapshot_ends = false;
         let snapshots = cluster.network.links().snapshots;
         cluster.heal().await;
         while !has_begun(&cluster) {

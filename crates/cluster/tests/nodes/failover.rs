@@ -1,4 +1,4 @@
-//! Forced failover.
+//! Tests of forced failover.
 
 use std::fs;
 
@@ -42,7 +42,7 @@ fn an_old_leader_quarantines_its_lost_writes_and_follows() {
     run(new.node().force_failover()).unwrap();
     new.push(3..6);
 
-    // It goes on for a while, since it reaches no node that knows better.
+    // The old leader continues, since it reaches no node of the new epoch.
     new.kill();
     old.start().unwrap();
     let handle = old.notes();
@@ -159,7 +159,7 @@ fn a_new_epoch_keeps_databases_that_its_founder_does_not_have() {
         });
         new.push(0..3);
         holder.expect(0..3);
-        // So that the others have to set something aside.
+        // So that the others must quarantine data.
         new.kill();
         old.storage.create_user("lost").unwrap();
         old.kill();

@@ -1,4 +1,4 @@
-//! Lost files, full disks and wrong invitations.
+//! Tests of lost files, full disks and invalid invitations.
 
 use std::fs;
 use std::sync::Arc;
@@ -73,7 +73,7 @@ fn a_node_that_has_lost_files_does_not_vote_again() {
 
 #[test]
 fn the_private_key_of_a_node_is_encrypted_and_survives_new_vault_and_master_keys() {
-    // What stands before a private key of P-256 in DER.
+    // The DER prefix of a P-256 private key.
     const PRIVATE_KEY: [u8; 5] = [2, 1, 1, 4, 32];
     let mut machine = Machine::new().bootstrap();
     let file = fs::read(machine.path().join("cluster-node")).unwrap();
@@ -132,7 +132,7 @@ fn an_invitation_admits_one_new_storage() {
     late.join(&host).wait_converged();
 }
 
-/// The copy began again and again, and nothing said why.
+/// Regression: the transfer was retried forever without an error.
 #[test]
 fn a_snapshot_on_a_full_disk_is_reported() {
     let first = Machine::new().bootstrap();

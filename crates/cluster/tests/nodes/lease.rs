@@ -1,4 +1,4 @@
-//! What ends the lease of a node, and what does not.
+//! Tests of the renewal and the loss of a node's lease.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! Clusters in one process.
+//! The test harness: clusters of real nodes in one process.
 
 use std::net::{Ipv6Addr, UdpSocket};
 use std::path::PathBuf;
@@ -36,7 +36,7 @@ pub fn run<T>(future: impl Future<Output = T>) -> T {
     RUNTIME.block_on(future)
 }
 
-/// Waits until `look` finds no fault.
+/// Retries until the closure succeeds.
 #[track_caller]
 pub fn wait<T, E: std::fmt::Debug>(mut look: impl FnMut() -> Result<T, E>) -> T {
     let begun = Instant::now();
@@ -120,7 +120,7 @@ impl Machine {
         run(self.node().status()).unwrap()
     }
 
-    /// Ends the node without handing anything over.
+    /// Crashes the node.
     pub fn kill(&mut self) {
         self.node = None;
         self.storage.clone().close().unwrap();
@@ -146,7 +146,7 @@ impl Machine {
         }
     }
 
-    /// Checks that the documents, the strict view and the lazy one have these numbers now.
+    /// Checks that the documents, the eager view and the lazy view have exactly these numbers.
     #[track_caller]
     pub fn expect(&self, numbers: impl IntoIterator<Item = u64>) {
         let notes = self.notes().with_read_level(ReadLevel::Current);
@@ -176,7 +176,7 @@ impl Machine {
         });
     }
 
-    /// Has notes written without a pause during `work`, from 0 on. None may fail. Returns how many there are.
+    /// Writes notes continuously during `work`, numbered from 0. None may fail. Returns their count.
     pub fn under_load(&self, work: impl FnOnce()) -> u64 {
         struct Done<'a>(&'a AtomicBool);
         impl Drop for Done<'_> {

@@ -1,4 +1,4 @@
-//! Storages that replicate their databases, over real connections.
+//! Integration tests of cluster nodes, over real connections.
 
 mod failover;
 mod faults;

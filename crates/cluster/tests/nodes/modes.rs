@@ -1,4 +1,4 @@
-//! Changes of the leader, the mode and the members, under load.
+//! Tests of switchovers, mode changes and membership changes under load.
 
 use bonsaidb_cluster::{Error, Mode};
 

@@ -1,4 +1,4 @@
-//! Databases that are on some of the nodes, and move.
+//! Tests of placement, moves and balancing.
 
 #![allow(clippy::many_single_char_names)] // those of machines
 
@@ -308,7 +308,7 @@ fn a_quiesced_database_replaces_its_dead_leader_on_a_write() {
     b.expect(0..2);
 }
 
-/// It was taken to be empty as soon as it did not answer.
+/// Regression: an unreachable node was considered drained.
 #[test]
 fn a_leaving_node_with_the_only_replica_stays_while_it_is_missing() {
     let [a, mut b] = cluster(Mode::Leader);

@@ -1,4 +1,4 @@
-//! What is done through one node is seen through the others.
+//! Tests of request routing, and of consistency across nodes.
 
 use std::time::Duration;
 
@@ -245,7 +245,7 @@ fn a_database_of_the_same_name_is_another_one_also_for_a_node_that_was_away() {
     third.expect([7]);
 }
 
-/// The entries of a strict view over many documents were imported past the log, so that the leader alone had them.
+/// Regression: the bulk build of an eager view bypassed the Raft log, so only the leader had it.
 #[test]
 fn a_backup_that_a_follower_restores_has_its_views_on_all_nodes() {
     let (source, backup) = (Machine::new(), tempfile::tempdir().unwrap());

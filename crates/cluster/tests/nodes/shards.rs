@@ -1,4 +1,4 @@
-//! A sharded database on several nodes.
+//! Tests of a sharded database in a cluster.
 
 use bonsaidb_cluster::Mode;
 use bonsaidb_core::connection::{LowLevelConnection, ReadLevel, StorageConnection};

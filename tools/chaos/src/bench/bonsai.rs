@@ -35,7 +35,7 @@ impl<Database: AsyncConnection + 'static> Client for Blobs<Database> {
     }
 }
 
-/// Asks a server to measure writers in its own process.
+/// A request that measures writers inside the server's process.
 #[derive(Debug, Serialize, Deserialize, Api)]
 #[api(name = "in-process", response = Sample)]
 pub struct InProcess {

@@ -1,4 +1,5 @@
-//! The benchmark of many databases on three nodes: what they cost while idle, and how long waking, failover and balancing take.
+//! The benchmark of many databases on three nodes: their idle cost, and the duration of wake-ups, failover and
+//! balancing.
 
 use std::path::PathBuf;
 use std::thread::sleep;
@@ -15,19 +16,19 @@ use super::usage::Usage;
 use super::{Blob, latencies};
 use crate::cluster::{Cluster, RETRY_TIMEOUT};
 
-/// After this time without requests, databases sleep.
+/// Databases quiesce within this time.
 const REST: Duration = Duration::from_secs(8);
-/// For how long idle nodes are measured.
+/// The duration of the idle measurement.
 const IDLE: Duration = Duration::from_secs(5);
-/// How many databases are woken one by one.
+/// The number of databases that are woken one by one.
 const WOKEN: usize = 100;
 
 #[derive(clap::Args)]
 pub struct Options {
-    /// How many databases there are
+    /// The number of databases
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..))]
     databases: u32,
-    /// How many of them are created or written at a time
+    /// The number of concurrent creations or writes
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..))]
     writers: u16,
     /// A folder on the disk to use

@@ -1,4 +1,4 @@
-//! Measures clients in a closed loop: each sends its next request when the last one is answered.
+//! Closed-loop measurement: each client sends its next request after the last response.
 
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,6 @@
 //! The benchmark of clusters. Systems take turns in each round, one at a time, with new processes and empty folders.
 //!
-//! Every client has a connection of its own. Every commit is synced before it is answered.
+//! Every client has its own connection. Every commit is synced before it is acknowledged.
 
 mod bonsai;
 mod etcd;
@@ -31,13 +31,13 @@ use crate::cluster::Cluster;
 
 #[derive(clap::Args)]
 pub struct Options {
-    /// How often each figure is measured
+    /// The number of measurements of each figure
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// How long one measurement takes
+    /// The duration of one measurement
     #[arg(long, default_value_t = 800)]
     milliseconds: u64,
-    /// What to measure
+    /// The systems to measure
     #[arg(
         long,
         value_delimiter = ',',

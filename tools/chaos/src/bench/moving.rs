@@ -21,7 +21,7 @@ use crate::cluster::Cluster;
 const DATABASE: &str = "moved";
 /// With its key and header, it nearly fills a page of 64 KiB.
 const DOCUMENT_BYTES: u32 = 65_000;
-/// How many requests are under way while the database is filled and checked.
+/// The concurrency while the database is filled and checked.
 const WIDTH: usize = 64;
 /// The last checkpoints of the filling must not count as the baseline.
 const WARM_UP: Duration = Duration::from_secs(10);
@@ -34,13 +34,13 @@ pub struct Options {
     /// The size of the database. Each node needs as much disk
     #[arg(long, default_value_t = 10.0)]
     gigabytes: f64,
-    /// How many replicas it has
+    /// The replication factor
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..10))]
     replicas: u8,
-    /// How many of them move, the leader's first
+    /// The number of replicas that move, the leader's first
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..10))]
     moved: u8,
-    /// The limit for copies, in MB/s
+    /// The rate limit for snapshots, in MB/s
     #[arg(long, default_value_t = 50)]
     rate: u32,
     /// Writes per second, and as many reads

@@ -1,5 +1,5 @@
-//! Load in an open loop: requests start on a schedule, whether or not earlier ones are answered. Latency counts from the scheduled
-//! start, so a stall shows in every request that it delays.
+//! Open-loop load: requests start on a schedule, regardless of responses. Latency counts from the scheduled start,
+//! which avoids coordinated omission.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};

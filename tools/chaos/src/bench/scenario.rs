@@ -1,4 +1,4 @@
-//! What benchmarks of one long-running cluster share: its folder, its clients, and documents that can be checked.
+//! The harness of long-running benchmarks: the cluster, its clients, and verifiable documents.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use super::Blob;
 use crate::cluster::{Cluster, RETRY_TIMEOUT, Server};
 
-/// How long a node may take to catch up.
+/// The timeout for a node to catch up.
 const CATCH_UP: Duration = Duration::from_secs(600);
 
 /// Forms a cluster and measures it. After a failure the logs stay, but not the data.
@@ -59,7 +59,7 @@ pub fn client(cluster: &Cluster, node: usize) -> Result<AsyncClient> {
     Ok(client.build()?)
 }
 
-/// Runs requests, `width` at a time. The answers are in any order.
+/// Runs requests, `width` at a time. The responses are unordered.
 pub async fn concurrently<T: Send + 'static>(
     width: usize,
     requests: impl Iterator<Item = impl Future<Output = Result<T>> + Send + 'static>,

@@ -1,4 +1,4 @@
-//! What the benchmark measures: the rows of its table.
+//! The workloads of the benchmark: the rows of its table.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, clap::ValueEnum)]
 pub enum Workload {

@@ -1,4 +1,4 @@
-//! Runs other programs, and waits for them to become ready.
+//! Helpers for running commands and for retrying.
 
 use std::process::Command;
 use std::thread::sleep;
@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 
-/// How long a cluster without faults may take for any step.
+/// The timeout of any step in a cluster without faults.
 pub const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs a command and returns what it prints. Fails when the command does.

@@ -13,9 +13,9 @@ use super::command::{RETRY_TIMEOUT, output, retry};
 /// A server, running or not. Dropping it kills the process.
 pub struct Server {
     pub folder: PathBuf,
-    /// Where clients reach it.
+    /// The address for clients.
     pub address: SocketAddr,
-    /// Where other nodes reach it.
+    /// The address for other nodes.
     pub peer_address: SocketAddr,
     pub program: PathBuf,
     pub release: u8,

@@ -1,4 +1,4 @@
-//! Checks what the running nodes hold after the load has stopped. Each check returns a line for the summary.
+//! Checks of the data on running nodes after the load has stopped. Each returns a line for the summary.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;

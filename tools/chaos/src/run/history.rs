@@ -1,4 +1,4 @@
-//! What clients asked and what they were told, timed by one monotonic clock.
+//! The history of all requests and responses, timed by one monotonic clock.
 
 use std::fmt::Display;
 use std::fs::File;
@@ -100,7 +100,7 @@ impl History {
         self.events.lock().expect("no holder of the lock panics")
     }
 
-    /// When the first write was acknowledged that began after `time`.
+    /// The first acknowledgement of a write that began after `time`.
     pub fn first_write_after(&self, time: Duration) -> Option<Duration> {
         let events = self.events();
         let recent = events.iter().rev().take_while(|event| event.end > time);

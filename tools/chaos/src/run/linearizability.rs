@@ -1,4 +1,4 @@
-//! Checks the history of one object with Porcupine. A history is linearizable if that of each object is.
+//! The linearizability check of one object, with Porcupine. A history is linearizable if that of each object is.
 
 use std::time::Duration;
 

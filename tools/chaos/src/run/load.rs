@@ -1,7 +1,7 @@
 //! The load: one client pinned to each node, and two with all addresses.
 //!
 //! 1. Clients send new requests while earlier ones wait. A leader whose lease has lapsed therefore meets new writes.
-//! 2. Reads do not wait for writes, so a node that is cut off is still asked to read.
+//! 2. Reads do not wait for writes, so a partitioned node still receives reads.
 //! 3. An object takes few writes before the next one replaces it. That keeps each history short enough to check.
 
 use std::fs;
@@ -22,10 +22,10 @@ use super::history::{History, Kind, Object};
 use crate::cluster::{RETRY_TIMEOUT, Server};
 use crate::schema::{DATABASE, Release};
 
-/// How many objects of each kind are in use at a time.
+/// The number of active objects of each kind.
 const OBJECTS: u64 = 4;
 const WRITES_PER_OBJECT: u64 = 16;
-/// Longer than a pause, so that a node answers requests from before it.
+/// Longer than a pause, so that a node responds to requests from before it.
 const PINNED_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub struct Load {
@@ -35,7 +35,7 @@ pub struct Load {
 
 #[derive(Default)]
 struct Progress {
-    /// How many writes of each kind have begun.
+    /// The number of started writes of each kind.
     writes: [AtomicU64; Kind::ALL.len()],
     is_stopped: AtomicBool,
 }

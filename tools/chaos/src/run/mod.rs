@@ -1,9 +1,9 @@
 //! One test run: form a cluster, inject faults under load, then check the history and the replicas.
 
-mod answers;
 mod client;
 mod contents;
 mod history;
+mod history_checks;
 mod linearizability;
 mod load;
 mod nemesis;
@@ -25,7 +25,7 @@ use crate::cluster::{Cluster, Network};
 
 #[derive(clap::Args)]
 pub struct Options {
-    /// For how long to inject faults. Ctrl-C goes on to the checks earlier
+    /// The duration of fault injection. Ctrl-C skips to the checks
     #[arg(long, default_value_t = 120)]
     seconds: u64,
     /// Repeats the faults of an earlier run, but not the timing of its processes
@@ -93,9 +93,12 @@ fn test(options: &Options, runtime: &Runtime, folder: &Path, mut random: Rng) ->
     drop(cluster);
     history.save(&folder.join("history.txt"))?;
     let events = history.events();
-    is_sound &= report(answers::check_coverage(&events, options.nodes.into()));
-    is_sound &= report(answers::check_available(&events, &timeline));
-    is_sound &= report(answers::check_linearizable(&events, &timeline));
+    is_sound &= report(history_checks::check_coverage(
+        &events,
+        options.nodes.into(),
+    ));
+    is_sound &= report(history_checks::check_available(&events, &timeline));
+    is_sound &= report(history_checks::check_linearizable(&events, &timeline));
     ensure!(is_sound, "a check has failed");
     Ok(())
 }

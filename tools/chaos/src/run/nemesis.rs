@@ -1,4 +1,5 @@
-//! Injects one fault at a time and repairs it. After each, the cluster must become healthy and take writes.
+//! The nemesis, which injects and repairs one fault at a time. After each, the cluster must become healthy and accept
+//! writes.
 
 use std::ops::Range;
 use std::path::Path;
@@ -33,7 +34,7 @@ pub enum Fault {
     SlowDisk,
     /// Move all wall clocks by up to a day, then kill the leader
     Clock,
-    /// Hand the lead to a follower
+    /// Transfer the leadership to a follower
     Promote,
     /// Switch to one leader, and back to a quorum
     Mode,
@@ -51,7 +52,7 @@ impl Fault {
     }
 }
 
-/// What the checks need to know about the faults.
+/// The record of faults that the checks need.
 #[derive(Default)]
 pub struct Timeline {
     pub faults: Vec<(Fault, Range<Duration>)>,

@@ -1,4 +1,4 @@
-//! Checks the files of stopped nodes, without changing them. Each check returns a line for the summary.
+//! Read-only checks of the files of stopped nodes. Each returns a line for the summary.
 
 use std::collections::BTreeMap;
 use std::fs;

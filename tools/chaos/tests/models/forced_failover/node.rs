@@ -44,7 +44,7 @@ pub enum Content {
     Uncommitted,
 }
 
-/// What a node finishes before it does anything else.
+/// A transition that a node completes before anything else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Work {
     Found,

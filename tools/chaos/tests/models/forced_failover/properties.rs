@@ -1,4 +1,4 @@
-//! What forced failover promises.
+//! The properties that the model of forced failover checks.
 
 use stateright::Property;
 

@@ -1,4 +1,4 @@
-//! The steps of forced failover.
+//! The state transitions of the model of forced failover.
 //!
 //! A message is sent and delivered in one step, at any time or never. That covers every cut. A node with pending work neither sends nor
 //! receives, so its steps commute with those of other nodes, and the model takes them first.
@@ -50,7 +50,7 @@ pub struct Protocol {
 pub struct State {
     pub nodes: Vec<Node>,
     pub promotions: u8,
-    /// How many writes were acknowledged.
+    /// The number of acknowledged writes.
     pub writes: u8,
     /// The epoch of the last acknowledged write of the client.
     pub client: Epoch,

@@ -1,4 +1,5 @@
-//! Creation and deletion on one machine, with a crash at any step. In a cluster, the change of the list is the only step, and nodes follow it.
+//! A model of creating and deleting a sharded database on one machine, with a crash at any step. In a cluster, the
+//! catalog change is the only step.
 
 use std::collections::VecDeque;
 

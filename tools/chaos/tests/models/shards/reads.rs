@@ -1,4 +1,5 @@
-//! Reads. One query asks the shards one after the other while documents come and go. Any replica that is recent enough may answer.
+//! A model of sharded reads: one query visits the shards in sequence during writes. Any replica that is recent enough
+//! may respond.
 
 use stateright::{Model, Property};
 
@@ -37,10 +38,10 @@ enum Rule {
 const IDS: usize = 4;
 const WRITES: usize = 2;
 const LIMIT: usize = 2;
-/// What reduce functions answer for no mappings.
+/// The reduction of no mappings.
 const EMPTY: usize = 0;
 
-/// Which documents there are. Each emits its id plus one, as key and as value.
+/// The existing documents. Each emits its id plus one, as key and as value.
 type Documents = [bool; IDS];
 
 fn mappings(is_there: impl Fn(usize) -> bool) -> Vec<usize> {
@@ -59,7 +60,7 @@ enum Query {
 }
 
 impl Query {
-    /// What a database without shards answers.
+    /// The result on an unsharded database.
     fn answer(self, values: &[usize]) -> Vec<usize> {
         let mut values = values.iter().copied();
         match self {
@@ -73,7 +74,7 @@ impl Query {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Step {
-    /// Asks a shard whether any mapping matches.
+    /// Checks whether a shard has a matching mapping.
     Probe(usize),
     Reduce(usize),
     /// Reads the mappings of a shard.
@@ -84,11 +85,11 @@ enum Step {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct State {
     history: Vec<Documents>,
-    /// The place in the history at which the query was called.
+    /// The position of the query's invocation in the history.
     called: usize,
     query: Query,
     step: Step,
-    /// What the shards have answered so far, and in the end the answer.
+    /// The partial results so far, and finally the result.
     values: Vec<usize>,
 }
 
@@ -138,7 +139,7 @@ impl Reads {
         }
     }
 
-    /// Answers when all shards have, or begins a scan.
+    /// Completes the query once all shards have responded, or begins a scan.
     fn finish(&self, state: &mut State) {
         match state.step {
             Step::Probe(SHARDS) if !self.may_combine(state.query, &state.values) => {

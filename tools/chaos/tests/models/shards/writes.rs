@@ -1,4 +1,5 @@
-//! Writes. Each is sent through two nodes under one token. The attempts arrive in any order, and a node may crash between two commits.
+//! A model of sharded writes. Each is sent through two nodes under one token. The attempts arrive in any order, and a
+//! node may crash between two commits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -141,7 +142,7 @@ impl State {
         tokens.filter(|other| **other == token).count()
     }
 
-    /// How many documents each transaction has written, and how many it has.
+    /// The written and the total number of documents of each transaction.
     fn counts(&self) -> impl Iterator<Item = (usize, usize)> {
         let all = TRANSACTIONS.iter().enumerate();
         all.map(|(token, ids)| (self.written_by(token), ids.len()))

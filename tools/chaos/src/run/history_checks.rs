@@ -10,7 +10,7 @@ use super::linearizability;
 use super::nemesis::{Fault, Timeline};
 
 pub fn check_linearizable(events: &[Event], timeline: &Timeline) -> Result<String> {
-    // With one leader and no quorum, replicas may answer reads from an older state.
+    // In leader mode, replicas may serve stale reads.
     let may_be_stale = |event: &Event| {
         event.call == Call::Read
             && timeline.faults.iter().any(|(fault, time)| {
@@ -65,7 +65,7 @@ pub fn check_available(events: &[Event], timeline: &Timeline) -> Result<String> 
     ))
 }
 
-/// A history of errors is linearizable too, so every node must have answered every kind of request.
+/// A history of errors is linearizable too, so every node must have served every kind of request.
 pub fn check_coverage(events: &[Event], nodes: usize) -> Result<String> {
     for node in 0..nodes {
         for kind in Kind::ALL {
