@@ -12,10 +12,10 @@ use bonsaidb_store::{Direction, Read, Scope};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::epoch::EpochId;
+use crate::epoch::{EpochId, Lineage};
 use crate::member::GroupMembers;
 use crate::mesh::{decode, encode};
-use crate::placement::{Layout, Listing, NodeRecord, Placement};
+use crate::placement::{FailoverRecord, Layout, Listing, NodeRecord, Placement};
 use crate::{Error, Mode, NodeId, Settings};
 
 /// The group id of `_admin`. Other groups have the catalog ids of their databases.
@@ -83,14 +83,9 @@ impl Catalog {
                 }
                 catalog.origins.insert(id, origin);
             }
-            catalog.ids.insert(listed.name.clone(), id);
-            layout.databases.insert(
-                id,
-                Listing {
-                    name: listed.name,
-                    placement: placement.unwrap_or_default(),
-                },
-            );
+            let (name, placement) = (listed.name, placement.unwrap_or_default());
+            catalog.ids.insert(name.clone(), id);
+            layout.databases.insert(id, Listing { name, placement });
         }
         catalog.orphans = placements.into_keys().collect();
         Ok(catalog)
@@ -103,6 +98,16 @@ impl Catalog {
 
     pub fn placement(&self, id: u64) -> Option<&Placement> {
         Some(&self.layout.databases.get(&id)?.placement)
+    }
+
+    pub fn failover(&self, id: u64) -> Option<FailoverRecord> {
+        self.placement(id)?.failover
+    }
+
+    /// The first term of a group's latest generation in the last epoch of `lineage`.
+    pub fn first_term(&self, lineage: &Lineage, id: u64) -> u64 {
+        let own = self.failover(id).map_or(0, |failover| failover.first_term);
+        lineage.first_term(id).max(own)
     }
 
     /// Whether the placement assigns a replica to `node`.
@@ -162,4 +167,22 @@ fn to_row(value: &impl Serialize) -> io::Result<Vec<u8>> {
 
 fn from_row<T: DeserializeOwned>(row: &[u8]) -> io::Result<T> {
     serialization::from_slice(row).map_err(io::Error::other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::PlacementPolicy;
+
+    /// Fields have defaults, so a changed name would silently reset all stored policies.
+    #[test]
+    fn a_stored_placement_keeps_its_policy() {
+        #[derive(Serialize)]
+        struct Stored {
+            wish: PlacementPolicy,
+        }
+        let wish = PlacementPolicy::default().with_replicas(3);
+        let row = to_row(&Stored { wish: wish.clone() }).unwrap();
+        assert_eq!(from_row::<Placement>(&row).unwrap().policy, wish);
+    }
 }

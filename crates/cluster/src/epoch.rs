@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use bonsaidb_store::EntryId;
+use bonsaidb_store::{EntryId, Sequence};
 use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
@@ -49,6 +49,14 @@ pub(crate) struct Fork {
 }
 
 impl Fork {
+    pub fn new(last: EntryId, transaction: Sequence) -> Self {
+        Self {
+            term: last.term,
+            index: last.index.as_u64(),
+            transaction: transaction.as_u64(),
+        }
+    }
+
     /// The marker for a group that continues unchanged in the new epoch.
     pub fn kept(first_term: u64) -> Self {
         Self {

@@ -78,3 +78,10 @@ impl From<tokio::task::JoinError> for Error {
 pub(crate) fn refused<T>(text: impl Into<String>) -> Result<T, Error> {
     Err(Error::Refused(text.into()))
 }
+
+/// A peer that does not respond in time counts as unreachable.
+impl From<tokio::time::error::Elapsed> for Error {
+    fn from(_: tokio::time::error::Elapsed) -> Self {
+        Self::NoLeader
+    }
+}

@@ -98,14 +98,7 @@ impl LocalNode {
 
     /// The first term of the present generation of a group.
     pub fn first_term(&self, catalog: &Catalog, id: u64) -> u64 {
-        let failover = catalog
-            .placement(id)
-            .and_then(|placement| placement.failover);
-        self.file()
-            .state
-            .lineage
-            .first_term(id)
-            .max(failover.map_or(0, |failover| failover.first_term))
+        catalog.first_term(&self.file().state.lineage, id)
     }
 
     /// Updates the node file atomically and durably.

@@ -53,7 +53,7 @@ impl Locator {
         let running = self.groups.on_channel(channel)?;
         self.wake(&running).await;
         Some(running)
-            .filter(|running| running.group.leader() == Some(self.node.id))
+            .filter(|running| running.group.is_elected())
             .ok_or(Error::NoLeader)
     }
 

@@ -104,6 +104,11 @@ impl PeerTable {
         self.up(|peer| peer.roster.get(database).is_some_and(&is_wanted))
     }
 
+    /// The live peers that claim to lead a database.
+    pub fn leaders_of(&self, database: &str) -> Nodes {
+        self.with_replica(database, |replica| replica.is_leading)
+    }
+
     fn up(&self, is_wanted: impl Fn(&PeerState) -> bool) -> Nodes {
         lock(&self.0)
             .iter()
@@ -157,15 +162,13 @@ impl PeerTable {
             .map(|peer| std::mem::take(&mut peer.roster))
             .unwrap_or_default();
         roster.apply(std::mem::take(&mut heartbeat.changes));
-        peers.insert(
-            heartbeat.node,
-            PeerState {
-                at: Instant::now(),
-                heartbeat,
-                roster,
-                is_up: true,
-            },
-        )
+        let peer = PeerState {
+            at: Instant::now(),
+            heartbeat,
+            roster,
+            is_up: true,
+        };
+        peers.insert(peer.heartbeat.node, peer)
     }
 
     pub fn status(&self, node: NodeId) -> NodeStatus {

@@ -46,7 +46,7 @@ pub(crate) enum PeerRequest<'a> {
     /// Executes a read for a node without a replica. The pages of a scan follow the first message.
     Read {
         group: u64,
-        read: ForwardedRead,
+        read: Box<ForwardedRead>,
     },
 }
 

@@ -57,7 +57,7 @@ impl ReadIndex {
     }
 
     pub async fn read_index(&self, running: &RunningGroup) -> Result<u64, Error> {
-        let (index, time) = if running.group.leader() == Some(self.node.id) {
+        let (index, time) = if running.group.is_elected() {
             (running.group.read_index().await?, Timestamp::now())
         } else {
             let request = PeerRequest::ReadIndex {

@@ -77,19 +77,15 @@ pub struct NodeStatus {
 impl NodeStatus {
     /// The total size and number of its replicas, and the number that it leads.
     pub fn load(&self) -> Load {
-        let replicas = || {
-            self.replicas
-                .iter()
-                .filter(|(name, _)| *name != ADMIN_DATABASE_NAME)
-                .map(|(_, replica)| replica)
-        };
-        Load {
-            bytes: replicas().map(|replica| replica.bytes).sum(),
-            replicas: replicas().count() as u64,
-            leaders: replicas()
-                .filter(|replica| self.is_up && replica.is_leading)
-                .count() as u64,
+        let mut load = Load::default();
+        for (name, replica) in &self.replicas {
+            if name != ADMIN_DATABASE_NAME {
+                load.bytes += replica.bytes;
+                load.replicas += 1;
+                load.leaders += u64::from(self.is_up && replica.is_leading);
+            }
         }
+        load
     }
 }
 
@@ -149,14 +145,8 @@ impl Status {
     /// The healthy replicas on live nodes.
     fn replicas_of(&self, database: &str) -> impl Iterator<Item = (NodeId, &ReplicaStatus)> {
         let up = self.nodes.iter().filter(|(_, node)| node.is_up);
-        up.filter_map(move |(id, node)| {
-            Some((
-                *id,
-                node.replicas
-                    .get(database)
-                    .filter(|replica| !replica.has_failed)?,
-            ))
-        })
+        up.filter_map(move |(id, node)| Some((*id, node.replicas.get(database)?)))
+            .filter(|(_, replica)| !replica.has_failed)
     }
 
     /// The live replica of a database with the most recent log.
@@ -201,14 +191,10 @@ impl Status {
     }
 
     fn up(&self, database: &str) -> Nodes {
-        let has_failed = |node: &NodeStatus| {
-            node.replicas
-                .get(database)
-                .is_some_and(|replica| replica.has_failed)
-        };
+        let has_failed = |id| self.replica(id, database).is_some_and(|one| one.has_failed);
         self.nodes
             .iter()
-            .filter(|(_, node)| node.is_up && !has_failed(node))
+            .filter(|(id, node)| node.is_up && !has_failed(**id))
             .map(|(id, _)| *id)
             .collect()
     }
@@ -251,12 +237,7 @@ impl Status {
                     .replica(node, database)
                     .map_or(0, |replica| replica.applied);
                 let at_most = leader.applied.saturating_sub(reported);
-                Some(
-                    leader
-                        .lag
-                        .get(&node)
-                        .map_or(at_most, |lag| at_most.min(*lag)),
-                )
+                Some(at_most.min(*leader.lag.get(&node).unwrap_or(&at_most)))
             });
         self.leader.map(|_| lags.sum())
     }

@@ -156,7 +156,7 @@ impl Gossip {
                     && group.received().is_none()
             };
             if !(group.is_quiesced() && roster.get(&running.database).is_some_and(is_unchanged)) {
-                roster.set(&running.database, self.replica_status(running));
+                roster.set(&running.database, Self::replica_status(running));
             }
         }
         for database in &failed {
@@ -176,7 +176,7 @@ impl Gossip {
         roster
     }
 
-    fn replica_status(&self, running: &RunningGroup) -> ReplicaStatus {
+    fn replica_status(running: &RunningGroup) -> ReplicaStatus {
         let group = &running.group;
         let (is_asleep, (applied, last)) = (group.is_quiesced(), group.progress());
         let (applied, replicated) = (applied.index.as_u64(), group.replicated().into_iter());
@@ -186,7 +186,7 @@ impl Gossip {
             is_changing: group.is_changing(),
             is_leading: group.is_leading(),
             is_asleep,
-            has_copy: running.has_copy(self.node.id) && !running.is_catching_up(),
+            has_copy: running.has_copy() && !running.is_catching_up(),
             has_failed: group.is_terminated() || lock(&running.snapshot_error).is_some(),
             bytes: group.replica().bytes(),
             copied: group.received(),

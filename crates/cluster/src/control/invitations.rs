@@ -61,36 +61,25 @@ impl Invitations {
 
     /// Adds a node that presents a valid invitation.
     pub async fn admit(&self, certificate: [u8; 32], request: JoinRequest) -> JoinResponse {
-        let JoinRequest {
-            secret,
-            node,
-            address,
-        } = request;
-        let Some(invitation) = self.take_invitation(&secret) else {
+        let Some(invitation) = self.take_invitation(&request.secret) else {
             return JoinResponse::NotInvited;
         };
-        if let Some((other, _)) = self
-            .node
-            .members()
-            .into_iter()
-            .find(|(_, one)| one.address == address)
-        {
+        let member = Member {
+            address: request.address,
+            certificate,
+        };
+        let mut members = self.node.members().into_iter();
+        let refusal =
+            if let Some((other, _)) = members.find(|(_, one)| one.address == member.address) {
+                Some(JoinResponse::AddressTaken(other))
+            } else {
+                let change = Change::Admit(request.node, member);
+                let error = self.membership.request(&change).await.err();
+                error.map(|error| JoinResponse::Refused(error.to_string()))
+            };
+        if let Some(refusal) = refusal {
             lock(&self.secrets).push(invitation);
-            return JoinResponse::AddressTaken(other);
-        }
-        if let Err(error) = self
-            .membership
-            .request(&Change::Admit(
-                node,
-                Member {
-                    address,
-                    certificate,
-                },
-            ))
-            .await
-        {
-            lock(&self.secrets).push(invitation);
-            return JoinResponse::Refused(error.to_string());
+            return refusal;
         }
         self.leases.renew_lease().await;
         self.gossip.update_members().await;

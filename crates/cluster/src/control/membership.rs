@@ -62,12 +62,6 @@ impl Membership {
         })
     }
 
-    /// Requests a change from the leader, and waits until all groups have converged.
-    pub async fn command(&self, change: Change) -> Result<(), Error> {
-        self.request(&change).await?;
-        self.monitor.wait_converged().await
-    }
-
     /// Changes the advertised host of the only node.
     pub async fn set_host(&self, host: String) -> Result<(), Error> {
         if self.node.others().next().is_some() {
@@ -84,6 +78,7 @@ impl Membership {
         self.request(&Change::Admit(self.node.id, member)).await
     }
 
+    /// Sends a change to the leader, and retries during an election.
     pub async fn request(&self, change: &Change) -> Result<(), Error> {
         let (begun, request) = (Instant::now(), PeerRequest::Change(change.clone()));
         loop {
@@ -99,7 +94,7 @@ impl Membership {
             };
             match changed {
                 Err(Error::NoLeader) if begun.elapsed() < LEADER_TIMEOUT => {
-                    sleep(POLL_INTERVAL).await
+                    sleep(POLL_INTERVAL).await;
                 }
                 changed => return changed,
             }
@@ -193,9 +188,7 @@ impl Membership {
             return Ok(());
         };
         members.remove(&node);
-        timeout(LEADER_TIMEOUT, self.reconfigure(&admin, &members, &voters))
-            .await
-            .map_err(|_| Error::NoLeader)??;
+        timeout(LEADER_TIMEOUT, self.reconfigure(&admin, &members, &voters)).await??;
         let pinned = catalog
             .layout
             .databases
@@ -289,7 +282,7 @@ impl Membership {
         let _changing = self.changing.lock().await;
         let resigned = self.groups.running().into_iter().map(|running| async move {
             let group = &running.group;
-            while group.leader() == Some(self.node.id)
+            while group.is_elected()
                 && let Some(&next) = group
                     .voters()
                     .intersection(&group.ready())

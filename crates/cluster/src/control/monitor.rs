@@ -17,7 +17,7 @@ use crate::peers::PeerTable;
 use crate::placement::{AdminGroup, Health, Layout, Nodes, Placement, Planner};
 use crate::registry::GroupRegistry;
 use crate::tasks::POLL_INTERVAL;
-use crate::{DatabaseStatus, Error, Goal, Mode, NodeId, NodeStatus, Settings, Status};
+use crate::{DatabaseStatus, Error, Mode, NodeId, Settings, Status};
 
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -58,24 +58,16 @@ impl Monitor {
         let (catalog, admin) = (self.groups.catalog(), self.groups.admin_group());
         let layout = &catalog.layout;
         let nodes = self.node.members().into_iter().map(|(id, member)| {
-            let status = if id == self.node.id {
+            let mut status = self.peers.status(id);
+            if id == self.node.id {
                 let replicas = self.gossip.roster().all();
-                NodeStatus {
-                    replicas,
-                    ..self.gossip.local_status()
-                }
-            } else {
-                self.peers.status(id)
-            };
-            (
-                id,
-                NodeStatus {
-                    address: member.address,
-                    labels: layout.labels(id).clone(),
-                    is_leaving: layout.is_leaving(id),
-                    ..status
-                },
-            )
+                status = self.gossip.local_status();
+                status.replicas = replicas;
+            }
+            status.address = member.address;
+            status.labels = layout.labels(id).clone();
+            status.is_leaving = layout.is_leaving(id);
+            (id, status)
         });
         let nodes = nodes.collect::<BTreeMap<_, _>>();
         let leader = admin.leader.filter(|_| !self.leases.is_isolated());
@@ -118,21 +110,13 @@ impl Monitor {
                 }
                 Some(_) => {}
             }
-            sleep(if last.len() > 20 {
-                POLL_INTERVAL * 10
-            } else {
-                POLL_INTERVAL
-            })
-            .await;
+            sleep(POLL_INTERVAL * if last.len() > 20 { 10 } else { 1 }).await;
         }
     }
 
     pub fn health(&self, node: NodeId, settings: &Settings) -> Health {
-        match self
-            .peers
-            .missing_for(node, self.node.started)
-            .filter(|_| node != self.node.id)
-        {
+        match self.peers.missing_for(node, self.node.started) {
+            _ if node == self.node.id => Health::Up,
             None => Health::Up,
             Some(time) if settings.replace_after.is_some_and(|limit| time > limit) => Health::Dead,
             Some(_) => Health::Missing,
@@ -166,33 +150,16 @@ fn placements(layout: &Layout, admin: AdminGroup) -> BTreeMap<String, DatabaseSt
     };
     let planner = Planner::new(nodes, admin.clone(), |_| Health::Up, BTreeMap::new());
     let databases = layout.databases.values().map(|one| {
-        let (policy, goal) = (
-            one.placement.policy.clone(),
-            layout.goal(&one.placement, &admin),
-        );
-        (
-            one.name.clone(),
-            DatabaseStatus {
-                unmet: planner.check(&one.name, &policy).err(),
-                policy,
-                goal,
-                follows_cluster: one.placement == Placement::default(),
-            },
-        )
+        let status = DatabaseStatus {
+            unmet: planner.check(&one.name, &one.placement.policy).err(),
+            policy: one.placement.policy.clone(),
+            goal: layout.goal(&one.placement, &admin),
+            follows_cluster: one.placement == Placement::default(),
+        };
+        (one.name.clone(), status)
     });
     let mut databases = databases.collect::<BTreeMap<_, _>>();
-    let goal = Goal {
-        nodes: admin.nodes,
-        voters: admin.voters,
-        leader: admin.leader,
-    };
-    databases.insert(
-        ADMIN_DATABASE_NAME.to_owned(),
-        DatabaseStatus {
-            goal,
-            follows_cluster: true,
-            ..DatabaseStatus::default()
-        },
-    );
+    let status = databases.entry(ADMIN_DATABASE_NAME.to_owned()).or_default();
+    (status.goal, status.follows_cluster) = (admin, true);
     databases
 }

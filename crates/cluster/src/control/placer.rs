@@ -1,7 +1,6 @@
 //! Placement decisions, which the leader of `_admin` makes on request and when nodes join, leave or die. It only stores
 //! them; the [reconciler](super::reconciler) of each node executes them.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
@@ -21,7 +20,7 @@ use crate::placement::{FailoverRecord, Health, Placement, Planner};
 use crate::protocol::{Decision, PeerRequest};
 use crate::registry::GroupRegistry;
 use crate::tasks::{Offload, POLL_INTERVAL};
-use crate::{Error, NodeId, PlacementPolicy, Replicas, SelectNodes, Status, lock};
+use crate::{Error, NodeId, PlacementPolicy, Plan, Replicas, SelectNodes, Status, lock};
 
 const COPY_BYTES_PER_SECOND_MIN: u64 = 1_000_000;
 
@@ -53,15 +52,18 @@ impl Placer {
         })
     }
 
-    pub fn planner(&self, catalog: &Catalog, status: &Status) -> Planner {
+    pub async fn plan_balance(self: &Arc<Self>) -> Result<Plan, Error> {
+        let status = self.monitor.refresh_status().await;
+        status.leader.ok_or(Error::NoLeader)?;
+        self.offload(move |this| Ok(this.planner(&this.groups.catalog(), &status).balance()))
+            .await
+    }
+
+    fn planner(&self, catalog: &Catalog, status: &Status) -> Planner {
         let databases = catalog.layout.databases.iter();
         let bytes = databases.filter_map(|(id, listing)| {
-            Some((
-                *id,
-                status
-                    .bytes(&listing.name)
-                    .filter(|_| status.has_quorum(&listing.name))?,
-            ))
+            let bytes = status.bytes(&listing.name)?;
+            status.has_quorum(&listing.name).then_some((*id, bytes))
         });
         let health = |node| match self.monitor.health(node, &catalog.layout.settings) {
             Health::Up if status.failed_on(node).is_some() => Health::Failing,
@@ -77,24 +79,20 @@ impl Placer {
 
     /// Chooses the nodes for each shard of a new database.
     pub fn place_new(&self, name: &str, parts: usize) -> Result<Vec<Placement>, Error> {
-        let (catalog, admin, selector) = (
-            self.groups.catalog(),
-            self.groups.admin_group(),
-            lock(&self.selector).clone(),
-        );
+        let catalog = self.groups.catalog();
         let layout = &catalog.layout;
-        let policy = selector.filter(|_| !name.starts_with('_')).map_or_else(
-            PlacementPolicy::default,
-            |selector| {
-                let nodes = admin.nodes.iter().filter(|node| !layout.is_leaving(**node));
-                selector.select_nodes(
-                    name,
-                    &nodes
-                        .map(|node| (*node, layout.labels(*node).clone()))
-                        .collect::<BTreeMap<_, _>>(),
-                )
-            },
-        );
+        let selector = lock(&self.selector).clone();
+        let mut policy = PlacementPolicy::default();
+        if let Some(selector) = selector.filter(|_| !name.starts_with('_')) {
+            let nodes = self
+                .groups
+                .admin_group()
+                .nodes
+                .into_iter()
+                .filter(|node| !layout.is_leaving(*node))
+                .map(|node| (node, layout.labels(node).clone()));
+            policy = selector.select_nodes(name, &nodes.collect());
+        }
         if policy == PlacementPolicy::default() && layout.replicas(name, &policy) == Replicas::All {
             return Ok(vec![Placement::default(); parts]);
         }
@@ -279,6 +277,8 @@ fn apply_decision(
             "there is no database `{name}`: `cluster status` lists them"
         )),
     };
+    let node_row =
+        |planner: &Planner, node| Row::Node(node, planner.layout.nodes.get(&node).cloned());
     match decision {
         Decision::Labels(node, _) | Decision::Leaving(node, _)
             if !planner.admin.nodes.contains(&node) =>
@@ -287,17 +287,11 @@ fn apply_decision(
         }
         Decision::Labels(node, labels) => {
             planner.set_labels(node, labels).or_else(refused)?;
-            return Ok(Some(Row::Node(
-                node,
-                planner.layout.nodes.get(&node).cloned(),
-            )));
+            return Ok(Some(node_row(planner, node)));
         }
         Decision::Leaving(node, is_leaving) => {
             planner.set_leaving(node, is_leaving).or_else(refused)?;
-            return Ok(Some(Row::Node(
-                node,
-                planner.layout.nodes.get(&node).cloned(),
-            )));
+            return Ok(Some(node_row(planner, node)));
         }
         Decision::Settings(settings) => {
             if settings.replicas == Replicas::Count(0)

@@ -42,6 +42,7 @@ pub(crate) struct Group {
 }
 
 /// The resources that all groups of a node share.
+#[derive(Clone)]
 pub(crate) struct GroupContext<T = Mesh> {
     pub node: NodeId,
     pub store: Store,
@@ -49,19 +50,6 @@ pub(crate) struct GroupContext<T = Mesh> {
     pub writer: LogSyncer,
     pub local_effects: LocalEffects,
     pub throttle: Arc<Throttle>,
-}
-
-impl<T> Clone for GroupContext<T> {
-    fn clone(&self) -> Self {
-        Self {
-            node: self.node,
-            store: self.store.clone(),
-            mesh: Arc::clone(&self.mesh),
-            writer: self.writer.clone(),
-            local_effects: Arc::clone(&self.local_effects),
-            throttle: Arc::clone(&self.throttle),
-        }
-    }
 }
 
 /// The maximum election timeout is also the leader's lease. Followers wait for the lease and then for their timeout, so
@@ -178,19 +166,13 @@ impl Group {
             return Ok(());
         }
         let may_campaign = || may_campaign(&self.handle, self.lead.floor);
+        let Leadership {
+            activity, floor, ..
+        } = &*self.lead;
         let served = async {
             match kind {
                 StreamKind::Snapshot(_) => self.snapshots.receive(&self.raft, stream).await,
-                _ => {
-                    raft::serve(
-                        &self.raft,
-                        &self.lead.activity,
-                        self.lead.floor,
-                        may_campaign,
-                        stream,
-                    )
-                    .await
-                }
+                _ => raft::serve(&self.raft, activity, *floor, may_campaign, stream).await,
             }
         };
         tokio::select! {
@@ -204,6 +186,19 @@ impl Group {
     /// usually too high.
     pub fn received(&self) -> Option<(u64, u64)> {
         self.snapshots.received()
+    }
+
+    pub fn node(&self) -> NodeId {
+        *self.raft.node_id()
+    }
+
+    /// Whether this node is the Raft leader. It may not [admit writes](Self::is_leading) yet.
+    pub fn is_elected(&self) -> bool {
+        self.leader() == Some(self.node())
+    }
+
+    pub fn is_sole_voter(&self) -> bool {
+        self.raft.voter_ids().eq([self.node()])
     }
 
     /// Whether this node admits writes.

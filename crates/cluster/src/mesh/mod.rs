@@ -311,21 +311,11 @@ impl Mesh {
     fn add_non_member(&self, connection: Connection) {
         let mut non_members = lock(&self.non_members);
         if non_members.len() >= NON_MEMBERS_MAX {
-            let addresses = non_members
-                .iter()
-                .map(|one| one.remote_address().ip())
-                .collect::<Vec<_>>();
-            let count = |slot: &usize| {
-                addresses
-                    .iter()
-                    .filter(|address| **address == addresses[*slot])
-                    .count()
-            };
-            if let Some(oldest) = (0..addresses.len())
-                .rev()
-                .max_by_key(count)
-                .and_then(|slot| non_members.remove(slot))
-            {
+            let ip = |at: usize| non_members[at].remote_address().ip();
+            let ips = (0..non_members.len()).map(ip).collect::<Vec<_>>();
+            let count = |at: &usize| ips.iter().filter(|ip| **ip == ips[*at]).count();
+            let oldest = (0..ips.len()).rev().max_by_key(count);
+            if let Some(oldest) = oldest.and_then(|at| non_members.remove(at)) {
                 oldest.close(NOT_A_MEMBER, b"too many non-members are connected");
             }
         }

@@ -7,7 +7,6 @@ use bonsaidb_core::boxed;
 use super::Node;
 use crate::error::refused;
 use crate::protocol::{Change, Decision};
-use crate::tasks::Offload;
 use crate::{Error, Labels, Mode, NodeId, PlacementPolicy, Plan, SelectNodes, Settings, Status};
 
 impl Node {
@@ -19,8 +18,8 @@ impl Node {
     /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown, missing or far behind.
     #[boxed]
     pub async fn promote(&self, node: NodeId) -> Result<(), Error> {
-        self.run(|services| async move { services.membership.command(Change::Promote(node)).await })
-            .await
+        self.request(Change::Promote(node)).await?;
+        self.wait_converged().await
     }
 
     /// Removes a node permanently, and waits for completion. Its replicas move to other nodes first.
@@ -45,8 +44,7 @@ impl Node {
         if node == self.id() {
             return refused("a node does not remove itself: run this on another one");
         }
-        self.run(|services| async move { services.membership.request(&Change::Remove(node)).await })
-            .await
+        self.request(Change::Remove(node)).await
     }
 
     /// Cancels the [removal](Self::begin_removal) of a node. Replicas that have moved do not return.
@@ -78,8 +76,8 @@ impl Node {
     /// [`Error::NoLeader`], and [`Error::Refused`] if a quorum lacks nodes.
     #[boxed]
     pub async fn set_mode(&self, mode: Mode) -> Result<(), Error> {
-        self.run(|services| async move { services.membership.command(Change::Mode(mode)).await })
-            .await
+        self.request(Change::Mode(mode)).await?;
+        self.wait_converged().await
     }
 
     /// Checks that a [forced failover](Self::force_failover) is possible, and returns the last known position of each
@@ -151,19 +149,8 @@ impl Node {
     /// [`Error::NoLeader`].
     #[boxed]
     pub async fn plan_balance(&self) -> Result<Plan, Error> {
-        self.run(|services| async move {
-            let status = services.monitor.refresh_status().await;
-            status.leader.ok_or(Error::NoLeader)?;
-            services
-                .offload(move |services| {
-                    Ok(services
-                        .placer
-                        .planner(&services.groups.catalog(), &status)
-                        .balance())
-                })
-                .await
-        })
-        .await
+        self.run(|services| async move { services.placer.plan_balance().await })
+            .await
     }
 
     /// Begins the moves of a plan.
@@ -182,9 +169,11 @@ impl Node {
     }
 
     async fn decide(&self, decision: Decision) -> Result<(), Error> {
-        self.run(
-            |services| async move { services.membership.request(&Change::Decide(decision)).await },
-        )
-        .await
+        self.request(Change::Decide(decision)).await
+    }
+
+    async fn request(&self, change: Change) -> Result<(), Error> {
+        self.run(|services| async move { services.membership.request(&change).await })
+            .await
     }
 }

@@ -31,18 +31,14 @@ impl Services {
                 .unwrap_or(Ok(()))
         });
         self.every(POLL_INTERVAL, "adopting an epoch", |services| async move {
-            services
-                .failover
-                .adopt_epoch(&mut *services.groups.lock().await)
-                .await
+            let mut guard = services.groups.lock().await;
+            services.failover.adopt_epoch(&mut guard).await
         });
         self.every(SECOND, "starting groups", |services| async move {
-            let mut guard = services.groups.lock().await;
-            services.groups.start_groups(&mut guard).await?;
-            services
-                .groups
-                .offload(GroupRegistry::write_elsewhere_file)
-                .await
+            let groups = &services.groups;
+            let mut guard = groups.lock().await;
+            groups.start_groups(&mut guard).await?;
+            groups.offload(GroupRegistry::write_elsewhere_file).await
         });
         self.every(SECOND, "placing databases", |services| async move {
             services.membership.maintain_layout().await
@@ -55,7 +51,7 @@ impl Services {
             Ok(result?)
         });
         self.every(SECOND / 4, "maintaining databases", |services| async move {
-            services.offload(Self::tend).await
+            services.offload(Self::maintain_replicas).await
         });
         let mut tasks = lock(&self.tasks);
         tasks.spawn(Arc::clone(&self.reconciler).run());
@@ -84,10 +80,8 @@ impl Services {
 
     /// The groups for this round of a task with this pause: all that are awake, and a rotating share of the others.
     fn due(&self, pause: Duration) -> Vec<Arc<RunningGroup>> {
-        let (mut groups, round) = (
-            self.groups.running(),
-            self.node.started.elapsed().as_millis() / pause.as_millis(),
-        );
+        let mut groups = self.groups.running();
+        let round = self.node.started.elapsed().as_millis() / pause.as_millis();
         let rounds = groups.len().div_ceil(QUIESCED_PER_ROUND) as u128;
         groups.retain(|one| {
             !one.group.is_quiesced() || (u128::from(one.id) + round).is_multiple_of(rounds)
@@ -95,19 +89,11 @@ impl Services {
         groups
     }
 
-    fn tend(&self) -> Result<(), Error> {
+    fn maintain_replicas(&self) -> Result<(), Error> {
         // Applied indexes are otherwise persisted with the next write, which may never come.
-        let mut result = self
-            .node
-            .store()
-            .database(ADMIN_DATABASE_NAME)?
-            .flush()
-            .map_err(Into::into);
-        for running in self
-            .due(SECOND / 4)
-            .iter()
-            .filter(|running| running.has_copy(self.node.id))
-        {
+        let admin = self.node.store().database(ADMIN_DATABASE_NAME)?;
+        let mut result = admin.flush().map_err(Into::into);
+        for running in self.due(SECOND / 4).iter().filter(|one| one.has_copy()) {
             result = result.and(self.node.storage.maintain_replica(&running.database));
         }
         Ok(result?)
@@ -145,11 +131,7 @@ impl Services {
         loop {
             sleep(POLL_INTERVAL).await;
             let _guard = self.groups.lock().await;
-            let leader = self
-                .groups
-                .admin()
-                .ok()
-                .and_then(|admin| admin.group.leader());
+            let leader = self.groups.admin_group().leader;
             if let Some(node) =
                 leader.filter(|_| leader != last_leader && self.groups.holds_lease())
             {

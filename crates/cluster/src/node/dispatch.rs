@@ -37,11 +37,8 @@ impl Services {
     ) -> Result<(), Error> {
         match kind {
             StreamKind::Snapshot(channel) => {
-                self.groups
-                    .start_on_demand(channel)
-                    .await?
-                    .receive(stream)
-                    .await?
+                let running = self.groups.start_on_demand(channel).await?;
+                running.receive(stream).await?;
             }
             StreamKind::Raft(channel) => {
                 let running = self.groups.start_on_demand(channel).await?;
@@ -95,7 +92,7 @@ impl Services {
     ) -> Result<Vec<u8>, Error> {
         Ok(match request {
             PeerRequest::Read { group, read } => {
-                self.router.serve_read(group, read, responder).await?
+                self.router.serve_read(group, *read, responder).await?
             }
             PeerRequest::ReadIndex { group, from } => {
                 let running = self.locator.require_leader(group).await?;
@@ -111,9 +108,7 @@ impl Services {
             }
             PeerRequest::Apply(index) => {
                 let admin = self.groups.admin()?;
-                timeout(LEASE * 2, admin.group.wait_applied(index))
-                    .await
-                    .map_err(|_| Error::NoLeader)??;
+                timeout(LEASE * 2, admin.group.wait_applied(index)).await??;
                 self.groups.sync_catalog().await?;
                 Vec::new()
             }

@@ -49,10 +49,7 @@ impl Node {
         node.services.node.file().write(storage.path())?;
         node.run(Services::start).await?;
         // The storage needs its node from here on, also if one database cannot be replicated.
-        if let Err(error) = node
-            .run(|services| async move { services.monitor.wait_converged().await })
-            .await
-        {
+        if let Err(error) = node.wait_converged().await {
             tracing::warn!(%error, "the cluster is bootstrapped, but has not converged");
         }
         Ok(node)
@@ -103,7 +100,7 @@ impl Node {
     /// [`Error::NoLeader`] after 30 seconds without a leader, and [`Error::Refused`] if a database cannot be written.
     #[boxed]
     pub async fn wait_for_data(&self) -> Result<(), Error> {
-        let (services, mut heard) = (&self.services, Instant::now());
+        let (services, mut last_lease) = (&self.services, Instant::now());
         loop {
             if let Some(name) = services.groups.failed().first() {
                 return Err(Error::Refused(format!(
@@ -120,20 +117,14 @@ impl Node {
             }
             if services.groups.holds_lease() {
                 let catalog = services.groups.catalog();
-                let mut wanted = catalog
-                    .ids
-                    .values()
-                    .filter(|id| catalog.is_assigned(**id, services.node.id));
-                if wanted.all(|id| {
-                    services
-                        .groups
-                        .group(*id)
-                        .is_ok_and(|running| services.router.serves_reads(&running))
-                }) {
+                let is_served = |(name, id): (&String, &u64)| {
+                    !catalog.is_assigned(*id, self.id()) || services.router.readable(name).is_some()
+                };
+                if catalog.ids.iter().all(is_served) {
                     return Ok(());
                 }
-                heard = Instant::now();
-            } else if heard.elapsed() > JOIN_TIMEOUT {
+                last_lease = Instant::now();
+            } else if last_lease.elapsed() > JOIN_TIMEOUT {
                 return Err(Error::NoLeader);
             }
             sleep(POLL_INTERVAL).await;
@@ -182,11 +173,8 @@ impl Node {
     where
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
-        let task = self
-            .services
-            .node
-            .runtime
-            .spawn(work(Arc::clone(&self.services)).boxed());
+        let work = work(Arc::clone(&self.services)).boxed();
+        let task = self.services.node.runtime.spawn(work);
         Box::pin(async { task.await? })
     }
 
@@ -228,13 +216,8 @@ impl Node {
 
     /// Whether every database is placed on every node.
     pub fn has_full_replication(&self) -> bool {
-        self.services
-            .groups
-            .catalog()
-            .layout
-            .databases
-            .values()
-            .all(|one| one.placement.nodes.is_none())
+        let databases = &self.services.groups.catalog().layout.databases;
+        databases.values().all(|one| one.placement.nodes.is_none())
     }
 
     /// Whether this node cannot start one of its replicas, since files are lost or the disk is full.

@@ -88,7 +88,7 @@ impl Services {
         let reconciler = Reconciler::new(&node, &peers, &files, &groups, &locator, &reads);
         let pubsub = PubSub::new(&node, &peers);
         let router = Router::new(
-            &node, &peers, &files, &groups, &locator, &reads, &leases, &placer, &pubsub,
+            &node, &peers, &groups, &locator, &reads, &leases, &placer, &pubsub,
         );
         Ok(Arc::new(Self {
             node,

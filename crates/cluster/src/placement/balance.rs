@@ -59,13 +59,8 @@ impl Planner {
         let before = self.loads.clone();
         self.repair();
         let is_free = |id: &u64| {
-            let placement = self.placement(*id);
-            placement.policy.nodes.is_empty()
-                && placement
-                    .nodes
-                    .iter()
-                    .flatten()
-                    .all(|node| self.is_up(*node))
+            self.placement(*id).policy.nodes.is_empty()
+                && self.nodes_of(*id).iter().all(|node| self.is_up(*node))
         };
         let free = self
             .bytes
@@ -111,7 +106,7 @@ impl Planner {
     }
 
     /// The nodes with a movable replica of a database.
-    fn nodes_of(&self, id: u64) -> Nodes {
+    pub(super) fn nodes_of(&self, id: u64) -> Nodes {
         self.placement(id).nodes.clone().unwrap_or_default()
     }
 

@@ -52,15 +52,7 @@ impl Planner {
             if !is_leaving || !self.placement(id).includes(node) {
                 continue;
             }
-            let count = |planner: &Self| {
-                planner
-                    .placement(id)
-                    .nodes
-                    .iter()
-                    .flatten()
-                    .filter(|other| **other != node)
-                    .count()
-            };
+            let count = |planner: &Self| (&planner.nodes_of(id) - &Nodes::from([node])).len();
             let others = count(self);
             self.place(id);
             let (name, placement) = (&self.layout.databases[&id].name, self.placement(id));
@@ -135,12 +127,7 @@ impl Planner {
                 "there is no node {node:016x}, or it is leaving: `cluster status` lists them"
             ));
         }
-        let fitting = self
-            .admin
-            .nodes
-            .iter()
-            .filter(|node| self.fits(**node, policy))
-            .count();
+        let fitting = self.eligible(policy).count();
         let count = match self.layout.replicas(name, policy) {
             Replicas::Count(count) if policy.replicas.is_some() || !policy.labels.is_empty() => {
                 count

@@ -56,12 +56,7 @@ pub(crate) struct FailoverRecord {
 }
 
 /// The current configuration of `_admin`.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct AdminGroup {
-    pub nodes: Nodes,
-    pub voters: Nodes,
-    pub leader: Option<NodeId>,
-}
+pub(crate) type AdminGroup = Goal;
 
 /// The target configuration of a database's Raft group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -49,17 +49,10 @@ impl Planner {
         health: impl Fn(NodeId) -> Health,
         bytes: BTreeMap<u64, u64>,
     ) -> Self {
+        let nodes = || admin.nodes.iter().copied();
         let mut planner = Self {
-            health: admin
-                .nodes
-                .iter()
-                .map(|node| (*node, health(*node)))
-                .collect(),
-            loads: admin
-                .nodes
-                .iter()
-                .map(|node| (*node, Load::default()))
-                .collect(),
+            health: nodes().map(|node| (node, health(node))).collect(),
+            loads: nodes().map(|node| (node, Load::default())).collect(),
             former: BTreeMap::new(),
             layout,
             admin,
@@ -125,6 +118,11 @@ impl Planner {
             && policy.allows(self.layout.labels(node))
     }
 
+    pub(super) fn eligible(&self, policy: &PlacementPolicy) -> impl Iterator<Item = NodeId> {
+        let nodes = self.admin.nodes.iter().copied();
+        nodes.filter(move |node| self.fits(*node, policy))
+    }
+
     /// Reassigns each database whose policy is not satisfied, where possible.
     pub fn repair(&mut self) {
         for id in self.bytes.keys().copied().collect::<Vec<_>>() {
@@ -166,14 +164,7 @@ impl Planner {
         let (policy, mut chosen) = (&present.policy, present.clone());
         chosen.nodes = match self.layout.replicas(name, policy) {
             Replicas::All if policy.labels.is_empty() => None,
-            Replicas::All => Some(
-                self.admin
-                    .nodes
-                    .iter()
-                    .copied()
-                    .filter(|node| self.fits(*node, policy))
-                    .collect(),
-            ),
+            Replicas::All => Some(self.eligible(policy).collect()),
             Replicas::Count(count) => Some(self.choose_nodes(present, count)),
         };
         if chosen.nodes.as_ref().is_some_and(Nodes::is_empty) {

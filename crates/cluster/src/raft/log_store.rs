@@ -96,14 +96,12 @@ pub(crate) fn term_of(replica: &Replica) -> u64 {
     vote.map_or(0, |vote| vote.term)
 }
 
-/// Assigns a replica to a group. Returns false if it belongs to another one.
-pub(crate) fn claim(replica: &Replica, group: u64) -> io::Result<bool> {
-    if let Some(saved) = HardState::of(replica)? {
-        return Ok(saved.group == group);
+/// Assigns a replica to a group. It keeps an existing assignment.
+pub(crate) fn claim(replica: &Replica, group: u64) -> io::Result<()> {
+    match HardState::of(replica)? {
+        Some(_) => Ok(()),
+        None => forget_vote(replica, group),
     }
-    HardState { group, vote: None }.save(replica)?;
-    replica.entries().sync().map_err(io::Error::other)?;
-    Ok(true)
 }
 
 /// Clears the vote, which is safe only in a new epoch.

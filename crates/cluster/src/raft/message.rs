@@ -5,14 +5,17 @@
 
 use std::io;
 
-use bonsaidb_store::{Content, Entry, EntryId, LogIndex, WriteSet};
+use bonsaidb_store::{Content, Entry, EntryId, WriteSet};
+use openraft::EntryPayload;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize};
 
 use super::log_store::StoredVote;
-use super::{LogId, Payload, RaftEntry, Types, encode_members, entry_id, log_id, raft_entry};
+use super::{
+    LogId, Payload, RaftEntry, Types, encode_members, entry_at, entry_id, log_id, raft_entry,
+};
 use crate::NodeId;
 use crate::mesh::encode;
 
@@ -24,9 +27,8 @@ pub(super) fn position(id: Option<&LogId>) -> Position {
     (term, index.as_u64())
 }
 
-pub(super) fn id_at((term, index): Position) -> Option<LogId> {
-    let index = LogIndex::from(index);
-    log_id(EntryId { term, index })
+pub(super) fn id_at(position: Position) -> Option<LogId> {
+    log_id(entry_at(position))
 }
 
 #[derive(Serialize, Deserialize)]
@@ -134,24 +136,23 @@ impl Request {
 
 fn push_entry(entry: RaftEntry, contents: &mut Vec<u8>) -> io::Result<EntryHeader> {
     let begin = contents.len();
+    let position = position(Some(&entry.log_id));
     let kind = match entry.payload {
-        openraft::EntryPayload::Normal(Payload::Logged(set)) => {
+        EntryPayload::Normal(Payload::Logged(set)) => {
             contents.extend_from_slice(&set.to_bytes());
             Kind::Writes
         }
-        openraft::EntryPayload::Membership(members) => {
+        EntryPayload::Membership(members) => {
             contents.extend_from_slice(&encode_members(&members)?);
             Kind::Members
         }
-        openraft::EntryPayload::Blank | openraft::EntryPayload::Normal(Payload::Barrier) => {
-            Kind::Empty
-        }
-        openraft::EntryPayload::Normal(Payload::Proposed(_)) => {
+        EntryPayload::Blank | EntryPayload::Normal(Payload::Barrier) => Kind::Empty,
+        EntryPayload::Normal(Payload::Proposed(_)) => {
             return Err(io::Error::other("an entry that has no index yet"));
         }
     };
     Ok(EntryHeader {
-        position: position(Some(&entry.log_id)),
+        position,
         kind,
         length: u32::try_from(contents.len() - begin).map_err(io::Error::other)?,
     })
@@ -162,12 +163,8 @@ fn take_entry(head: &EntryHeader, contents: &mut &[u8]) -> io::Result<RaftEntry>
     let taken = contents.split_at_checked(head.length as usize);
     let (content, rest) = taken.ok_or_else(damaged)?;
     *contents = rest;
-    let (term, index) = head.position;
     raft_entry(Entry {
-        id: EntryId {
-            term,
-            index: LogIndex::from(index),
-        },
+        id: entry_at(head.position),
         content: match head.kind {
             Kind::Empty => Content::Empty,
             Kind::Writes => Content::Writes(WriteSet::from_bytes(content).ok_or_else(damaged)?),

@@ -84,6 +84,12 @@ pub(crate) async fn blocking<T: Send + 'static>(
     spawn_blocking(work).await?.map_err(io::Error::other)
 }
 
+/// The id of the entry with this term and index.
+pub(crate) fn entry_at((term, index): (u64, u64)) -> EntryId {
+    let index = LogIndex::from(index);
+    EntryId { term, index }
+}
+
 fn log_id(id: EntryId) -> Option<LogId> {
     let index = id.index.as_u64().checked_sub(1)?;
     let leader_id = id.term.into();

@@ -34,6 +34,7 @@ const RPC_TIMEOUT: Duration = Duration::from_millis(250);
 const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The factory of a group's RPC clients.
+#[derive(Clone)]
 pub(crate) struct Network {
     pub mesh: Arc<dyn Transport>,
     pub snapshots: Arc<SnapshotTransfer>,
@@ -44,12 +45,8 @@ pub(crate) struct Network {
 
 /// The RPC client for one peer.
 pub(crate) struct Peer {
-    mesh: Arc<dyn Transport>,
-    snapshots: Arc<SnapshotTransfer>,
-    group: u64,
+    network: Network,
     node: NodeId,
-    pacing: Arc<Pacing>,
-    activity: Arc<Activity>,
     stream: Option<Box<dyn MessageStream>>,
 }
 
@@ -58,33 +55,30 @@ impl RaftNetworkFactory<Types> for Network {
 
     async fn new_client(&mut self, node: NodeId, _: &Member) -> Peer {
         Peer {
-            mesh: Arc::clone(&self.mesh),
-            snapshots: Arc::clone(&self.snapshots),
-            group: self.group,
+            network: self.clone(),
             node,
-            pacing: Arc::clone(&self.pacing),
-            activity: Arc::clone(&self.activity),
             stream: None,
         }
     }
 }
 
 impl Peer {
+    async fn open(&self, kind: fn(u64) -> StreamKind) -> io::Result<Box<dyn MessageStream>> {
+        let Network { mesh, group, .. } = &self.network;
+        mesh.open(self.node, kind(*group)).await
+    }
+
     async fn call<A: for<'a> Deserialize<'a>>(
         &mut self,
         request: Request,
         time: Duration,
-    ) -> Result<A, RPCError<Types>> {
+    ) -> RpcResult<A> {
         let response = async {
             let message = request.encode()?;
             // A timeout drops the stream, so that a late response is not mistaken for the next one.
             let mut stream = match self.stream.take() {
                 Some(stream) => stream,
-                None => {
-                    self.mesh
-                        .open(self.node, StreamKind::Raft(self.group))
-                        .await?
-                }
+                None => self.open(StreamKind::Raft).await?,
             };
             stream.write(&message).await?;
             let response = stream.read().await?;
@@ -105,9 +99,9 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> RpcResult<AppendEntriesResponse<Types>> {
         let has_entries = !request.entries.is_empty();
-        if !has_entries && self.activity.is_muted() {
+        if !has_entries && self.network.activity.is_muted() {
             return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(
                 "no quorum answers",
             ))));
@@ -121,9 +115,9 @@ impl RaftNetworkV2<Types> for Peer {
             .call::<AppendResult>(Request::Append(request), time)
             .await;
         if appended.is_err() {
-            self.activity.back_off().await;
+            self.network.activity.back_off().await;
         } else if has_entries {
-            self.activity.touch(); // The follower expects heartbeats now.
+            self.network.activity.touch(); // The follower expects heartbeats now.
         }
         Ok(appended?.into())
     }
@@ -136,7 +130,7 @@ impl RaftNetworkV2<Types> for Peer {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
-        let requests = Box::pin(Arc::clone(&self.pacing).pace(requests));
+        let requests = Box::pin(Arc::clone(&self.network.pacing).pace(requests));
         stream_append_sequential(self, requests, option)
     }
 
@@ -144,7 +138,7 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         request: VoteRequest<Types>,
         _: RPCOption,
-    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+    ) -> RpcResult<VoteResponse<Types>> {
         let voted = self
             .call::<VoteResult>(Request::Vote(request), RPC_TIMEOUT * 2)
             .await?;
@@ -155,7 +149,7 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         request: VoteRequest<Types>,
         _: RPCOption,
-    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+    ) -> RpcResult<VoteResponse<Types>> {
         let voted = self
             .call::<VoteResult>(Request::PreVote(request), RPC_TIMEOUT)
             .await?;
@@ -170,11 +164,11 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let sent = async {
-            let mut stream = self
-                .mesh
-                .open(self.node, StreamKind::Snapshot(self.group))
-                .await?;
-            self.snapshots.send(vote, snapshot, &mut *stream).await
+            let mut stream = self.open(StreamKind::Snapshot).await?;
+            self.network
+                .snapshots
+                .send(vote, snapshot, &mut *stream)
+                .await
         };
         let sent = tokio::select! {
             biased;
@@ -182,7 +176,7 @@ impl RaftNetworkV2<Types> for Peer {
             sent = sent => sent,
         };
         if sent.is_err() {
-            self.activity.back_off().await;
+            self.network.activity.back_off().await;
         }
         let vote = sent.map_err(|error| StreamingError::Unreachable(Unreachable::new(&error)))?;
         Ok(SnapshotResponse::new(vote))
@@ -192,7 +186,7 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         request: TransferLeaderRequest<Types>,
         _: RPCOption,
-    ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
+    ) -> RpcResult<TransferLeaderResponse<Types>> {
         let handed = self
             .call::<TransferResult>(Request::TransferLeader(request), RPC_TIMEOUT)
             .await?;

@@ -17,6 +17,7 @@ use super::{GroupRegistry, LifecycleGuard, NOT_SYNCED, group_on};
 use crate::catalog::{ADMIN_GROUP, Catalog};
 use crate::epoch::generation;
 use crate::group::Group;
+use crate::raft::entry_at;
 use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, lock};
 
@@ -42,11 +43,7 @@ impl GroupRegistry {
                 let catalog = self.catalog();
                 if catalog.is_in_force.load(Ordering::Acquire)
                     && (catalog.index >= index
-                        || self
-                            .offload(|this| Catalog::read(&this.node.storage))
-                            .await?
-                            .layout
-                            == catalog.layout)
+                        || self.read_catalog().await?.layout == catalog.layout)
                 {
                     return Ok::<_, Error>(());
                 }
@@ -65,9 +62,7 @@ impl GroupRegistry {
         self.start_group(ADMIN_GROUP, guard).await;
         if let Err(error) = self.reload_catalog(guard).await {
             // A new node has nothing to read yet.
-            if self.admin()?.has_copy(self.node.id)
-                && !std::mem::replace(&mut guard.is_reported, true)
-            {
+            if self.admin()?.has_copy() && !std::mem::replace(&mut guard.is_reported, true) {
                 tracing::error!(%error, "this node cannot read the list of databases, and takes no writes until it can");
             }
             return Err(error);
@@ -92,14 +87,15 @@ impl GroupRegistry {
         Ok(())
     }
 
+    async fn read_catalog(&self) -> Result<Catalog, Error> {
+        self.node.offload(|node| Catalog::read(&node.storage)).await
+    }
+
     async fn reload_catalog(self: &Arc<Self>, _: &mut LifecycleGuard) -> Result<(), Error> {
         if self.synced.load(Ordering::Acquire) == self.admin()?.group.applied()? {
             return Ok(());
         }
-        let catalog = Arc::new(
-            self.offload(|this| Catalog::read(&this.node.storage))
-                .await?,
-        );
+        let catalog = Arc::new(self.read_catalog().await?);
         let former = std::mem::replace(&mut *lock(&self.catalog), Arc::clone(&catalog));
         self.context
             .throttle
@@ -174,12 +170,11 @@ impl GroupRegistry {
             None => return,
         };
         let left_at = self.node.file().state.left.get(&id).copied();
-        let (term, index) = left_at
-            .unwrap_or_default()
-            .max((self.node.first_term(&catalog, id), 0));
+        let first = (self.node.first_term(&catalog, id), 0);
+        let floor = entry_at(left_at.unwrap_or_default().max(first));
         if let Ok(running) = self.group(id) {
-            if !running.group.is_terminated() && generation(running.floor.term) == generation(term)
-            {
+            let is_current = generation(running.floor.term) == generation(floor.term);
+            if is_current && !running.group.is_terminated() {
                 return;
             }
             if let Some(error) = running.group.failure()
@@ -189,17 +184,7 @@ impl GroupRegistry {
             }
             running.group.stop().await;
         }
-        match self
-            .run_group(
-                id,
-                database,
-                EntryId {
-                    term,
-                    index: index.into(),
-                },
-            )
-            .await
-        {
+        match self.run_group(id, database, floor).await {
             Ok(running) => {
                 lock(&self.groups).insert(id, Arc::new(running));
                 lock(&self.failed).remove(database);
@@ -229,7 +214,7 @@ impl GroupRegistry {
         })
         .await?;
         let group = Group::start(&self.context, id, database, floor, id != ADMIN_GROUP).await?;
-        if group.voters().iter().eq([&self.node.id]) {
+        if group.is_sole_voter() {
             group.campaign().await; // Instead of waiting for a timer.
         }
         let (barrier, snapshot_error) = Default::default();
@@ -245,6 +230,16 @@ impl GroupRegistry {
             forwarded_reads: tokio::sync::Semaphore::new(FORWARDED_READS_MAX),
             snapshot_error,
         })
+    }
+
+    /// Creates the files that handles of a database need, even if its replicas are on other nodes.
+    pub async fn provide(self: Arc<Self>, name: String) -> Result<(), Error> {
+        self.sync_catalog().await?;
+        let _guard = self.lock().await;
+        let catalog = self.catalog();
+        let id = catalog.id(&name).ok_or(Error::NoLeader)?;
+        self.offload(move |this| this.files.ensure_replica(&catalog, id, &name))
+            .await
     }
 
     /// Updates the [`ELSEWHERE_FILE`]. The caller holds the lifecycle lock.

@@ -19,6 +19,7 @@ use crate::placement::AdminGroup;
 use crate::replica_files::ReplicaFiles;
 use crate::{Error, Goal, group, lock};
 
+/// The duration of a read lease on `_admin`.
 pub(crate) const LEASE: Duration = Duration::from_secs(1);
 
 /// Proof that the caller holds the lifecycle lock.
@@ -138,15 +139,8 @@ impl GroupRegistry {
 
     pub fn fork(&self, id: u64) -> Result<Fork, Error> {
         let replica = self.group(id)?.group.replica();
-        let (transaction, last) = (
-            replica.snapshot()?.state().sequence.as_u64(),
-            replica.entries().last(),
-        );
-        Ok(Fork {
-            term: last.term,
-            index: last.index.as_u64(),
-            transaction,
-        })
+        let transaction = replica.snapshot()?.state().sequence;
+        Ok(Fork::new(replica.entries().last(), transaction))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The routing state of each database: the read-your-writes index, and the peer to try next.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use crate::{NodeId, lock};
@@ -10,13 +10,23 @@ use crate::{NodeId, lock};
 #[derive(Default)]
 pub(crate) struct RouteState {
     /// The leader's applied index at the last write that this node forwarded.
-    pub written: AtomicU64,
+    written: AtomicU64,
     /// Whether that covers the writes from before this node started.
     pub is_seeded: AtomicBool,
     /// Whether a long poll for the next commit is in flight.
     pub is_watched: AtomicBool,
     /// The peer to try next.
     pub next: Mutex<Option<NodeId>>,
+}
+
+impl RouteState {
+    pub fn written(&self) -> u64 {
+        self.written.load(Ordering::Acquire)
+    }
+
+    pub fn advance(&self, index: u64) {
+        self.written.fetch_max(index, Ordering::AcqRel);
+    }
 }
 
 #[derive(Default)]

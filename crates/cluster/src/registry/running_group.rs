@@ -10,8 +10,8 @@ use tokio::time::sleep;
 
 use crate::epoch::EpochId;
 use crate::group::Group;
+use crate::lock;
 use crate::mesh::{Stream, StreamKind};
-use crate::{NodeId, lock};
 
 /// The delay before the next snapshot is accepted, after one could not be written.
 const SNAPSHOT_RETRY_DELAY: Duration = Duration::from_secs(15);
@@ -67,8 +67,8 @@ impl RunningGroup {
     }
 
     /// Whether this node has the database as of some moment since it became a member.
-    pub fn has_copy(&self, node: NodeId) -> bool {
-        self.group.progress().0 >= self.floor && self.group.is_member(node)
+    pub fn has_copy(&self) -> bool {
+        self.group.progress().0 >= self.floor && self.group.is_member(self.group.node())
     }
 
     /// Whether a new replica still lacks the writes since its snapshot.

@@ -40,56 +40,35 @@ impl ReplicaFiles {
             self.node.update_file(|state| state.lineage = lineage)?;
         }
         let founders = (self.node.members(), [self.node.id].into());
-        let is_taken_over = |id: &u64| epoch.forks.get(id).is_some_and(|fork| !fork.is_kept());
-        for (id, _, replica) in self
-            .replicas()?
-            .into_iter()
-            .filter(|(id, ..)| is_taken_over(id))
-        {
-            bootstrap(
-                &replica,
-                id,
-                self.node.epoch().first_term(),
-                &founders,
-                &apply_remote_entry,
-            )?;
+        for (id, _, replica) in self.replicas()? {
+            if epoch.forks.get(&id).is_some_and(|fork| !fork.is_kept()) {
+                let term = epoch.id.first_term();
+                bootstrap(&replica, id, term, &founders, &apply_remote_entry)?;
+            }
         }
         Ok(())
     }
 
     fn forks(&self, former: &Lineage) -> Result<BTreeMap<u64, Fork>, Error> {
-        self.apply_all(&self.node.store().replica(ADMIN_DATABASE_NAME)?)?;
+        Self::apply_all(&self.node.store().replica(ADMIN_DATABASE_NAME)?)?;
         let catalog = Catalog::read(&self.node.storage)?;
-        let kept = catalog.layout.databases.iter().map(|(id, one)| {
-            let own = one
-                .placement
-                .failover
-                .map_or(0, |failover| failover.first_term);
-            (*id, Fork::kept(former.first_term(*id).max(own)))
-        });
+        let ids = catalog.layout.databases.keys();
+        let kept = ids.map(|&id| (id, Fork::kept(catalog.first_term(former, id))));
         let mut forks = kept.collect::<BTreeMap<_, _>>();
         for (id, _, replica) in self.replicas()? {
             let follows_admin = catalog.placement(id) == Some(&Placement::default())
                 && replica.entries().last().index.as_u64() > 0;
             if id == ADMIN_GROUP || follows_admin {
-                self.apply_all(&replica)?;
+                Self::apply_all(&replica)?;
                 let state = replica.snapshot()?.state();
-                let (index, transaction) = (state.last.index.as_u64(), state.sequence.as_u64());
-                forks.insert(
-                    id,
-                    Fork {
-                        term: state.last.term,
-                        index,
-                        transaction,
-                    },
-                );
+                forks.insert(id, Fork::new(state.last, state.sequence));
             }
         }
         Ok(forks)
     }
 
     /// Applies the whole log: any of its entries may have been acknowledged.
-    pub fn apply_all(&self, replica: &Replica) -> Result<(), Error> {
+    pub fn apply_all(replica: &Replica) -> Result<(), Error> {
         replica.apply(replica.entries().last().index, &apply_remote_entry)?;
         Ok(replica.entries().sync()?)
     }
@@ -136,10 +115,7 @@ impl ReplicaFiles {
             first_term,
             source,
             fork,
-        }) = catalog
-            .placement(id)
-            .and_then(|placement| placement.failover)
-            .filter(is_due)
+        }) = catalog.failover(id).filter(is_due)
         else {
             return Ok(());
         };
@@ -151,14 +127,9 @@ impl ReplicaFiles {
             tracing::warn!(db.namespace = name, "a failover to this node was forced");
             let mut members = self.node.members();
             members.retain(|node, _| *node == source);
-            self.apply_all(&replica)?;
-            bootstrap(
-                &replica,
-                id,
-                first_term,
-                &(members, [source].into()),
-                &apply_remote_entry,
-            )?;
+            Self::apply_all(&replica)?;
+            let founders = (members, [source].into());
+            bootstrap(&replica, id, first_term, &founders, &apply_remote_entry)?;
         } else if last.index.as_u64() > 0 && !fork.has(last) {
             let folder = self.quarantine_folder(&format!("failover-{id}-{first_term:x}"))?;
             self.export_lost(&folder, &[(id, name.to_owned(), replica)], |_| {

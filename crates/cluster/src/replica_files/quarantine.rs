@@ -34,7 +34,7 @@ impl ReplicaFiles {
         write_secret(&path, |file| {
             let (mut file, mut transactions) = (BufWriter::new(file), 0);
             for (id, name, replica) in replicas {
-                self.apply_all(replica)?;
+                Self::apply_all(replica)?;
                 transactions += self.node.storage.export_after(name, kept(*id), &mut file)?;
             }
             tracing::warn!(transactions, path = %path.display(), "this node has writes that the cluster has lost");

@@ -30,6 +30,8 @@ pub(crate) use read::Reader;
 pub(crate) use tokens::Tokens;
 pub(crate) use write::Writer;
 
+use crate::outbox::Published;
+
 /// A replicated database as a service.
 pub(crate) struct Route {
     pub peers: Arc<dyn Peers>,
@@ -53,7 +55,12 @@ impl AsyncService for Route {
                 }
             }
             (_, Request::Publish(topics, payload)) => {
-                peers.publish(local.name(), topics, payload, local.context().token);
+                peers.publish(Published {
+                    database: local.name().to_owned(),
+                    topics,
+                    payload,
+                    token: local.context().token,
+                });
                 Ok(().into())
             }
             (Scope::Replica | Scope::Node, request) => local.call(request).await,

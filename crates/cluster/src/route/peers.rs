@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
-use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{AsyncPages, ReadLevel, Selection, ViewQuery};
 use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Timestamp};
 use bonsaidb_core::request::{Request, RequestContext, Response};
@@ -14,6 +13,7 @@ use bonsaidb_engine::write::Restored;
 use serde::{Deserialize, Serialize};
 
 use super::tokens::Tokens;
+use crate::outbox::Published;
 
 /// The time that a request waits for a leader. An election takes less than two seconds.
 pub(super) const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -52,13 +52,7 @@ pub(crate) trait Peers: Send + Sync {
     fn watch(&self, database: &str);
 
     /// Delivers a message to the subscribers on all nodes, once for each token.
-    fn publish(
-        &self,
-        database: &str,
-        topics: Vec<Vec<u8>>,
-        payload: Bytes,
-        token: Option<WriteToken>,
-    );
+    fn publish(&self, message: Published);
 
     /// Returns the time by the leader's clock.
     fn now(&self) -> Timestamp;

@@ -11,11 +11,9 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::request::RequestContext;
-use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_local::replication::Cluster;
 use tokio::sync::Semaphore;
 use tokio::time::{timeout, timeout_at};
@@ -33,7 +31,6 @@ use crate::protocol::PeerRequest;
 use crate::pubsub::PubSub;
 use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, RunningGroup};
-use crate::replica_files::ReplicaFiles;
 use crate::route::{
     ForwardedRead, LeaderRequest, Peers, ReadOutput, Tokens, WriteResult, deadline,
 };
@@ -48,7 +45,6 @@ const SEED_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Router {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
-    files: Arc<ReplicaFiles>,
     groups: Arc<GroupRegistry>,
     locator: Arc<Locator>,
     reads: Arc<ReadIndex>,
@@ -65,7 +61,6 @@ impl Router {
     pub fn new(
         node: &Arc<LocalNode>,
         peers: &Arc<PeerTable>,
-        files: &Arc<ReplicaFiles>,
         groups: &Arc<GroupRegistry>,
         locator: &Arc<Locator>,
         reads: &Arc<ReadIndex>,
@@ -76,7 +71,6 @@ impl Router {
         Arc::new_cyclic(|this| Self {
             node: Arc::clone(node),
             peers: Arc::clone(peers),
-            files: Arc::clone(files),
             groups: Arc::clone(groups),
             locator: Arc::clone(locator),
             reads: Arc::clone(reads),
@@ -90,51 +84,42 @@ impl Router {
     }
 
     /// Whether the local replica serves reads. Otherwise they are forwarded.
-    pub fn serves_reads(&self, running: &RunningGroup) -> bool {
+    fn serves_reads(&self, running: &RunningGroup) -> bool {
         let has_arrived = !running.is_catching_up() || self.leases.is_isolated();
         running.id == ADMIN_GROUP
-            || running.group.leader() == Some(self.node.id) && !running.group.is_terminated()
+            || running.group.is_elected() && !running.group.is_terminated()
             || has_arrived
                 && self.groups.catalog().is_assigned(running.id, self.node.id)
-                && running.has_copy(self.node.id)
+                && running.has_copy()
+    }
+
+    /// The local replica of a database, if it serves reads.
+    pub fn readable(&self, database: &str) -> Option<Arc<RunningGroup>> {
+        let running = self.groups.named(database)?;
+        self.serves_reads(&running).then_some(running)
     }
 
     /// Whether a read can proceed without contacting the leader.
     fn may_read(&self, running: &RunningGroup, context: &RequestContext) -> bool {
-        if running.group.voters().iter().eq([&self.node.id]) && !running.group.is_terminated() {
+        let (group, passed) = (&running.group, running.barrier.passed());
+        if group.is_sole_voter() && !group.is_terminated() {
             // No other node can lead. But after a start, this one has not applied all that it has acknowledged.
-            return running.group.is_leading();
+            return group.is_leading();
         }
         match context.level.unwrap_or_else(|| running.level()) {
             ReadLevel::OwnWrites => {
-                let brought =
-                    Some(context.bookmark).filter(|mark| mark.epoch == running.epoch.into());
-                let needed = self
-                    .groups
-                    .routes
-                    .get(running.id)
-                    .written
-                    .load(Ordering::Acquire)
-                    .max(brought.map_or(0, |mark| mark.index));
+                let mut needed = self.groups.routes.get(running.id).written();
+                if context.bookmark.epoch == running.epoch.into() {
+                    needed = needed.max(context.bookmark.index);
+                }
                 // Only the leader knows the writes that went through this node before its restart.
-                (running.barrier.passed().is_some()
-                    || self.leases.is_isolated()
-                    || running
-                        .group
-                        .voters()
-                        .iter()
-                        .all(|node| self.peers.is_down(*node)))
-                    && running.has_copy(self.node.id)
-                    && running
-                        .group
-                        .applied()
-                        .is_ok_and(|applied| applied >= needed)
+                let has_no_voter = || group.voters().iter().all(|node| self.peers.is_down(*node));
+                (passed.is_some() || self.leases.is_isolated() || has_no_voter())
+                    && running.has_copy()
+                    && group.applied().is_ok_and(|applied| applied >= needed)
             }
-            ReadLevel::Within(std::time::Duration::MAX) => running.has_copy(self.node.id),
-            ReadLevel::Within(time) => running
-                .barrier
-                .passed()
-                .is_some_and(|passed| passed.elapsed() <= time),
+            ReadLevel::Within(Duration::MAX) => running.has_copy(),
+            ReadLevel::Within(time) => passed.is_some_and(|passed| passed.elapsed() <= time),
             _ => false,
         }
     }
@@ -170,9 +155,7 @@ impl Router {
                 })
             };
             let confirmed = abort_if(is_needless, this.reads.confirm(&running, since));
-            timeout_at(deadline.into(), confirmed)
-                .await
-                .map_err(|_| Error::NoLeader)?
+            timeout_at(deadline.into(), confirmed).await?
         });
         confirmed.await.is_ok()
     }
@@ -184,22 +167,17 @@ impl Router {
         if route.is_seeded.load(Ordering::Acquire) {
             return;
         }
-        for leader in self
-            .peers
-            .with_replica(database, |replica| replica.is_leading)
-        {
+        for leader in self.peers.leaders_of(database) {
             let response = self.spawned(|this| async move {
                 let request = PeerRequest::ReadIndex {
                     group: this.groups.channel(id),
                     from: this.node.id,
                 };
                 let response = this.node.call::<(u64, Timestamp)>(leader, &request);
-                timeout(SEED_TIMEOUT, response)
-                    .await
-                    .map_err(|_| Error::NoLeader)?
+                timeout(SEED_TIMEOUT, response).await?
             });
             if let Ok((index, _)) = response.await {
-                route.written.fetch_max(index, Ordering::AcqRel);
+                route.advance(index);
                 route.is_seeded.store(true, Ordering::Release);
                 return;
             }
@@ -245,7 +223,7 @@ impl Router {
     fn has_copy(&self, database: &str) -> bool {
         self.groups
             .named(database)
-            .is_some_and(|running| running.has_copy(self.node.id) && !running.is_catching_up())
+            .is_some_and(|running| running.has_copy() && !running.is_catching_up())
     }
 }
 
@@ -259,7 +237,7 @@ impl Peers for Router {
                     self.confirm_until(admin, None, since, deadline).await
                 } else {
                     // The renewal in the background succeeds or fails soon.
-                    self.leases.is_isolated() && admin.has_copy(self.node.id)
+                    self.leases.is_isolated() && admin.has_copy()
                 };
                 if is_done {
                     break;
@@ -283,11 +261,7 @@ impl Peers for Router {
     ) -> Result<bool, core::Error> {
         let (since, deadline) = (Instant::now(), self.leases.limit(deadline));
         loop {
-            if let Some(running) = self
-                .groups
-                .named(database)
-                .filter(|running| self.serves_reads(running))
-            {
+            if let Some(running) = self.readable(database) {
                 if self.may_read(&running, context)
                     || self
                         .confirm_until(running, Some(*context), since, deadline)
@@ -320,11 +294,8 @@ impl Peers for Router {
                 request,
             };
             let route = this.groups.routes.get(group);
-            let (result, index) = this
-                .locator
-                .call_leader::<(WriteResult, u64)>(group, &request)
-                .await?;
-            route.written.fetch_max(index, Ordering::AcqRel);
+            let (result, index) = this.locator.call_leader(group, &request).await?;
+            route.advance(index);
             Ok(result)
         });
         response
@@ -357,29 +328,15 @@ impl Peers for Router {
     }
 
     fn watch(&self, database: &str) {
-        if !self
-            .groups
-            .named(database)
-            .is_some_and(|running| self.serves_reads(&running))
+        if self.readable(database).is_none()
             && let Some((this, id)) = self.this.upgrade().zip(self.groups.catalog().id(database))
         {
             this.watch_elsewhere(id, database.to_owned());
         }
     }
 
-    fn publish(
-        &self,
-        database: &str,
-        topics: Vec<Vec<u8>>,
-        payload: Bytes,
-        token: Option<WriteToken>,
-    ) {
-        self.pubsub.broadcast(Published {
-            database: database.to_owned(),
-            topics,
-            payload,
-            token,
-        });
+    fn publish(&self, message: Published) {
+        self.pubsub.broadcast(message);
     }
 
     fn now(&self) -> Timestamp {

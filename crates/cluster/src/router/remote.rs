@@ -45,7 +45,7 @@ impl Router {
         id: u64,
         read: ForwardedRead,
     ) -> Result<(ReadResult, Call), Error> {
-        let group = self.groups.channel(id);
+        let (group, read) = (self.groups.channel(id), Box::new(read));
         let request = PeerRequest::Read { group, read };
         let send = |node| async move {
             let mut call = self
@@ -71,9 +71,7 @@ impl Router {
             return Err(Error::NoLeader);
         }
         // A limit for each database, so that one without a quorum does not starve the others.
-        let permit = timeout(QUEUE_TIMEOUT, running.forwarded_reads.acquire())
-            .await
-            .map_err(|_| Error::NoLeader)?;
+        let permit = timeout(QUEUE_TIMEOUT, running.forwarded_reads.acquire()).await?;
         let output = self.read_for_peer(&running.database, read).await;
         drop(permit);
         let output = output.transpose().ok_or(Error::NoLeader)?;
@@ -124,7 +122,7 @@ impl Router {
     /// Wakes the local change feeds of a remote database at its next commit.
     pub fn watch_elsewhere(self: Arc<Self>, id: u64, database: String) {
         let route = self.groups.routes.get(id);
-        let after = route.written.load(Ordering::Acquire);
+        let after = route.written();
         if route.is_watched.swap(true, Ordering::AcqRel) {
             return;
         }
@@ -138,7 +136,7 @@ impl Router {
                 .try_next(id, |node| self.node.call(node, &request))
                 .await
             {
-                Ok(index) => _ = route.written.fetch_max(index, Ordering::AcqRel),
+                Ok(index) => route.advance(index),
                 Err(_) => sleep(POLL_INTERVAL).await,
             }
             route.is_watched.store(false, Ordering::Release);

@@ -1,7 +1,6 @@
 //! The implementation of [`Cluster`], through which the storage calls its node.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
 use bonsaidb_core as core;
@@ -16,7 +15,6 @@ use bonsaidb_local::{Database, DatabaseNonBlocking};
 use super::Router;
 use crate::Error;
 use crate::route::{Peers, Reader, ReplicaRead, Route, Writer};
-use crate::tasks::Offload;
 
 /// A read that only waits for its read level.
 const BARRIER: ReplicaRead = ReplicaRead::Request(Request::CountShards);
@@ -75,7 +73,7 @@ impl Cluster for Router {
     fn bookmark(&self, database: &str) -> Bookmark {
         let (epoch, id) = (self.node.epoch().into(), self.groups.catalog().id(database));
         let applied = id.and_then(|id| self.groups.group(id).ok()?.group.applied().ok());
-        let written = id.map(|id| self.groups.routes.get(id).written.load(Ordering::Acquire));
+        let written = id.map(|id| self.groups.routes.get(id).written());
         Bookmark {
             epoch,
             index: applied.max(written).unwrap_or(0),
@@ -85,15 +83,7 @@ impl Cluster for Router {
 
 impl bonsaidb_local::replication::Placement for Router {
     fn provide(&self, database: &str) -> Result<(), core::Error> {
-        let name = database.to_owned();
-        let provided = self.spawned(|this| async move {
-            this.groups.sync_catalog().await?;
-            let _guard = this.groups.lock().await;
-            let catalog = this.groups.catalog();
-            let id = catalog.id(&name).ok_or(Error::NoLeader)?;
-            this.offload(move |this| this.files.ensure_replica(&catalog, id, &name))
-                .await
-        });
+        let provided = self.spawned(|_| Arc::clone(&self.groups).provide(database.to_owned()));
         block_on(provided).map_err(core::Error::unavailable)
     }
 
@@ -113,15 +103,9 @@ impl bonsaidb_local::replication::Placement for Router {
         is_filled: bool,
         is_encrypted: bool,
     ) -> Result<Vec<Vec<u8>>, core::Error> {
-        let origins = self
-            .placer
-            .place_new(database, parts)
-            .and_then(|placements| {
-                placements
-                    .iter()
-                    .map(|placement| self.placer.origin(placement, is_filled, is_encrypted))
-                    .collect()
-            });
+        let origin = |placement| self.placer.origin(&placement, is_filled, is_encrypted);
+        let placements = self.placer.place_new(database, parts);
+        let origins = placements.and_then(|all| all.into_iter().map(origin).collect());
         origins.map_err(|error| match error {
             Error::Refused(text) => core::Error::invalid_request(text),
             error => core::Error::unavailable(error),

@@ -54,6 +54,7 @@ impl Network {
 }
 
 /// The network as one node sees it.
+#[derive(Clone)]
 pub(super) struct Port(pub Network, pub NodeId);
 
 impl Transport for Port {

@@ -7,7 +7,6 @@
 //!    no candidate that lacks this entry. Otherwise former members with empty logs could elect one of them.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use tokio::time::{sleep, timeout};
@@ -46,13 +45,11 @@ impl Reconciler {
         }
         // Preserves read-your-writes through this node.
         let route = self.groups.routes.get(id);
-        route
-            .written
-            .fetch_max(running.group.applied()?, Ordering::AcqRel);
+        route.advance(running.group.applied()?);
         self.groups.stop_group(id).await;
         let left = async {
             let (entry, name) = (self.request_release(id).await?, running.database.clone());
-            route.written.fetch_max(entry.1, Ordering::AcqRel);
+            route.advance(entry.1);
             let replica = running.group.replica();
             self.offload(move |this| {
                 this.node
@@ -80,9 +77,7 @@ impl Reconciler {
         let response = self
             .locator
             .try_next(group, |node| self.node.call(node, &request));
-        timeout(RELEASE_TIMEOUT, response)
-            .await
-            .map_err(|_| Error::NoLeader)?
+        timeout(RELEASE_TIMEOUT, response).await?
     }
 
     pub async fn serve_release(&self, channel: u64, node: NodeId) -> Result<Vec<u8>, Error> {

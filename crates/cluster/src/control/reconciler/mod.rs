@@ -57,11 +57,8 @@ struct ClusterView {
 
 impl ClusterView {
     fn goal(&self, running: &RunningGroup) -> Option<Goal> {
-        Some(
-            self.catalog
-                .layout
-                .goal(self.catalog.placement(running.id)?, &self.admin),
-        )
+        let placement = self.catalog.placement(running.id)?;
+        Some(self.catalog.layout.goal(placement, &self.admin))
     }
 }
 
@@ -148,7 +145,7 @@ impl Reconciler {
         let (group, name) = (&running.group, &running.database);
         let goal = view.goal(running).filter(|_| !group.is_terminated())?;
         let (applied, voters) = (group.progress().0.index.as_u64(), group.voters());
-        let up = &view.fit - &self.peers.with_replica(name, |replica| replica.has_failed);
+        let up = &view.fit - &self.peers.with_replica(name, |one| one.has_failed);
         let has_quorum = is_quorum(&up, &group.voter_sets());
         let released = self.peers.with_replica(name, |replica| {
             replica.is_leading && !replica.lag.contains_key(&self.node.id)
@@ -178,7 +175,7 @@ impl Reconciler {
             };
             return next_action.filter(|_| has_quorum);
         }
-        if running.has_copy(self.node.id)
+        if running.has_copy()
             && running.is_catching_up()
             && has_quorum
             && goal.nodes.contains(&self.node.id)
@@ -186,11 +183,8 @@ impl Reconciler {
             return Some(Action::CatchUp);
         }
         // The other founders may not have started yet.
-        let is_leaderless = running.started.elapsed() > SCAN_INTERVAL / 2
-            && self
-                .peers
-                .with_replica(name, |replica| replica.is_leading)
-                .is_empty();
+        let is_leaderless =
+            running.started.elapsed() > SCAN_INTERVAL / 2 && self.peers.leaders_of(name).is_empty();
         let first = goal
             .leader
             .iter()
@@ -211,7 +205,7 @@ impl Reconciler {
     fn actual(&self, running: &RunningGroup, view: &ClusterView, ready: &Nodes) -> GroupState {
         let (replicated, name) = (running.group.replicated(), &running.database);
         let nodes = replicated.keys().copied().collect::<Nodes>();
-        let up = &view.fit - &self.peers.with_replica(name, |replica| replica.has_failed);
+        let up = &view.fit - &self.peers.with_replica(name, |one| one.has_failed);
         let with_data = self.peers.with_replica(name, |replica| replica.last > 0);
         let is_empty = |node: &NodeId| {
             let is_abandoned = view.catalog.layout.is_leaving(*node) && !up.contains(node);
@@ -244,7 +238,7 @@ impl Reconciler {
                     copying = permit.ok();
                 }
                 Action::WakeLater if !std::mem::replace(&mut has_waited, true) => {
-                    sleep(STEP_TIMEOUT).await
+                    sleep(STEP_TIMEOUT).await;
                 }
                 _ => {}
             }
@@ -325,7 +319,7 @@ impl Reconciler {
         }
         group.step(&members, &voters).await?;
         // A change of members interrupts the leader for a moment.
-        while group.leader() == Some(self.node.id) && !group.is_leading() {
+        while group.is_elected() && !group.is_leading() {
             sleep(RETRY_INTERVAL / 5).await;
         }
         Ok(())
