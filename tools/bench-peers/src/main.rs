@@ -15,7 +15,7 @@ mod sqlite_same_rows;
 
 use std::process::ExitCode;
 
-// What `bonsai.rs` measures here.
+// The version that `bonsai.rs` measures.
 use bonsaidb_published as db;
 use bonsaidb_published::local::config::StorageConfiguration;
 

@@ -43,7 +43,7 @@ struct Document;
 #[collection(name = "records")]
 struct Record(Value);
 
-/// What was measured of one database.
+/// The results of one database.
 #[derive(Clone, Copy, Default)]
 struct Measured {
     file_bytes: u64,

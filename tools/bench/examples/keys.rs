@@ -27,10 +27,10 @@ const ROUNDS: usize = 5;
 const KEYS: usize = 10_000;
 const WRITERS: usize = 16;
 const SUBSCRIBERS: usize = 8;
-/// How many changed entries are taken for one write where its pause is measured.
+/// The number of changed entries in the write whose pause is measured.
 const CHANGED: usize = 300_000;
 
-/// When a measurement is over.
+/// The end condition of a measurement.
 #[derive(Clone, Copy)]
 enum Until {
     Second,

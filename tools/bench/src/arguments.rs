@@ -34,12 +34,12 @@ const QUICK: Scale = Scale {
     documents: 100_000,
     seconds: 0.4,
 };
-/// What is worth a report is measured at least this often.
+/// The minimum number of rounds for a report.
 const ROUNDS: u64 = 3;
 const LIMIT: Duration = Duration::from_secs(600);
 const QUICK_LIMIT: Duration = Duration::from_secs(60);
 
-/// What to do.
+/// The parsed command.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Arguments {
     Help,
@@ -48,7 +48,7 @@ pub(crate) enum Arguments {
     Report(PathBuf, Outputs),
 }
 
-/// What to measure.
+/// The parameters of a run.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Run {
     pub workloads: Vec<Workload>,
@@ -60,7 +60,7 @@ pub(crate) struct Run {
     pub folder: PathBuf,
 }
 
-/// Where to report.
+/// The destinations of the report.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Outputs {
     pub json: Option<PathBuf>,
@@ -68,7 +68,7 @@ pub(crate) struct Outputs {
     pub plot: Option<PathBuf>,
 }
 
-/// What was typed.
+/// The raw arguments.
 #[derive(Default)]
 struct Typed {
     quick: bool,
@@ -150,7 +150,7 @@ impl Typed {
         Ok(Arguments::Run(run, self.outputs))
     }
 
-    /// Which workloads and contenders were named; all of those of which none was.
+    /// The selected workloads and contenders. An empty selection means all.
     fn chosen(&self, contenders: &[Contender]) -> Outcome<(Vec<Workload>, Vec<&'static str>)> {
         let mut names = contenders
             .iter()

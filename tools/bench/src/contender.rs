@@ -4,7 +4,7 @@ use std::error::Error;
 use std::ops::Range;
 use std::path::Path;
 
-/// Why something could not be measured.
+/// The error of a measurement.
 pub type Failure = Box<dyn Error + Send + Sync>;
 
 /// A result of whatever a database may fail with.
@@ -16,21 +16,21 @@ pub type Contents = Vec<u8>;
 /// A database to be measured, and what has to be said of it beside its figures.
 #[derive(Debug, Clone)]
 pub struct Contender {
-    /// What it is called on the command line and in reports.
+    /// Its name on the command line and in reports.
     pub name: &'static str,
     /// Its version.
     pub version: &'static str,
-    /// What one document is to it: which rows it stores.
+    /// The rows that it stores for one document.
     pub row: &'static str,
-    /// What has happened when a write returns, and what it caches.
+    /// Its durability and cache settings.
     pub settings: &'static str,
-    /// What answers queries by key, and how it comes about; `None` if nothing does.
+    /// The index that serves queries by key, if any.
     pub view: Option<&'static str>,
     /// Opens the database in a folder, creating it if needed.
     pub open: fn(&Path, Rows) -> Outcome<Box<dyn Engine>>,
 }
 
-/// What a database is opened for.
+/// The kind of rows that a database is opened for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rows {
     /// Documents alone.
@@ -56,7 +56,7 @@ pub trait Engine: Send + Sync {
     fn close(self: Box<Self>) -> Outcome;
 }
 
-/// What one thread does to a database. A write is durable when it returns.
+/// The operations of one thread on a database. A write is durable when it returns.
 pub trait Client: Send {
     /// Stores a new document in a transaction of its own. Returns its id, which is `id` unless the database assigns ids.
     ///

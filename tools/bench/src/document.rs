@@ -13,7 +13,7 @@ const HEADER_BYTES: usize = 16;
 const TEXTS: u64 = 4096;
 const VALUE_MAX: u64 = 1_000;
 
-/// What a document says.
+/// The contents of a document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Document {
     /// The key that the view has for it.

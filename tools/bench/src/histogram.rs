@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 const HALF_BITS: u32 = 6;
 const HALF: u64 = 1 << HALF_BITS;
 
-/// How often something took how long.
+/// A latency histogram.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Histogram {
     counts: Vec<u64>,

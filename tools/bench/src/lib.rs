@@ -6,14 +6,14 @@
 //!
 //! 1. A measurement has a process to itself, so that its peak memory and its written bytes are its own.
 //! 2. Every measurement is between two of the bare disk, and is reported as a ratio to them too.
-//! 3. Answers are checked while they are measured: a database that answers wrongly fails.
+//! 3. Results are checked during the measurement: a wrong one fails the database.
 //!
 //! Memory and written bytes come from `/proc` and are missing elsewhere than on Linux.
 
 // The text of `bonsai.rs` is compiled into other packages as well, and names this crate the same way everywhere.
 extern crate self as bonsaidb_bench;
 
-// What `bonsai.rs` measures.
+// The version that `bonsai.rs` measures.
 use bonsaidb as db;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 

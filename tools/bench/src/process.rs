@@ -26,7 +26,7 @@ pub(crate) struct Order<'a> {
 }
 
 impl Order<'_> {
-    /// Has the measurement made, in no more time than `limit`.
+    /// Runs the measurement with a timeout.
     pub(crate) fn carry_out(&self, limit: Duration) -> Outcome<Measurement> {
         let mut child = this_program()?
             .args(self.arguments())
@@ -82,7 +82,7 @@ fn read_all(stream: Option<impl Read + Send + 'static>) -> thread::JoinHandle<St
     thread::spawn(move || {
         let mut bytes = Vec::new();
         if let Some(mut stream) = stream {
-            // What came before an error is worth having, and the status tells the rest.
+            // Partial output is still useful, and the exit status reports the failure.
             let _ = stream.read_to_end(&mut bytes);
         }
         String::from_utf8_lossy(&bytes).into_owned()

@@ -11,7 +11,7 @@ use crate::measure::nanoseconds;
 
 const RECORD_BYTES: usize = 512;
 
-/// What the disk did.
+/// The results of the bare disk.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Raw {
     pub time: Duration,

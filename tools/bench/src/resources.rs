@@ -8,7 +8,7 @@ pub(crate) fn peak_memory_bytes() -> Option<u64> {
     kibibytes.checked_mul(1024)
 }
 
-/// What has been used up to a moment.
+/// Cumulative resource usage.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Used {
     pub written_bytes: Option<u64>,
@@ -35,7 +35,7 @@ fn processor_seconds() -> Option<f64> {
         .map(|ticks| ticks / TICKS_PER_SECOND)
 }
 
-/// What Linux counts in here has been the same on every machine for long.
+/// `USER_HZ`, the unit of times in `/proc`.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// The name of the program is in parentheses and may contain anything; user and system time are 12th and 13th after it.

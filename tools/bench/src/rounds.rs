@@ -76,7 +76,7 @@ struct Trial<'a> {
     run: &'a Run,
     folder: PathBuf,
     round: u64,
-    /// What is in the folder; `None` after a failure.
+    /// The contents of the folder; `None` after a failure.
     stage: Option<Stage>,
 }
 
@@ -115,7 +115,7 @@ impl<'a> Trial<'a> {
         self.report(workload, &self.folder.clone(), collected)
     }
 
-    /// Does what was not asked for, but has to come before.
+    /// Runs prerequisite workloads that were not selected.
     fn prepare(&mut self, stage: Stage) -> Outcome {
         for workload in [Workload::Bulk, Workload::ViewBuild] {
             let there = self.stage.ok_or("what comes before has failed")?;
@@ -174,7 +174,7 @@ impl<'a> Trial<'a> {
     }
 }
 
-/// Has the system write what earlier measurements left to be written, so that the next one does not pay for it.
+/// Flushes the dirty pages of earlier measurements, so that the next one does not pay for them.
 fn flush_disks() {
     // Without the program, measurements are noisier, no more.
     let _ = Command::new("sync").status();

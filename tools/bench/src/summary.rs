@@ -13,7 +13,7 @@ use crate::raw::Raw;
 use crate::targets::{self, Target};
 use crate::workload::Workload;
 
-/// What the bare disk is called.
+/// The name of the bare disk in reports.
 pub(crate) const RAW: &str = "raw";
 /// Fewer latencies than this say nothing about one in ten thousand.
 const ENOUGH_FOR_P9999: u64 = 20_000;
@@ -32,7 +32,7 @@ pub(crate) struct Summary {
     pub failures: Vec<FailureRow>,
 }
 
-/// What has to be said of a database beside its figures.
+/// The description of a database in the report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct EngineFacts {
     pub engine: String,
@@ -54,7 +54,7 @@ pub(crate) struct ResultRow {
     pub rounds: Vec<f64>,
     /// The median over the rounds of the ratio to the bare disk, measured right before and after.
     pub ratio_to_raw: Option<f64>,
-    /// How many latencies the percentiles are of.
+    /// The sample size of the percentiles.
     pub operations: u64,
     pub p50_us: f64,
     pub p99_us: f64,
@@ -71,7 +71,7 @@ pub(crate) struct ResultRow {
     pub facts: BTreeMap<String, u64>,
 }
 
-/// What could not be measured.
+/// A failed measurement.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FailureRow {
     pub engine: String,

@@ -16,7 +16,7 @@ const FJALL: &str = "fjall";
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Target {
     pub workload: String,
-    /// What is compared, as in "x raw".
+    /// The compared quantity, as in "x raw".
     pub measure: String,
     /// Whether this must be reached, or is an aim.
     pub must: bool,
@@ -28,7 +28,7 @@ pub(crate) struct Target {
     pub reached: bool,
 }
 
-/// What a target is about.
+/// The metric of a target.
 #[derive(Debug, Clone, Copy)]
 enum Measure {
     /// Our rate by that of the bare disk.

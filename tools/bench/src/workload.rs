@@ -33,7 +33,7 @@ pub enum Workload {
     OpenAfterKill,
 }
 
-/// What has to be in the folder before the measurement begins.
+/// The required contents of the folder before a measurement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
     /// Nothing, and what is in it afterwards is not used.

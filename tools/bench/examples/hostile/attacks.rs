@@ -77,7 +77,7 @@ impl Attack {
         matches!(self, UnreadDocuments | UnreadList)
     }
 
-    /// How many connections the reader uses for it.
+    /// The number of connections that the reader uses.
     pub const fn connections(self) -> usize {
         if matches!(self, Listen | UnreadDocuments | UnreadList) {
             32

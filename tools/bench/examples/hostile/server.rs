@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Result;
 
-/// How many short notes there are. Before them come one of 8 MiB and one of 100 kB.
+/// The number of short notes. One of 8 MiB and one of 100 kB precede them.
 pub const NOTES: u32 = 50_000;
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -26,7 +26,7 @@ pub struct Note {
     number: u32,
 }
 
-/// What the server prints before it listens.
+/// The server's output before it listens.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Ready {
     pub port: u16,

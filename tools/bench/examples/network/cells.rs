@@ -15,7 +15,7 @@ use tokio::time::sleep;
 pub type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 
 const ROUNDS: usize = 3;
-/// How long a cell is measured.
+/// The duration of each cell's measurement.
 const LENGTH: Duration = Duration::from_secs(2);
 /// Connections, and requests in flight on each.
 const DEPTHS: [(usize, usize); 5] = [(1, 1), (1, 16), (1, 256), (16, 1), (16, 16)];
@@ -25,12 +25,12 @@ const IDLE: usize = 10_000;
 /// Fewer by QUIC: each client has a socket with megabytes of buffers, and all are in this process.
 const IDLE_QUIC: usize = 1_000;
 
-/// What is measured: a server, and clients that ask it.
+/// A system under test: a server and its clients.
 pub struct Contender {
     pub name: &'static str,
-    /// Serves the data in a folder until it is told to end. Says where it listens by `ready`.
+    /// Serves a folder until shutdown, and reports its address through `ready`.
     pub serve: fn(&Runtime, &Path, Cell) -> Outcome<String>,
-    /// Begins to ask, as often as it is answered.
+    /// Starts the closed-loop clients.
     pub ask: fn(&Runtime, &str, Cell, &Arc<AtomicU64>) -> Outcome,
 }
 
@@ -135,7 +135,7 @@ pub fn run(cells: &[Cell], contenders: &[Contender]) -> Outcome {
     Ok(())
 }
 
-/// Returns what a request costs the server, and how many are answered in a second.
+/// Returns the server's cost of a request, and the requests per second.
 fn measure(contender: &Contender, folder: &Path, cell: Cell) -> Outcome<(f64, f64)> {
     let mut server = Command::new("/proc/self/exe")
         .args(["internal-serve", contender.name])
@@ -201,13 +201,13 @@ async fn memory_of_each(
     Ok(((resident()? - before) / connected, connected))
 }
 
-/// The time, how many requests were answered, and how many seconds of the processor the server has used.
+/// The time, the number of responses, and the server's processor seconds.
 fn look(server: u32, answered: &AtomicU64) -> Outcome<(Instant, f64, f64)> {
     let answered = u32::try_from(answered.load(Ordering::Relaxed))?;
     Ok((Instant::now(), answered.into(), processor_seconds(server)))
 }
 
-/// What a process has used of the processor, together with those that it has started.
+/// The processor time of a process and its children.
 fn processor_seconds(process: u32) -> f64 {
     let read = |path: &str| fs::read_to_string(format!("/proc/{process}/{path}"));
     let stat = read("stat").unwrap_or_default();

@@ -65,7 +65,7 @@ fn serve(runtime: &Runtime, _: &Path, cell: Cell) -> Outcome<String> {
                     let (mut send, mut receive) = accept_async(stream).await?.split();
                     while let Some(message) = receive.next().await {
                         send.feed(message?).await?;
-                        // What has come together goes together.
+                        // Batches the messages that are ready.
                         while let Some(Some(message)) = at_once(receive.next()).await {
                             send.feed(message?).await?;
                         }

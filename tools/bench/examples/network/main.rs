@@ -1,4 +1,4 @@
-//! Measures servers: how much processor time a request takes at the server, and how many are answered in a second.
+//! The server benchmark: processor time for each request, and throughput.
 //!
 //! `cargo run --release -p bonsaidb-bench --features examples --example network [WORD]..` measures every cell of the table, or those whose name has
 //! one of the words: an operation, a transport, a depth. `docs/reference/benchmarks.md` has the figures.

@@ -47,7 +47,7 @@ pub(super) fn open_after_kill(
     Ok(timed)
 }
 
-/// Has a process write and kills it. Returns the ids it said were durable.
+/// Kills a writing process. Returns the ids that it acknowledged as durable.
 fn write_and_kill(contender: &Contender, folder: &Path, scale: Scale) -> Outcome<Vec<u64>> {
     let mut writer = process::this_program()?
         .args(process::write_arguments(

@@ -22,19 +22,19 @@ use crate::workload::Workload;
 /// Processor time is counted in hundredths of a second: less than this is no measurement.
 const PROCESSOR_SECONDS_MIN: f64 = 0.05;
 
-/// How much is done.
+/// The size of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Scale {
-    /// How many documents there are.
+    /// The number of documents.
     pub documents: u64,
-    /// For how long each measurement goes on, if it is one that can go on.
+    /// The duration of each time-bound measurement.
     pub seconds: f64,
 }
 
-/// What came out of one measurement.
+/// The result of one measurement.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Measurement {
-    /// What the workload counts.
+    /// The amount of work, in the workload's unit.
     pub units: u64,
     pub seconds: f64,
     pub latencies: Histogram,
@@ -61,14 +61,14 @@ struct Timed {
     units: u64,
     time: Duration,
     latencies: Histogram,
-    /// When the timed part began.
+    /// The resource usage at the start of the timed part.
     before: Used,
-    /// When the timed part ended, without what closing the database does.
+    /// The resource usage at its end, before the database closes.
     after: Used,
     facts: BTreeMap<String, u64>,
 }
 
-/// What a workload works on.
+/// The context of a workload.
 struct Bench<'a> {
     engine: &'a dyn Engine,
     scale: Scale,

@@ -1,5 +1,5 @@
-//! A client for all servers: it sends what is already written, and looks at nothing but the status and the length of an answer, so
-//! that most of the processor is left to the server.
+//! The HTTP load generator. It sends prepared requests and parses only status and length, to leave the processor to the
+//! server.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +11,7 @@ use tokio::runtime::Runtime;
 use crate::cells::{Cell, Outcome};
 use crate::ours::database::DOCUMENTS;
 
-/// What every server has its documents at.
+/// The path of the documents on every server.
 pub const PATH: &str = "/api/db/notes/docs/notes";
 
 pub fn ask(runtime: &Runtime, port: &str, cell: Cell, answered: &Arc<AtomicU64>) -> Outcome {
@@ -64,7 +64,7 @@ async fn ask_on(
     }
 }
 
-/// Whether all of an answer is there. Any but a good one is an error.
+/// Whether a response is complete. An unsuccessful one is an error.
 fn is_whole(answer: &[u8]) -> Outcome<bool> {
     let Some(end) = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n") else {
         return Ok(false);

@@ -1,4 +1,4 @@
-//! A service of axum that always gives the same answer.
+//! An axum service with a constant response.
 
 use std::path::Path;
 

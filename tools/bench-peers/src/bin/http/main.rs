@@ -1,5 +1,5 @@
-//! Documents as JSON by HTTP: BonsaiDb's API beside a service of axum in front of PostgreSQL, and beside one that always gives the
-//! same answer, which nothing can be faster than.
+//! The HTTP benchmark: BonsaiDb's JSON API, compared with axum over PostgreSQL, and with a constant response as the
+//! upper bound.
 //!
 //! `cargo run --release --manifest-path tools/bench-peers/Cargo.toml --bin http [WORD]..`
 //!

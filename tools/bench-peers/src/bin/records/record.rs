@@ -9,7 +9,7 @@ pub const AUTHORS: u32 = 5_000;
 pub const PROJECTS: u32 = 100;
 pub const STATUSES: u8 = 4;
 pub const PRIORITIES: u8 = 5;
-/// How many records a page has.
+/// The number of records in a page.
 pub const PAGE: u32 = 20;
 
 /// A project, a status and a priority.

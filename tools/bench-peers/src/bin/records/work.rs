@@ -1,4 +1,4 @@
-//! The work of the benchmark, for any record and any database. Each answer is checked against a model.
+//! The workloads, generic over record and database. Each result is checked against a model.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,13 +28,13 @@ pub type Figures = [f64; ROWS.len()];
 #[derive(Clone, Copy)]
 pub struct Scale {
     pub records: u64,
-    /// How long each kind of work is repeated.
+    /// The duration of each workload.
     pub time: Duration,
     /// The memory budget or cache size in bytes. With it, scans, gets and pages each begin with a cold page cache.
     pub memory: Option<usize>,
 }
 
-/// The answers that a database has to give. It takes 12 bytes for each record.
+/// The expected results. They take 12 bytes for each record.
 #[derive(Default)]
 struct Model {
     /// The author and the group of each record.
