@@ -14,7 +14,7 @@ impl<'k> Key<'k> for () {
     }
 }
 
-basic_encoding!([] () => Self, Unit, Some(0), Infallible, |_| Ok(Cow::Borrowed(&[])));
+basic_encoding!([] () => Self, Unit, Some(0), Infallible, |()| Ok(Cow::Borrowed(&[])));
 
 impl<'k> Key<'k> for bool {
     const CAN_OWN_BYTES: bool = false;
