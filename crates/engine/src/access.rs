@@ -53,8 +53,11 @@ impl DeletionRetries {
 
 /// An engine, with the policy and the idempotency token of its caller.
 pub struct Access<'a> {
+    /// The database.
     pub engine: &'a Arc<Engine>,
+    /// The limits of the caller.
     pub policy: &'a dyn Policy,
+    /// The idempotency token of a write.
     pub token: Option<&'a WriteToken>,
 }
 

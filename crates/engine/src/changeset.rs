@@ -16,13 +16,16 @@ pub const KEYS: &str = "~keys";
 /// The state of a key at one point in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State<T> {
+    /// The key had no value.
     Nothing,
     /// It could not be read.
     Damaged,
+    /// The value.
     Value(T),
 }
 
 impl<T> State<T> {
+    /// Transforms the value, if there is one.
     pub fn map<U>(self, map: impl FnOnce(T) -> U) -> State<U> {
         match self {
             Self::Nothing => State::Nothing,
@@ -52,12 +55,14 @@ pub fn split_key(key: &[u8]) -> Option<(&str, &[u8])> {
 /// The builder of a changeset.
 #[derive(Debug, Default)]
 pub struct Changeset {
+    /// The encoded changes.
     pub bytes: Vec<u8>,
     /// The last key.
     key: Vec<u8>,
 }
 
 impl Changeset {
+    /// Appends a change; `None` is a deletion.
     pub fn push(&mut self, key: &[u8], value: Option<&[u8]>) {
         let common = self.key.iter().zip(key).take_while(|(a, b)| a == b).count();
         push(&mut self.bytes, common, &key[common..], value);
@@ -65,6 +70,7 @@ impl Changeset {
         self.key.extend_from_slice(&key[common..]);
     }
 
+    /// Removes all changes.
     pub fn clear(&mut self) {
         self.bytes.clear();
         self.key.clear();

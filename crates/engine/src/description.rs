@@ -16,6 +16,7 @@ use crate::tables::{META_TABLE, has_rows, id_keys, table_name};
 /// The key type and value format of a collection or view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Description {
+    /// The key type.
     pub key: KeyLayout,
     /// `pot`, or the display name of another format.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -29,7 +30,7 @@ pub struct Description {
 }
 
 impl Description {
-    pub fn of_view(view: &dyn view::Serialized, schematic: &Schematic) -> Self {
+    pub(crate) fn of_view(view: &dyn view::Serialized, schematic: &Schematic) -> Self {
         Self {
             key: view.key_layout(),
             format: view.value_format().map(str::to_owned),

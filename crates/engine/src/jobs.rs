@@ -13,6 +13,7 @@ use bonsaidb_store as store;
 use crate::Error;
 use crate::sync::Latch;
 
+/// A unit of background work.
 pub type Job = Box<dyn FnOnce() + Send>;
 
 const THREAD_NAME: &str = "bonsaidb-job";
@@ -51,6 +52,7 @@ struct PoolState {
 }
 
 impl Jobs {
+    /// Returns a pool that runs due jobs in order, on at least one thread.
     pub fn new(threads_max: usize) -> Self {
         Self {
             pool: Arc::default(),

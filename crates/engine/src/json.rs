@@ -18,6 +18,7 @@ pub fn from_pot(bytes: &[u8]) -> Option<Value> {
     Stored::from_slice(bytes).ok().map(from_value)
 }
 
+/// Converts a decoded Pot value.
 pub fn from_value(value: Stored) -> Value {
     match value {
         Stored::None | Stored::Unit => Value::Null,

@@ -6,7 +6,7 @@
 //! This crate is internal and has no stable API. Programs use `bonsaidb-local`, which re-exports its error and configuration types.
 
 // Nearly every function fails with the errors of the store, and no caller is outside of this workspace.
-#![allow(clippy::missing_errors_doc, missing_docs)]
+#![allow(clippy::missing_errors_doc)]
 
 mod access;
 pub mod changeset;

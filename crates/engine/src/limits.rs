@@ -19,6 +19,7 @@ impl Budget {
         left: 16 << 20,
         excess: "the request names the same documents or keys too often: more than 16 MiB would be repeated",
     };
+    /// No limit.
     pub const UNLIMITED: Self = Self {
         left: usize::MAX,
         excess: "",
@@ -30,6 +31,7 @@ impl Budget {
         excess: "the answer would have more than 256 MiB: ask for less at once",
     };
 
+    /// Charges `bytes`, and fails if the budget is exceeded.
     pub fn spend(&mut self, bytes: usize) -> Result<(), Error> {
         self.left = self
             .left
@@ -42,8 +44,10 @@ impl Budget {
 /// The remaining capacity of a response page.
 #[derive(Debug)]
 pub struct PageCapacity {
+    /// The remaining bytes.
     pub bytes: usize,
     is_empty: bool,
+    /// Whether the last item did not fit, so that another page follows.
     pub is_full: bool,
     /// The buffer size, if the reader accepts [flat](core::connection::Page::flat) documents.
     pub flat_bytes: Option<usize>,
@@ -57,6 +61,7 @@ impl PageCapacity {
         Self::of(usize::MAX)
     }
 
+    /// Returns the capacity of a page with flat documents.
     pub const fn flat(bytes: usize, bypasses_cache: bool) -> Self {
         Self {
             flat_bytes: Some(bytes),
@@ -65,6 +70,7 @@ impl PageCapacity {
         }
     }
 
+    /// Returns a capacity of about `bytes`.
     pub const fn of(bytes: usize) -> Self {
         Self {
             bytes,

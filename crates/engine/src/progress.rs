@@ -162,10 +162,12 @@ impl<P> Default for ProgressListener<P> {
 }
 
 impl<P: Progress> ProgressListener<P> {
+    /// Wraps a callback.
     pub fn new(listener: impl Fn(&P) + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(listener)))
     }
 
+    /// Returns the reporter for one operation, bound to the watch of this thread.
     pub fn reporter(&self) -> ProgressReporter<P> {
         ProgressReporter {
             listener: self.clone(),

@@ -41,6 +41,7 @@ impl ViewCounters {
         }
     }
 
+    /// Counts a document that could not be indexed.
     pub fn add_error(&self) {
         self.errors.fetch_add(1, Ordering::Relaxed);
     }

@@ -33,10 +33,12 @@ pub struct LatchGuard<'a, T> {
 struct Held;
 
 impl<T> Latch<T> {
+    /// Returns an unlocked latch.
     pub const fn new(value: T) -> Self {
         Self(Mutex::new(value))
     }
 
+    /// Blocks until the latch is acquired.
     pub fn lock(&self) -> LatchGuard<'_, T> {
         let guard = lock(&self.0);
         if cfg!(debug_assertions) {
@@ -48,6 +50,7 @@ impl<T> Latch<T> {
 
 impl<T> LatchGuard<'_, T> {
     /// Releases the latch until `condition` is notified.
+    #[must_use]
     pub fn wait(self, condition: &Condvar) -> Self {
         let Self { guard, held } = self;
         let guard = condition.wait(guard);
@@ -56,6 +59,7 @@ impl<T> LatchGuard<'_, T> {
     }
 
     /// Releases the latch until `condition` is notified, or the optional timeout elapses.
+    #[must_use]
     pub fn wait_for(self, condition: &Condvar, time: Option<Duration>) -> Self {
         let Some(time) = time else {
             return self.wait(condition);

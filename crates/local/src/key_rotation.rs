@@ -9,12 +9,11 @@ use crate::vault::{self, Vault};
 use crate::{Error, Storage};
 
 impl Storage {
-    /// Makes another vault key, puts it into its [storage](vault::VaultKeyStorage), and has it open the vault in the place of
-    /// the former one. Takes no longer than writing a small file twice.
+    /// Rotates the vault key: stores a new one in the [key storage](vault::VaultKeyStorage), and rewraps the master
+    /// keys. It writes a small file twice.
     ///
-    /// The former key stays in the key storage under another id, since earlier incremental backups and earlier copies of
-    /// the folder need it. If it got into wrong hands, change the master key as well;
-    /// in a cluster, remove the node and join with a new folder.
+    /// The old key stays under another id, because earlier incremental backups and copies of the folder need it. If it
+    /// is compromised, rotate the master key too; in a cluster, remove the node and join with a new folder.
     ///
     /// # Errors
     ///

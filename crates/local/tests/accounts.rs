@@ -1,4 +1,4 @@
-//! Users of a storage: the first one, and logins beside changes.
+//! Tests of accounts: the first administrator, and logins concurrent with account changes.
 #![cfg(feature = "password-hashing")]
 
 use bonsaidb_core::Error;

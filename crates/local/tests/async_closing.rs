@@ -1,4 +1,4 @@
-//! An async program that drops its last handle of a storage.
+//! Tests of the background shutdown after an async program drops its last handle.
 #![cfg(feature = "async")]
 
 use std::sync::Mutex;

@@ -1,4 +1,4 @@
-//! Backups hold what the storage has at one moment, and restoring them brings it back as a whole or not at all.
+//! Tests of full backups: snapshot consistency and atomic restore.
 
 use std::io;
 use std::path::Path;
@@ -693,9 +693,9 @@ async fn async_programs_have_the_same() {
     assert_eq!(Note::all_async(&db).count().await.unwrap(), 1);
 }
 
-/// A strict view refuses to have them written, but not restored.
+/// An eager view refuses to have them written, but not restored.
 #[test]
-fn documents_that_a_strict_view_cannot_read_are_restored() {
+fn documents_that_an_eager_view_cannot_read_are_restored() {
     #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
     #[collection(name = "notes")]
     struct Plain {

@@ -1,5 +1,4 @@
-//! Mappings and documents of one query belong together, however much is written meanwhile, and
-//! whether or not the query asks for a current index.
+//! Tests that a view query returns matching mappings and documents under concurrent writes, with any access policy.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;

@@ -1,5 +1,4 @@
-//! Views that are added to existing data, or whose version changes: they are built from all
-//! documents, telling how far they are; and a map function cannot wait for what waits for it.
+//! Tests of view builds over existing data: progress reports, and deadlock prevention in map functions.
 
 use std::sync::{Arc, Mutex};
 

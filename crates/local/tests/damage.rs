@@ -1,4 +1,4 @@
-//! `verify` reads everything from the disk, and tells by name what is wrong.
+//! Tests that `verify` finds and names on-disk corruption.
 
 use std::fs;
 use std::path::Path;

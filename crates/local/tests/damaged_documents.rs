@@ -1,5 +1,4 @@
-//! A document that is damaged does not hide the others: a stream, a migration and the building of a view ended where one was,
-//! each time, and writing it anew failed.
+//! Tests that one damaged document does not stop streams, migrations, view builds or its own overwrite.
 
 use std::fs;
 use std::path::Path;
@@ -22,7 +21,7 @@ const COUNT: u64 = 400;
 /// The ids of those that are damaged, one after the other, and the last of which has contents that stand apart.
 const DAMAGED: [u64; 4] = [42, 43, 300, COUNT];
 
-/// A note, with a strict view, or a lazy one, or none.
+/// A note, with an eager view, or a lazy one, or none.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Note<const VIEW: u8>(String);
 

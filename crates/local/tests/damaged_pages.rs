@@ -1,4 +1,4 @@
-//! A damaged page of an encrypted database is not used in part. It does not hide the others: `verify` named only the first, and a backup ended there.
+//! Tests that a damaged page of an encrypted database is rejected as a whole, and stops neither `verify` nor backups.
 #![cfg(feature = "encryption")]
 
 use std::fs;

@@ -1,5 +1,4 @@
-//! A unique view that is added to documents which have a key in common: what is wrong is said, and
-//! can be mended by changing or deleting some of them.
+//! Tests of a unique view that is added over duplicate keys: the error, and the repair by updates or deletions.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Connection;

@@ -1,5 +1,4 @@
-//! Encrypted storages: what can be read of them without keys, and what happens when these are missing,
-//! wrong or changed.
+//! Tests of encryption at rest: plaintext leaks, and missing, wrong or rotated keys.
 #![cfg(feature = "encryption")]
 
 use std::borrow::Cow;

@@ -1,5 +1,4 @@
-//! The list of executed transactions: whole records however long they are, and not more of them than are to
-//! be kept.
+//! Tests of the transaction log: long records and retention.
 
 use std::path::Path;
 use std::time::Duration;

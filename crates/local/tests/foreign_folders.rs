@@ -1,4 +1,4 @@
-//! Folders that are not what they seem: nothing in them is taken for something of ours, or removed.
+//! Tests that foreign folders and files are neither opened as databases nor deleted.
 
 use std::collections::BTreeMap;
 use std::fs;

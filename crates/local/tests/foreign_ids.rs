@@ -1,5 +1,4 @@
-//! Documents stored as bytes under an id that is no primary key of their collection: ids of other
-//! documents can be assigned as before.
+//! Tests that a raw id which is no valid primary key does not disturb id assignment.
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::{Collection, SerializedCollection};

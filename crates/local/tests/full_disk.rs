@@ -1,4 +1,4 @@
-//! A database whose disk is full: it answers, and takes deletions as far as the log has room.
+//! Tests of a full disk: reads continue, and deletions succeed while the WAL has space.
 
 use std::sync::Arc;
 

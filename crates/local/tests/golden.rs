@@ -1,4 +1,4 @@
-//! Storages written by builds before this one open, hold what they held, and can be written.
+//! Golden-file tests: storages of earlier formats open, keep their data, and accept writes.
 //!
 //! Each file in `tests/golden` is the folder of a storage as one version of the format left it: once
 //! closed, once not, with records in the log that no database's own file has. This command makes

@@ -1,4 +1,4 @@
-//! The key-value store with what programs give it by mistake, and with more than fits into memory.
+//! Tests of the key-value store with invalid input, and with more data than fits in memory.
 
 use std::fs;
 use std::time::{Duration, SystemTime};

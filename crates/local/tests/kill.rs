@@ -1,5 +1,4 @@
-//! A process that is killed while four threads write: whatever it acknowledged is there
-//! afterwards, every transaction is there whole or not at all, and all views match the documents.
+//! Crash tests that kill a process with four writers, and check durability, atomicity and views.
 //!
 //! The test starts its own binary as the process to kill. Half of the rounds have limits so small
 //! that memtables are written, and files of the log begun and removed, all the time.

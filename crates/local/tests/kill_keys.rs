@@ -1,6 +1,5 @@
-//! A process that is killed while it changes keys, for each way to persist them: what is there afterwards is what was there
-//! at one moment, not before the last time that everything was written, and keys that were changed together with documents
-//! fit these.
+//! Crash tests of the key-value store under each persistence policy. The recovered state is a consistent point in time,
+//! not before the last flush, and agrees with the documents.
 //!
 //! The test starts its own binary as the process to kill. `KILL_ROUNDS=n` runs that many rounds of each way.
 

@@ -1,5 +1,4 @@
-//! Views over more documents than are worth a write set each: they are built apart from what others
-//! write, and come to the same as if they had followed every document.
+//! Tests that bulk-loaded views equal incrementally updated ones.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! A document with the last possible id leaves ids for others.
+//! Tests of id assignment after the greatest possible id is taken.
 //!
 //! New documents got the id after the greatest there ever was, and nothing else. A user who might insert could store one
 //! under the last possible id, and no other could be added any more, not even after that one was deleted.

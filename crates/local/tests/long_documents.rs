@@ -1,4 +1,4 @@
-//! Documents so long that their contents stand apart from them.
+//! Tests of documents with overflow rows.
 
 use std::collections::BTreeMap;
 

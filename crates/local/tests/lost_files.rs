@@ -1,4 +1,4 @@
-//! Files that disappeared: a database that was created is not taken for a new one, nor is a storage.
+//! Tests that a database or storage with lost files is not mistaken for a new one.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Messages with many topics, and with subscribers that do not read.
+//! Tests of pub/sub with many topics, and with slow subscribers.
 
 use bonsaidb_core::pubsub::{PubSub, Subscriber};
 use bonsaidb_local::Database;

@@ -1,4 +1,4 @@
-//! Results that are read in pages are those of the whole operation at the beginning, whatever happens meanwhile.
+//! Tests that all pages of a scan come from one snapshot.
 
 use std::fmt::Debug;
 

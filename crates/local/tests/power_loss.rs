@@ -1,5 +1,4 @@
-//! A database whose disk loses power: what was acknowledged is there afterwards, nothing is half
-//! there, and every view is what its documents emit.
+//! Power-loss tests of durability, atomicity and view consistency.
 //!
 //! Each seed runs transactions and queries until the power fails at some sync, restarts the disk
 //! with a random part of what was pending, opens the database (losing power once more in half of

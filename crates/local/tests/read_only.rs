@@ -1,5 +1,4 @@
-//! A read-only storage: opened with a schema that has more than what is stored, with a view that is
-//! behind, and where there is nothing.
+//! Tests of read-only storages: with a larger schema, with a stale view, and without files.
 
 use bonsaidb_core::connection::{AccessPolicy, Connection, StorageConnection};
 use bonsaidb_core::document::{CollectionDocument, Emit};

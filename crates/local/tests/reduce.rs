@@ -507,7 +507,7 @@ fn summaries_outlive_the_process() {
     }
 }
 
-/// Writers and readers of a strict view and of a lazy one meanwhile: every answer is that of one
+/// Writers and readers of an eager view and of a lazy one meanwhile: every answer is that of one
 /// moment. Each transaction moves value from one sensor to another, so the total never changes.
 #[test]
 fn reduces_see_transactions_whole() {

@@ -1,5 +1,5 @@
-//! Reduce functions whose result depends on how mappings are grouped are found with a handful of mappings. They gave right
-//! results in the published 0.5, which called them once, and here until a view had grown.
+//! Tests of the rereduce check, which rejects reduce functions that depend on grouping. BonsaiDb 0.5 tolerated them,
+//! because it called them once.
 
 use std::collections::{HashMap, HashSet};
 

@@ -1,4 +1,4 @@
-//! Transactions under a token are applied once, however often they come: a repetition gets the first results.
+//! Tests of idempotent transactions: a retry with the same token returns the first results.
 
 use bonsaidb_core::connection::LowLevelConnection;
 use std::collections::BTreeMap;

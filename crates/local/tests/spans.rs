@@ -1,4 +1,4 @@
-//! The feature `instrument` once gave no span to operations on documents, views and keys.
+//! Tests of the tracing spans of the feature `instrument`.
 
 use std::fmt::Debug;
 use std::sync::{Arc, Mutex};

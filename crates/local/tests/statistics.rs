@@ -1,4 +1,4 @@
-//! What a storage counts.
+//! Tests of the statistics of a storage.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Connection, StorageConnection};
@@ -94,7 +94,7 @@ fn a_backup_is_remembered_when_it_is_complete() {
 fn only_those_who_may_list_databases_get_the_numbers() {
     let folder = tempfile::tempdir().unwrap();
     let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
-    let stranger = storage.with_effective_permissions(Permissions::default());
-    let refused = stranger.unwrap().statistics().unwrap_err();
+    let anonymous = storage.with_effective_permissions(Permissions::default());
+    let refused = anonymous.unwrap().statistics().unwrap_err();
     assert!(refused.to_string().contains("ListDatabases"), "{refused}");
 }

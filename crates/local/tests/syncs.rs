@@ -1,5 +1,4 @@
-//! How often a storage waits for the disk while it is opened and closed: programs that open a database for
-//! each test feel little else.
+//! Tests of the number of syncs at open and close, which dominate the time of short-lived storages.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! People who can write to the disk, and have no keys: what they change in an encrypted file is never taken for data.
+//! Tests that tampering with an encrypted file is detected.
 #![cfg(feature = "encryption")]
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Documents that do not decode as the type of their collection: views index the others, and answer with them where that is asked for.
+//! Tests of views over documents that do not decode: they are skipped and reported.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -203,7 +203,7 @@ fn a_map_function_that_fails_fails_the_query() {
     assert_eq!(numbers::<LAZY>(&db), [1, 3]);
 }
 
-fn a_strict_view_over_documents_that_are_there<const POLICY: u8>(count: u64) {
+fn an_eager_view_over_documents_that_are_there<const POLICY: u8>(count: u64) {
     let folder = tempfile::tempdir().unwrap();
     write_notes(&open::<Plain>(&folder), count, 2);
     let db = open::<Note<POLICY>>(&folder);
@@ -242,14 +242,14 @@ fn a_strict_view_over_documents_that_are_there<const POLICY: u8>(count: u64) {
 
 #[test]
 fn an_eager_view_is_built_without_what_cannot_be_read() {
-    a_strict_view_over_documents_that_are_there::<EAGER>(4);
-    a_strict_view_over_documents_that_are_there::<EAGER>(3_000);
+    an_eager_view_over_documents_that_are_there::<EAGER>(4);
+    an_eager_view_over_documents_that_are_there::<EAGER>(3_000);
 }
 
 #[test]
 fn a_unique_view_is_built_without_what_cannot_be_read() {
-    a_strict_view_over_documents_that_are_there::<UNIQUE>(4);
-    a_strict_view_over_documents_that_are_there::<UNIQUE>(3_000);
+    an_eager_view_over_documents_that_are_there::<UNIQUE>(4);
+    an_eager_view_over_documents_that_are_there::<UNIQUE>(3_000);
 }
 
 /// Follows changes, looks at all documents again, and is built anew.

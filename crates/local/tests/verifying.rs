@@ -1,4 +1,4 @@
-//! `verify` compares documents, views and records with each other, and says what does not belong together.
+//! Tests of the cross-checks of `verify` between documents, views and logs.
 
 use std::ops::Bound;
 use std::path::Path;

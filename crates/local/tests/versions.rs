@@ -1,4 +1,4 @@
-//! A collection in two versions: what an index holds after the program changed, and what an earlier program finds.
+//! Tests of document versions: indexes after an upgrade, and reads after a downgrade.
 
 use std::ops::Bound;
 use std::path::Path;

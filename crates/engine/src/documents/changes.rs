@@ -46,6 +46,7 @@ impl ChangePosition {
         [&self.index.to_be_bytes()[..], &self.piece.to_be_bytes()].concat()
     }
 
+    /// Returns the stored form: log index, piece and offset, all big-endian.
     pub fn encode(self) -> [u8; 16] {
         let mut bytes = [0; 16];
         bytes[..8].copy_from_slice(&self.index.to_be_bytes());
@@ -54,6 +55,7 @@ impl ChangePosition {
         bytes
     }
 
+    /// Parses the stored form, or returns `None` unless it has 16 bytes.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (index, rest) = bytes.split_first_chunk()?;
         let (piece, rest) = rest.split_first_chunk()?;
@@ -72,7 +74,7 @@ pub struct ChangeList {
 }
 
 impl ChangeList {
-    pub fn push(&mut self, id: &DocumentId) {
+    pub(crate) fn push(&mut self, id: &DocumentId) {
         match self.pieces.last_mut() {
             Some(piece) if piece.len() < PIECE_BYTES => varint::push_bytes(id, piece),
             _ => {
@@ -90,7 +92,7 @@ impl ChangeList {
         }
     }
 
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.pieces.clear();
     }
 }

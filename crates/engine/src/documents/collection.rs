@@ -69,11 +69,13 @@ pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Resul
 /// A collection of an open database.
 #[derive(Debug)]
 pub struct Collection {
+    /// The name.
     pub name: CollectionName,
     /// Document id -> stored document.
     pub documents: TableId,
     /// The meta table, which holds the id counters.
     pub meta: TableId,
+    /// The codec of the documents.
     pub packing: Packing,
     /// The size of an indexing batch, in bytes of documents.
     pub batch_bytes: usize,
@@ -92,7 +94,7 @@ pub struct Collection {
     pub free_id_key: Vec<u8>,
     /// The key that the documents are to be encrypted with.
     pub encryption_key: KeyId,
-    pub ids: IdAllocator,
+    pub(crate) ids: IdAllocator,
     /// Finds the natural id in contents, if the collection has one.
     natural_id: Option<Decode>,
 }

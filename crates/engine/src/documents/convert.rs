@@ -20,7 +20,7 @@ pub(super) fn unconverted_key(collection: &CollectionName) -> Vec<u8> {
 }
 
 impl Collection {
-    pub fn is_converted(&self, store: &Database) -> Result<bool, Error> {
+    pub(crate) fn is_converted(&self, store: &Database) -> Result<bool, Error> {
         Ok(store
             .snapshot()?
             .get(self.meta, &unconverted_key(&self.name))?

@@ -252,11 +252,13 @@ pub fn into_document(
     })
 }
 
+/// Appends a revision in [`REVISION_BYTES`] bytes.
 pub fn push_revision(revision: Revision, bytes: &mut Vec<u8>) {
     bytes.extend_from_slice(&revision.id.to_le_bytes());
     bytes.extend_from_slice(&revision.sha256);
 }
 
+/// Splits a revision off the front of `bytes`.
 pub fn split_revision(bytes: &[u8]) -> Option<(Revision, &[u8])> {
     let (id, rest) = bytes.split_first_chunk()?;
     let (sha256, rest) = rest.split_first_chunk()?;

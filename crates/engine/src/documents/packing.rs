@@ -28,7 +28,7 @@ pub struct Packing {
     pub overflow: TableId,
     /// The compression of new documents.
     pub compression: Option<Compression>,
-    pub names: FieldNames,
+    pub(crate) names: FieldNames,
 }
 
 impl Packing {

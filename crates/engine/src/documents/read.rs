@@ -17,7 +17,9 @@ use crate::tables::{ABSENT, continue_if};
 
 /// The documents of a collection in one snapshot, or in a plan.
 pub struct Documents<'a, R> {
+    /// The snapshot or plan.
     pub reader: &'a R,
+    /// The collection.
     pub collection: &'a Collection,
 }
 
@@ -32,6 +34,7 @@ pub struct List {
 }
 
 impl List {
+    /// Starts a scan of at most `limit` documents.
     pub fn new(ids: Range<DocumentId>, order: Sort, limit: Option<u32>) -> Self {
         let limit = limit.map_or(usize::MAX, |limit| limit as usize);
         Self {
@@ -43,6 +46,7 @@ impl List {
     }
 
     /// Makes a damaged page fail the scan.
+    #[must_use]
     pub fn ending_at_damaged_pages(mut self) -> Self {
         self.ends_at_damaged_pages = true;
         self
@@ -60,6 +64,7 @@ impl List {
 }
 
 impl<R: Read> Documents<'_, R> {
+    /// Reads a document by id.
     pub fn get(&self, id: &DocumentId) -> Result<Option<OwnedDocument>, Error> {
         self.visit_value(id, |bytes, id| self.document(bytes, id))
     }
@@ -186,6 +191,7 @@ impl<R: Read> Documents<'_, R> {
         Ok(headers)
     }
 
+    /// Counts the documents in a range of ids. O(n).
     pub fn count(&self, ids: &Range<DocumentId>) -> Result<u64, Error> {
         if self.collection.documents == ABSENT {
             return Ok(0);
@@ -284,6 +290,7 @@ fn bound(bound: &connection::Bound<DocumentId>) -> Bound<&[u8]> {
     }
 }
 
+/// Returns the scan direction for a sort order.
 pub const fn direction(order: Sort) -> Direction {
     match order {
         Sort::Ascending => Direction::Ascending,

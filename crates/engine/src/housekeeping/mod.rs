@@ -150,8 +150,8 @@ impl Housekeeper {
 
     /// Catches all indexes up in the background.
     pub fn catch_up_indexes(&self) {
-        for index in self.indexes.iter().cloned() {
-            let context = Arc::clone(&self.context);
+        for index in self.indexes.iter() {
+            let (index, context) = (Arc::clone(index), Arc::clone(&self.context));
             let job = move || context.warn_if_failed("indexing", index.catch_up(&context));
             self.context.options.jobs.spawn(job);
         }

@@ -246,12 +246,16 @@ fn read(
 /// The current state of a document to index.
 #[derive(Debug)]
 pub enum Changed {
+    /// The document exists.
     Present(OwnedDocument),
+    /// The document is unreadable; its revision may be unknown.
     Damaged(Header),
+    /// The document is deleted.
     Gone(DocumentId),
 }
 
 impl Changed {
+    /// Returns the document id.
     pub const fn id(&self) -> &DocumentId {
         match self {
             Self::Present(document) => &document.header.id,

@@ -31,7 +31,9 @@ const COMPRESSED: u8 = 8;
 /// The value and expiration of a key.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Entry {
+    /// The value.
     pub value: Value,
+    /// The time from which the key counts as absent.
     pub expiration: Option<Timestamp>,
 }
 
@@ -93,6 +95,7 @@ impl Entry {
         self.expiration.is_some_and(|expiration| expiration <= now)
     }
 
+    /// Returns the row value.
     pub fn encode(&self, compression: Option<Compression>) -> Vec<u8> {
         let block = match &self.value {
             Value::Bytes(value) => compression.and_then(|how| how.compress(value)),

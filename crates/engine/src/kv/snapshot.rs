@@ -13,6 +13,7 @@ use crate::tables::ABSENT;
 pub struct KvSnapshot<T> {
     /// The entries that override those in `snapshot`.
     pub(super) dirty: BTreeMap<Key, Option<T>>,
+    /// The snapshot of all tables, including the documents.
     pub snapshot: Snapshot,
     pub(super) keys: TableId,
 }

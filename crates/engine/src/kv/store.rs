@@ -59,7 +59,7 @@ impl KeyValueStore {
         Ok(cache.get(slot).and_then(|entry| entry.expiration))
     }
 
-    pub fn new(context: &Arc<Context>, snapshot: &Snapshot) -> Self {
+    pub(crate) fn new(context: &Arc<Context>, snapshot: &Snapshot) -> Self {
         let [keys, expirations] = [KEYS_TABLE, EXPIRATIONS_TABLE].map(|name| {
             snapshot
                 .find_table(name, store::Scope::Replicated)

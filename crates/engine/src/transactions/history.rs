@@ -39,6 +39,7 @@ pub fn update(database: &Database, is_kept: bool) -> Result<(), Error> {
     Ok(())
 }
 
+/// Returns the history table, if history is enabled.
 pub fn find(snapshot: &Snapshot) -> Option<TableId> {
     snapshot.find_table(HISTORY_TABLE, Scope::Replicated)
 }

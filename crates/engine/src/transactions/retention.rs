@@ -24,17 +24,21 @@ const SEGMENT_BYTES: u64 = 1 << 20;
 /// The retention policy of the transaction log.
 #[derive(Clone, Copy, Debug)]
 pub struct Retention {
+    /// The most transactions.
     pub count: u64,
+    /// The most bytes, except for recent records.
     pub bytes: u64,
+    /// The age up to which a record is recent.
     pub recent: Duration,
+    /// The most bytes including recent records.
     pub recent_bytes: u64,
 }
 
 /// A measured range of consecutive records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Segment {
-    pub last: u64,
-    pub bytes: u64,
+    pub(crate) last: u64,
+    pub(crate) bytes: u64,
     measured_at_ms: u64,
 }
 
@@ -114,7 +118,7 @@ impl Segment {
         [prefix, &last.to_be_bytes()].concat()
     }
 
-    pub fn value(&self) -> Vec<u8> {
+    pub(crate) fn value(&self) -> Vec<u8> {
         [self.bytes.to_le_bytes(), self.measured_at_ms.to_le_bytes()].concat()
     }
 

@@ -19,13 +19,13 @@ use crate::views::{ViewIndex, emitted};
 
 /// The updates of one transaction to the eager views of one collection.
 pub struct EagerUpdates<'a> {
-    pub views: &'a [Arc<ViewIndex>],
+    pub(crate) views: &'a [Arc<ViewIndex>],
     /// For each unique view, the emissions of the written documents. Uniqueness is checked on the end state.
     unique: Vec<Vec<(DocumentId, Emissions)>>,
 }
 
 impl<'a> EagerUpdates<'a> {
-    pub const fn new(views: &'a [Arc<ViewIndex>]) -> Self {
+    pub(crate) const fn new(views: &'a [Arc<ViewIndex>]) -> Self {
         Self {
             views,
             unique: Vec::new(),

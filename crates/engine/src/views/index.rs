@@ -29,10 +29,13 @@ const GENERATIONS_MAX: usize = 64;
 /// The index of one view.
 #[derive(Debug)]
 pub struct ViewIndex {
+    /// The name.
     pub name: ViewName,
+    /// Lazy, eager or unique.
     pub policy: ViewUpdatePolicy,
+    /// The key layout of the entries.
     pub layout: Layout,
-    pub kind: ViewKind,
+    pub(crate) kind: ViewKind,
     /// The document table; valid only for eager views. A replica may open a lazy view before that table exists.
     pub(super) documents: TableId,
     /// The compression of new values.
@@ -65,7 +68,7 @@ pub struct ViewIndex {
     pub(super) count_changes_at: AtomicU64,
     pub(super) skipped: SkippedDocuments,
     pub(super) reduce_state: ReduceState,
-    pub counters: ViewCounters,
+    pub(crate) counters: ViewCounters,
 }
 
 /// The tables of one view.

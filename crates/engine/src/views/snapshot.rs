@@ -27,7 +27,9 @@ const FOLLOWS: u8 = 16;
 /// A snapshot of documents, and one of their index.
 #[derive(Clone, Debug)]
 pub struct ViewSnapshot {
+    /// The snapshot to read documents from.
     pub documents: Snapshot,
+    /// The snapshot to read entries from.
     pub index: Snapshot,
     /// The index holds exactly what the documents emit.
     pub is_consistent: bool,
@@ -36,7 +38,9 @@ pub struct ViewSnapshot {
 /// The staleness and incompleteness that a query accepts.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadOptions {
+    /// Whether a lazy view catches up before the query, after it, or not at all.
     pub policy: AccessPolicy,
+    /// Whether an index with skipped documents is accepted.
     pub skip_unreadable: bool,
 }
 
@@ -61,9 +65,11 @@ impl From<&ViewQuery> for ReadOptions {
 /// The data that a query reads.
 #[derive(Clone, Copy)]
 pub enum Reads<'a> {
+    /// Mappings only.
     Mappings,
     /// Mappings and their documents, which must be those that were mapped.
     Documents,
+    /// The reduce tree.
     ReduceTree(&'a TreeMaintainer<'a>),
 }
 

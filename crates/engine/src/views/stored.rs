@@ -21,8 +21,11 @@ use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State, revisions};
 
 /// A view that has an index.
 pub struct StoredView {
+    /// The name.
     pub name: ViewName,
+    /// The version, policy and cursor.
     pub state: State,
+    /// The key type and value format, unless an earlier version wrote the view.
     pub description: Option<Description>,
 }
 

@@ -8,6 +8,8 @@ mod collection;
 pub mod idempotency;
 mod pending;
 mod restored;
+#[cfg(test)]
+mod tests;
 mod transaction;
 
 use std::collections::BTreeMap;

@@ -14,6 +14,7 @@ use crate::tables::id_keys;
 pub struct Restored {
     /// The revision number of each operation's document.
     pub revisions: Vec<u32>,
+    /// The id counters to merge.
     pub counters: Vec<IdCounters>,
 }
 
@@ -55,6 +56,7 @@ impl IdCounters {
     }
 
     /// Returns the greatest id alone. Gaps say nothing about a shard that holds other documents.
+    #[must_use]
     pub fn without_gaps(self) -> Self {
         Self {
             longest_gap: None,

@@ -347,16 +347,13 @@ impl Database {
         match self.cluster_for(Scope::Leader) {
             Some(cluster) => cluster.restore(self, documents, keys, restored)?,
             None => {
-                _ = self
-                    .state
-                    .writer
-                    .submit(Write {
-                        operations: &documents.operations,
-                        kv: Some(&keys),
-                        token: None,
-                        restored: Some(&restored),
-                    })?
-                    .wait()?
+                let write = Write {
+                    operations: &documents.operations,
+                    kv: Some(&keys),
+                    token: None,
+                    restored: Some(&restored),
+                };
+                self.state.writer.submit(write)?.wait()?;
             }
         }
         Ok(())

@@ -31,7 +31,7 @@ pub struct CatalogEntry {
 }
 
 impl CatalogEntry {
-    /// The databases on the list as this node has it, in the order of their ids. No id is used twice.
+    /// Returns the entries in this node's replica, in the order of their ids. No id is used twice.
     pub(crate) fn all(catalog: &Catalog<'_, impl Host>) -> Result<Vec<(u64, CatalogEntry)>, Error> {
         let admin = catalog.host.internal_admin();
         let documents = admin.collection::<admin::Database>().all().query()?;

@@ -128,10 +128,12 @@ pub struct StorageConfiguration {
     /// The size limit of the transaction log including [recent](Self::transactions_recent) records, in bytes. Default:
     /// 1 GiB.
     pub transactions_recent_bytes: u64,
-    /// Whether what transactions replace or delete is kept until an incremental backup has it, so that the state after
-    /// any of them can be restored. Not kept unless set. What is kept takes as much room as it did before,
-    /// and a transaction as much more memory, until the next backup: make them regularly, with the feature `maintenance`. Nothing is dropped before; from 1 GiB of a database on,
-    /// and each time that it has doubled, a warning is logged. Opening a database without this option removes what was kept.
+    /// Retains the before-images of transactions until an incremental backup holds them, for point-in-time restore.
+    /// Default: off.
+    ///
+    /// Before-images take disk space until the next backup, and memory in each transaction, so back up regularly
+    /// (feature `maintenance`). They are never dropped earlier: a warning is logged at 1 GiB for a database, and at
+    /// each doubling. Opening a database without this option deletes them.
     pub keep_history: bool,
     /// The flush policy of the key-value store. Default: immediate.
     ///

@@ -94,7 +94,7 @@ mod tests {
             drop(InlineTimer(
                 &scheduler,
                 Instant::now().checked_sub(2 * SLOW).unwrap(),
-            ))
+            ));
         };
         for _ in 0..SLOW_IN_A_ROW {
             slow();

@@ -199,7 +199,9 @@ impl Registry {
         };
         let on_commit = (name == ADMIN_DATABASE_NAME).then(|| Arc::clone(&self.on_admin_change));
         open.start(on_idle, move || {
-            on_commit.iter().for_each(|notify| notify())
+            if let Some(notify) = &on_commit {
+                notify();
+            }
         })?;
         // After the replay of the journal, whose records are not encrypted.
         let store = &open.store;
@@ -212,7 +214,7 @@ impl Registry {
             {
                 // Damage or a full disk must not block all other databases. The next opening retries.
                 Err(error) if name == ADMIN_DATABASE_NAME => {
-                    tracing::warn!(%error, "users and the list of databases are not encrypted");
+                    tracing::warn!(%error, "the admin database is not encrypted");
                 }
                 encrypted => encrypted?,
             }

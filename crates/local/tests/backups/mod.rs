@@ -1,4 +1,4 @@
-//! A place for backups in memory, which can be looked at and fails when asked to.
+//! An in-memory backup location with fault injection.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,4 +1,4 @@
-//! A sharded database answers as one without shards that has had the same writes.
+//! Tests that a sharded database returns the same results as an unsharded one.
 
 use bonsaidb_core::request::Service;
 use std::ops::Bound;

@@ -1,4 +1,4 @@
-//! Backups have all shards, and say so when they do not.
+//! Tests that backups contain all shards, or report the missing ones.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Where writes go, and which are refused.
+//! Tests of the routing of writes to shards, and of unsupported writes.
 
 use bonsaidb_core::connection::LowLevelConnection;
 use std::collections::BTreeSet;
@@ -88,7 +88,7 @@ fn what_shards_would_have_to_agree_on_is_refused() {
 async fn small_async_writes_reach_the_shards() {
     use bonsaidb_core::connection::AsyncStorageConnection;
 
-    /// Without strict views, its transactions take the short way.
+    /// Without eager views, its transactions take the short way.
     #[derive(Debug, serde::Serialize, serde::Deserialize, bonsaidb_core::schema::Collection)]
     #[collection(name = "notes")]
     struct Note(u8);
