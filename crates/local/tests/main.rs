@@ -15,8 +15,6 @@ mod backup;
 #[cfg(feature = "full")]
 mod backups;
 #[cfg(feature = "full")]
-mod belonging;
-#[cfg(feature = "full")]
 mod building_views;
 #[cfg(feature = "full")]
 mod compression;
@@ -41,6 +39,8 @@ mod full_disk;
 #[cfg(feature = "full")]
 mod golden;
 #[cfg(feature = "full")]
+mod idempotency;
+#[cfg(feature = "full")]
 mod keys;
 #[cfg(feature = "full")]
 mod kill;
@@ -59,13 +59,13 @@ mod many_databases;
 #[cfg(feature = "full")]
 mod many_records;
 #[cfg(feature = "full")]
-mod messages;
-#[cfg(feature = "full")]
 mod pages;
 #[cfg(feature = "full")]
 mod power_loss;
 #[cfg(feature = "full")]
 mod published_backup;
+#[cfg(feature = "full")]
+mod pubsub;
 #[cfg(feature = "full")]
 mod read_only;
 #[cfg(feature = "full")]
@@ -73,9 +73,7 @@ mod records;
 #[cfg(feature = "full")]
 mod reduce;
 #[cfg(feature = "full")]
-mod reduce_law;
-#[cfg(feature = "full")]
-mod repeated_writes;
+mod rereduce_check;
 #[cfg(feature = "full")]
 mod shards;
 #[cfg(feature = "full")]
@@ -95,5 +93,7 @@ mod values;
 #[cfg(feature = "full")]
 mod verifying;
 mod versions;
+#[cfg(feature = "full")]
+mod view_consistency;
 #[cfg(feature = "full")]
 mod view_errors;
