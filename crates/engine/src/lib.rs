@@ -7,6 +7,8 @@
 
 // Nearly every function fails with the errors of the store, and no caller is outside of this workspace.
 #![allow(clippy::missing_errors_doc)]
+// These docs are for contributors, who read them with the private items.
+#![allow(rustdoc::private_intra_doc_links)]
 
 mod access;
 pub mod changeset;

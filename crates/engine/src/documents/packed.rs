@@ -5,7 +5,7 @@
 //!
 //! - `01`: the contents.
 //! - `01` with [encoding](super::packing) bits: their length, 2 bytes little-endian ‖ the encoded contents.
-//! - `02`, with or without such bits: the length of the [overflow](super::overflow) contents, 8 bytes little-endian.
+//! - `02`, with or without such bits: the length of the [`overflow`] contents, 8 bytes little-endian.
 //! - `09`, with or without such bits: their length, varint ‖ if encoded, their length without [field
 //!   names](super::field_names), varint ‖ the contents without field names. In this form, the counter is a varint.
 

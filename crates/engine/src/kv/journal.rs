@@ -3,7 +3,7 @@
 //! With the default persistence, each change is appended to a [`store::Journal`] before it is made in memory, under the same latch. A batch
 //! commits the number of the last record with the entries. Opening replays the records after that number into memory.
 //!
-//! A record is a [changeset](crate::changeset) from the key of a row to its [entry](Entry::encode): all changes of one operation or
+//! A record is a [`changeset`] from the key of a row to its [entry](Entry::encode): all changes of one operation or
 //! transaction. Expiry is not journaled, since replay finds the entry expired as well.
 
 use bonsaidb_store as store;

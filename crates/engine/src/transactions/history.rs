@@ -1,6 +1,6 @@
 //! The history: an undo log of before-images, with which incremental backups restore to any transaction.
 //!
-//! It is optional, and retained until a backup holds it. Each transaction has one [changeset](crate::changeset), keyed
+//! It is optional, and retained until a backup holds it. Each transaction has one [`changeset`], keyed
 //! and split like its [log record](super).
 
 use std::ops::ControlFlow;

@@ -344,17 +344,16 @@ impl Database {
         {
             return Ok(());
         }
-        match self.cluster_for(Scope::Leader) {
-            Some(cluster) => cluster.restore(self, documents, keys, restored)?,
-            None => {
-                let write = Write {
-                    operations: &documents.operations,
-                    kv: Some(&keys),
-                    token: None,
-                    restored: Some(&restored),
-                };
-                self.state.writer.submit(write)?.wait()?;
-            }
+        if let Some(cluster) = self.cluster_for(Scope::Leader) {
+            cluster.restore(self, documents, keys, restored)?;
+        } else {
+            let write = Write {
+                operations: &documents.operations,
+                kv: Some(&keys),
+                token: None,
+                restored: Some(&restored),
+            };
+            self.state.writer.submit(write)?.wait()?;
         }
         Ok(())
     }

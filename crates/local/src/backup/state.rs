@@ -1,6 +1,6 @@
 //! The id counters and revision numbers in a full backup, which the layout of 0.5 lacks.
 //!
-//! Length of the JSON, varint ‖ the [counters](IdCounters) as JSON ‖ a [changeset](crate::changeset) from collection and object name to
+//! Length of the JSON, varint ‖ the [counters](IdCounters) as JSON ‖ a [`changeset`] from collection and object name to
 //! the revision number, varint, for each document whose number is not 0.
 
 use std::collections::HashMap;
