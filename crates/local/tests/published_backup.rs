@@ -41,7 +41,7 @@ enum Shape {
 }
 
 #[derive(Debug, Clone, Eq, PartialEq, Ord, PartialOrd, Key)]
-struct Location {
+struct Place {
     country: String,
     number: i32,
     note: Option<u16>,
@@ -61,7 +61,7 @@ collections! {
     ByBytes "bytes" Vec<u8>;
     ByPair "pairs" (String, i64);
     ByThree "threes" (u8, String, Vec<u8>);
-    ByPlace "places" Location;
+    ByPlace "places" Place;
     ByRaw "raws" Raw;
     ByLevel "levels" Level;
     ByShape "shapes" Shape;
