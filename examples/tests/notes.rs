@@ -418,6 +418,12 @@ fn the_shell_runs_commands_one_by_one() {
     }
 }
 
+/// The shell passed its database to every command, so those without `--database` were refused.
+#[test]
+fn the_shell_runs_commands_that_take_no_database() {
+    Folder::new().text_of(&["shell"], "ping\ncreate-database more private.notes\n");
+}
+
 #[test]
 fn a_login_is_kept_for_a_server_elsewhere() {
     let folder = Folder::new();

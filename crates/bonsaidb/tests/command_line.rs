@@ -423,12 +423,17 @@ mod cluster {
         };
         create_node(configuration()).await;
         let server = Server::open(configuration()).await.unwrap();
-        while !folder.join("db.bonsaidb/_cluster").exists() {
+        while !folder.join("db.bonsaidb/_control").exists() {
             tokio::task::yield_now().await;
         }
         for command in ["init", "add"] {
             assert!(error(folder, &["cluster", command], "").contains("--allow-invitations"));
         }
+        // The socket serves cluster administration, and no data.
+        assert!(lines(folder, &["cluster", "status"], "")[0].starts_with("Mode"));
+        assert!(error(folder, &["admin", "user", "create", "eve"], "").contains("pass `--url`"));
+        let socket = format!("bonsaidb+unix://{}/db.bonsaidb/_control", folder.display());
+        assert!(!run(folder, &[&socket, "info"], "").status.success());
         server.close().await.unwrap();
     }
 }

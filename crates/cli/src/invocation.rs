@@ -135,7 +135,10 @@ impl Invocation {
         let folder = error
             .downcast_ref()
             .and_then(bonsaidb_local::Error::folder_in_use);
-        let address = folder.and_then(Address::of_folder).ok_or(error)?;
+        let Some(folder) = folder else {
+            return Err(error);
+        };
+        let address = Address::of_folder(folder).await.ok_or(error)?;
         run_on(Target::connect(address, &self.login).await?, command).await
     }
 }

@@ -13,8 +13,7 @@ use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, Identity, Id
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
-use crate::failure::USAGE;
-use crate::failure::{Failure, NOT_ALLOWED, NOT_FOUND};
+use crate::failure::{Failure, NOT_ALLOWED, NOT_FOUND, USAGE};
 use crate::target::{TOKEN, Target, Token};
 
 /// Keeps the login of `--url` and `--username`.

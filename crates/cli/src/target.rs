@@ -7,18 +7,16 @@ use anyhow::Context;
 use bonsaidb_client::fabruic::Certificate;
 use bonsaidb_client::url::Url;
 use bonsaidb_client::{AsyncClient, GatewayBody};
-use bonsaidb_core::Error;
 use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::async_trait::async_trait;
-use bonsaidb_core::boxed;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
-use bonsaidb_core::networking;
+use bonsaidb_core::{Error, boxed, networking};
 use bonsaidb_http::gateway::{
     Access, Body, BodyStream, Method, Problem, Request, Response, respond,
 };
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::read_password_from_stdin;
-use bonsaidb_server::{CONTROL_SOCKET, HOSTED};
+use bonsaidb_server::HOSTED;
 
 use crate::failure::{Failure, Refused, UNREACHABLE};
 
@@ -111,15 +109,22 @@ pub(crate) struct Address {
 
 impl Address {
     /// Returns the control socket of the server that has `folder` open, if it accepts commands.
-    pub fn of_folder(folder: &Path) -> Option<Self> {
+    #[cfg(unix)]
+    pub async fn of_folder(folder: &Path) -> Option<Self> {
+        use bonsaidb_server::internal::{CONTROL_SOCKET, admits_clients};
+
         let socket = folder.join(CONTROL_SOCKET).canonicalize().ok()?;
-        #[cfg(unix)]
-        std::os::unix::net::UnixStream::connect(&socket).ok()?; // It may be stale.
+        admits_clients(&socket).await.then_some(())?;
         let file = Url::from_file_path(socket).ok()?;
         Some(Self {
             url: format!("bonsaidb+unix://{}", file.path()).parse().ok()?,
             certificate: None,
         })
+    }
+
+    #[cfg(not(unix))]
+    pub async fn of_folder(_: &Path) -> Option<Self> {
+        None
     }
 
     pub async fn connect(&self, login: &Login) -> anyhow::Result<AsyncClient> {

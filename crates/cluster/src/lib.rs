@@ -41,6 +41,8 @@ mod tasks;
 
 pub use error::Error;
 pub use member::{Invitation, Member, Mode, NodeId};
+#[doc(hidden)] // for the control socket of a server
+pub use mesh::rpc;
 pub use node::Node;
 pub use node_file::is_node;
 pub use placement::{

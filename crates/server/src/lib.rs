@@ -23,6 +23,8 @@ mod cluster_sync;
 mod configuration;
 mod connected_client;
 mod connection;
+#[cfg(all(feature = "cli", unix))]
+mod control;
 mod database;
 mod error;
 mod format;
@@ -49,6 +51,8 @@ mod signals;
 mod state;
 #[doc(hidden)]
 mod sync;
+#[cfg(unix)]
+mod unix_socket;
 
 mod write_alarm;
 
@@ -63,9 +67,7 @@ pub use bonsaidb_local as local;
 pub use bonsaidb_wire::tls as fabruic;
 #[cfg(feature = "websockets")]
 pub use bonsaidb_wire::websocket;
-#[cfg(feature = "cli")]
-#[doc(hidden)]
-pub use cli::CONTROL_SOCKET;
+
 pub use client::Transport;
 pub use configuration::{DefaultPermissions, ServerConfiguration};
 pub use connected_client::{ConnectedClient, LockedClientDataGuard};
@@ -87,8 +89,6 @@ pub mod internal {
     pub use crate::handle::{ApiCall, ServerHandle};
     pub use crate::hosted::HOSTED;
     pub use crate::listen::half_open::{HalfOpen, Progress};
-    #[cfg(unix)]
-    pub use crate::listen::unix::bind as bind_socket;
     #[cfg(all(feature = "hyper", feature = "websockets"))]
     pub use crate::listen::upgrade::upgrade;
     pub use crate::login_limiter::counted_address;
@@ -99,4 +99,6 @@ pub mod internal {
     pub use crate::shutdown::Shutdown;
     pub use crate::state::ServerState;
     pub use crate::sync::lock;
+    #[cfg(all(feature = "cli", unix))]
+    pub use crate::{control::admits_clients, unix_socket::CONTROL_SOCKET};
 }

@@ -52,7 +52,9 @@ pub struct ServerState {
     #[cfg(feature = "acme")]
     pub(crate) acme: Acme,
     #[cfg(feature = "cluster")]
-    pub cluster: Cluster,
+    pub cluster: Arc<Cluster>,
+    #[cfg(all(feature = "cli", unix))]
+    pub(crate) control: crate::control::ControlSocket,
     #[cfg(feature = "cluster")]
     pub(crate) hosted: bonsaidb_local::AsyncDatabase,
     pub(crate) clients: Clients,
@@ -85,6 +87,14 @@ impl ServerState {
         let storage = storage?;
         #[cfg(feature = "cluster")]
         let cluster = Cluster::open(&storage, options.selector, keeps_vault_key_elsewhere).await?;
+        #[cfg(all(feature = "cli", unix))]
+        let control = crate::control::ControlSocket::default();
+        #[cfg(feature = "cluster")]
+        if cluster.node().is_some() {
+            #[cfg(all(feature = "cli", unix))]
+            control.listen(&storage, &cluster);
+            cluster.wait_until_readable(&storage).await?;
+        }
         #[cfg(feature = "cluster")]
         let node = cluster.node().map(crate::cluster::Node::id);
         #[cfg(not(feature = "cluster"))]
@@ -117,6 +127,8 @@ impl ServerState {
             acme,
             #[cfg(feature = "cluster")]
             cluster,
+            #[cfg(all(feature = "cli", unix))]
+            control,
             #[cfg(feature = "cluster")]
             hosted,
             clients: Clients::default(),

@@ -10,17 +10,17 @@ use std::time::Duration;
 
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
+use bonsaidb_server::Error;
+use bonsaidb_server::cluster::addresses::{self, client_port};
+use bonsaidb_server::cluster::admin::{AdminRequest, call};
+use bonsaidb_server::cluster::{
+    Invitation, Mode, Node, NodeError, NodeId, PlacementPolicy, Status,
+};
 use clap::Subcommand;
 use tokio::time::timeout;
 
 pub use self::placement::PlacementCommand;
 pub use self::progress::Waiting;
-use bonsaidb_server::Error;
-use bonsaidb_server::cluster::addresses::{self, client_port};
-use bonsaidb_server::cluster::socket::{Asked, ask};
-use bonsaidb_server::cluster::{
-    Invitation, Mode, Node, NodeError, NodeId, PlacementPolicy, Status,
-};
 
 /// Commands for servers that take over from each other.
 #[derive(Subcommand, Debug)]
@@ -110,7 +110,7 @@ impl Command {
     pub(crate) async fn execute(self, configuration: StorageConfiguration) -> Result<(), Error> {
         let folder = configuration.path.clone();
         let folder = folder.unwrap_or_else(|| "db.bonsaidb".into());
-        let asked = match self {
+        let text = match self {
             Self::Join {
                 address,
                 token,
@@ -121,8 +121,10 @@ impl Command {
                 print(&report::status(&status))?;
                 return status.problem().map_or(Ok(()), refuse);
             }
-            Self::Init { address } => Asked::Init(address),
-            Self::Add => Asked::Add,
+            Self::Init { address } => {
+                report::initialized(call(&folder, &AdminRequest::Init(address)).await?)
+            }
+            Self::Add => report::invitation(call(&folder, &AdminRequest::Invite).await?),
             Self::Placement(command) => return command.execute(&folder).await,
             Self::Remove {
                 node,
@@ -135,11 +137,12 @@ impl Command {
                 yes,
             } => {
                 confirm_failover(&folder, node, yes).await?;
-                return print(&report::after_failover(
-                    &ask(&folder, &Asked::TakeOver).await?,
-                ));
+                report::after_failover(&call(&folder, &AdminRequest::ForceFailover).await?)
             }
-            Self::Promote { node, .. } => Asked::Promote(node),
+            Self::Promote { node, .. } => {
+                call::<()>(&folder, &AdminRequest::Promote(node)).await?;
+                format!("Node {node:016x} leads.")
+            }
             Self::Mode {
                 database,
                 mode,
@@ -172,25 +175,26 @@ impl Command {
                     )
                     .await;
                 }
-                Asked::Mode(mode)
+                call::<()>(&folder, &AdminRequest::SetMode(mode)).await?;
+                format!("The mode is {mode}.")
             }
         };
-        print(&ask::<String>(&folder, &asked).await?)
+        print(&text)
     }
 }
 
 async fn status(folder: &Path) -> Result<Status, Error> {
-    let asked = timeout(Duration::from_secs(10), ask(folder, &Asked::Status)).await;
-    asked.or_else(|_| refuse("the server of this folder does not answer: is it paused?"))?
+    let request = timeout(Duration::from_secs(10), call(folder, &AdminRequest::Status)).await;
+    request.or_else(|_| refuse("the server of this folder does not answer: is it paused?"))?
 }
 
 async fn remove(folder: &Path, node: NodeId, cancel: bool, waiting: Waiting) -> Result<(), Error> {
-    let asked = if cancel {
-        Asked::CancelRemoval(node)
+    let request = if cancel {
+        AdminRequest::CancelRemoval(node)
     } else {
-        Asked::Remove(node)
+        AdminRequest::Remove(node)
     };
-    match waiting.carry_out(folder, asked, |_| true).await? {
+    match waiting.carry_out(folder, request, |_| true).await? {
         Some(status) if status.nodes.contains_key(&node) => {
             print(&format!("Node {node:016x} stays."))
         }
@@ -221,7 +225,7 @@ async fn confirm_failover(folder: &Path, node: NodeId, is_confirmed: bool) -> Re
         );
     }
     print(&report::loss(
-        &ask(folder, &Asked::CheckTakeOver(node)).await?,
+        &call(folder, &AdminRequest::CheckFailover(node)).await?,
     ))?;
     if !is_confirmed {
         eprint!("Go on? [y/N] ");

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use bonsaidb_local::cli::parse_time;
 use bonsaidb_local::replication::is_part_of;
-use clap::{Args, Subcommand};
-
-use super::{Waiting, parse_node, print, refuse, report, status};
 use bonsaidb_server::Error;
-use bonsaidb_server::cluster::socket::{Asked, ask};
+use bonsaidb_server::cluster::admin::{AdminRequest, call};
 use bonsaidb_server::cluster::{
     Hours, Labels, NodeError, NodeId, PlacementPolicy, Plan, Replicas, Status,
 };
+use clap::{Args, Subcommand};
+
+use super::{Waiting, parse_node, print, refuse, report, status};
 
 /// With fewer replicas, the loss of one node stops a database.
 const SAFE_REPLICAS: usize = 3;
@@ -172,7 +172,7 @@ impl PlacementCommand {
                     .ok_or(NodeError::UnknownNode(node))?
                     .labels;
                 change_labels(&mut labels, &changes);
-                ask::<()>(folder, &Asked::Label(node, labels.clone())).await?;
+                call::<()>(folder, &AdminRequest::Label(node, labels.clone())).await?;
                 print(&format!(
                     "Labels of node {node:016x}: {}",
                     report::labels(&labels)
@@ -200,9 +200,9 @@ pub(super) async fn change_policy(
     let mut policy = present.policy.clone();
     change(&mut policy);
     check_replicas(replicas(&status, &policy), present.goal.nodes.len(), force)?;
-    let asked = Asked::Place(database.to_owned(), policy.clone());
+    let request = AdminRequest::Place(database.to_owned(), policy.clone());
     let done = waiting
-        .carry_out(folder, asked, |name| is_part_of(name, database))
+        .carry_out(folder, request, |name| is_part_of(name, database))
         .await?;
     done.map_or(Ok(()), |status| match status.placements.get(database) {
         Some(now) if now.policy == policy => print(&report::databases(&status)),
@@ -237,7 +237,7 @@ fn check_replicas(after: usize, before: usize, force: bool) -> Result<(), Error>
 }
 
 async fn balance(folder: &Path, apply: bool, waiting: Waiting) -> Result<(), Error> {
-    let plan = ask::<Plan>(folder, &Asked::PlanBalance).await?;
+    let plan = call::<Plan>(folder, &AdminRequest::PlanBalance).await?;
     print(&report::plan(&plan, &status(folder).await?))?;
     if plan.moves.is_empty() {
         return Ok(());
@@ -250,7 +250,9 @@ async fn balance(folder: &Path, apply: bool, waiting: Waiting) -> Result<(), Err
         .map(|one| one.database.clone())
         .collect::<std::collections::BTreeSet<_>>();
     let done = waiting
-        .carry_out(folder, Asked::Apply(plan), |name| moved.contains(name))
+        .carry_out(folder, AdminRequest::Apply(plan), |name| {
+            moved.contains(name)
+        })
         .await?;
     done.map_or(Ok(()), |_| print("Done."))
 }
@@ -285,11 +287,11 @@ impl Set {
             .map_or(settings.copy_bytes_per_second, |rate| {
                 u64::from(rate) * 1_000_000
             });
-        let asked = Asked::Configure(settings.clone());
+        let request = AdminRequest::Configure(settings.clone());
         if settings.replicas != status.settings.replicas {
-            self.waiting.carry_out(folder, asked, |_| true).await?;
+            self.waiting.carry_out(folder, request, |_| true).await?;
         } else if settings != status.settings {
-            ask::<()>(folder, &asked).await?;
+            call::<()>(folder, &request).await?;
         }
         print(&report::settings(&settings))?;
         too_few_nodes(settings.replicas, status.nodes.len()).map_or(Ok(()), |note| print(&note))

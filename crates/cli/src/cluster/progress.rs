@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use bonsaidb_server::Error;
+use bonsaidb_server::cluster::Status;
+use bonsaidb_server::cluster::admin::{AdminRequest, call};
 use clap::Args;
 use tokio::time::sleep;
 
 use super::{print, refuse, status};
-use bonsaidb_server::Error;
-use bonsaidb_server::cluster::Status;
-use bonsaidb_server::cluster::socket::{Asked, ask};
 
 const LOOK: Duration = Duration::from_millis(250);
 const TELL: Duration = Duration::from_secs(2);
@@ -29,10 +29,10 @@ impl Waiting {
     pub(super) async fn carry_out(
         self,
         folder: &Path,
-        asked: Asked,
+        request: AdminRequest,
         is_meant: impl Fn(&str) -> bool,
     ) -> Result<Option<Status>, Error> {
-        ask::<()>(folder, &asked).await?;
+        call::<()>(folder, &request).await?;
         if self.no_wait {
             return print("It has begun. `cluster status` shows how far it is.").map(|()| None);
         }

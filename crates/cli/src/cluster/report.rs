@@ -342,6 +342,28 @@ pub(super) fn after_failover(status: &Status) -> String {
     list([done].into_iter().chain(unreachable(status)), "\n")
 }
 
+pub(super) fn initialized((address, is_own): (String, bool)) -> String {
+    let mut text = format!(
+        "This server is a cluster of one now. Others reach it at {address}: `cluster add` says how."
+    );
+    if !is_own {
+        text += "\nThat is no address of this machine. If it is a mistake, run `cluster init` again with the right one.";
+    }
+    text
+}
+
+/// Formats the join command, and warns if a voter will not learn of the new node.
+pub(super) fn invitation((address, token, status): (String, String, Status)) -> String {
+    let mut nodes = status.nodes.iter();
+    let missing = nodes.find(|(id, node)| !node.is_up && status.voters.contains(*id));
+    let warning = missing.map_or_else(String::new, |(id, _)| {
+        format!("\n\nWarning: node {id:016x} is missing. It will refuse the new node until a node that it knows tells it of the change. Start it or `cluster remove` it before you remove any other node.")
+    });
+    format!(
+        "On the other machine, with a new folder:\n\n  cluster join {address} {token}\n  serve{warning}"
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::needs_one_zone;

@@ -1,8 +1,7 @@
 //! The input of `import`, cut into batches: JSON lines, or the elements of one JSON array of objects, which count as lines.
 
-use std::fmt;
 use std::io::{self, BufRead, BufReader, Read};
-use std::mem;
+use std::{fmt, mem};
 
 use serde::Deserializer;
 use serde::de::{SeqAccess, Visitor};

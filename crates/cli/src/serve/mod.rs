@@ -80,7 +80,8 @@ impl Extension for Options {
     ) -> Result<(Arc<dyn AnyTcpService>, Task), Error> {
         #[cfg(all(feature = "cluster", unix))]
         if self.allow_invitations {
-            server.state().cluster.allow_invitations();
+            let allowed = &server.state().cluster.allows_invitations;
+            allowed.store(true, std::sync::atomic::Ordering::Relaxed);
         }
         let origins = self.allow_origin.iter();
         let mut http = origins.fold(server.http(), Http::allow_origin);

@@ -4,7 +4,8 @@
 //! avoids head-of-line blocking.
 
 mod coalescing;
-mod rpc;
+#[doc(hidden)]
+pub mod rpc;
 mod stream;
 #[cfg(test)]
 mod tests;

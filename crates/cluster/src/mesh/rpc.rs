@@ -22,11 +22,11 @@ use crate::lock;
 const HANDLERS_MAX: usize = 10_000;
 const JOIN_BYTES_MAX: u32 = 4 << 10;
 /// Nodes identify each other by their certificates instead.
-const IDENTITY: Identity = [0; 16];
+pub const IDENTITY: Identity = [0; 16];
 
 /// A class of requests. Each has its own stream, so that none queues behind another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum Lane {
+pub enum Lane {
     /// Join requests: the only lane that is open to non-members.
     Join,
     /// Heartbeats, which also pass between epochs.
@@ -51,7 +51,7 @@ type Calls = Mutex<HashMap<u32, mpsc::UnboundedSender<Vec<u8>>>>;
 
 /// The calling side of a connection. Dropping it closes the connection.
 #[derive(Debug)]
-pub(super) struct Client {
+pub struct Client {
     driver: Arc<Driver>,
     /// The task owns the open calls, so they fail however it ends.
     calls: Weak<Calls>,
@@ -104,7 +104,7 @@ impl Client {
 }
 
 /// A request in flight. Any thread may poll it, and dropping it cancels the request.
-pub(crate) struct Call {
+pub struct Call {
     client: Arc<Client>,
     id: u32,
     messages: mpsc::UnboundedReceiver<Vec<u8>>,
@@ -142,7 +142,7 @@ struct Server {
 }
 
 /// Passes requests to `handle`, which must not block. Returns when the connection ends, or at the first request that is not admitted.
-pub(crate) async fn serve(
+pub async fn serve(
     stream: impl AsyncRead + AsyncWrite,
     lane: Lane,
     is_admitted: impl Fn() -> bool + Sync,
@@ -185,7 +185,7 @@ pub(crate) async fn serve(
 }
 
 /// The serving side of one request. The request fails if this is dropped without a response.
-pub(crate) struct Responder {
+pub struct Responder {
     server: Arc<Server>,
     id: u32,
     response: Option<Vec<u8>>,

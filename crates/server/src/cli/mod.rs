@@ -6,11 +6,6 @@ mod log;
 mod redirect;
 pub mod serve;
 
-/// The socket in the folder of a storage by which commands reach the server that has it open. It is for those who may open the
-/// folder, and may do everything.
-#[doc(hidden)]
-pub const CONTROL_SOCKET: &str = "_control";
-
 use bonsaidb_local::cli::StorageCommand;
 use clap::Parser;
 

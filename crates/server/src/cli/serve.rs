@@ -16,8 +16,6 @@ use clap::Args;
 use tokio::net::TcpListener;
 use tokio::time::sleep;
 
-#[cfg(unix)]
-use super::CONTROL_SOCKET;
 use super::log::Log;
 use super::redirect::Redirect;
 use crate::certificates::Origin;
@@ -185,9 +183,8 @@ impl Serve {
         quic.address = self.listen_on.unwrap_or(quic.address);
         tracing::info!(address = %quic.address, "serving by QUIC");
         allow_many_connections();
+        #[cfg(unix)]
         listen_to_commands(server);
-        #[cfg(feature = "cluster")]
-        server.state().cluster.listen(&server.state().storage);
         if self.domain().is_none() {
             // Before anything is said of this address, which may be that of another server.
             let address = self.http_address(server);
@@ -350,21 +347,43 @@ fn allow_many_connections() {
     }
 }
 
-/// Serves commands for the folder of the storage, which cannot open it now. Where the vault key is elsewhere, the folder alone must open
-/// nothing.
+/// Opens the control socket. With an external vault key, the folder alone must not give access to data, so no clients are admitted.
+#[cfg(unix)]
 fn listen_to_commands(server: &Server) {
-    #[cfg(unix)]
-    if !server.state().keeps_vault_key_elsewhere
-        && !server.as_blocking().is_memory_only()
+    use std::os::unix::fs::FileTypeExt;
+
+    let state = server.state();
+    if server.as_blocking().is_memory_only() {
+        return;
+    }
+    if !state.keeps_vault_key_elsewhere
         && let Some(owner) = server.with_effective_permissions(Permissions::allow_all())
     {
-        let socket = server.path().join(CONTROL_SOCKET);
+        let mut clients = state.control.admit_clients();
         tokio::spawn(async move {
-            if let Err(error) = owner.listen_on_socket(socket, 0o600).await {
-                tracing::warn!(%error, "commands cannot reach this server by its folder");
+            let accept = async {
+                while let Some(stream) = clients.recv().await {
+                    crate::listen::unix::spawn_connection(owner.handle(), stream);
+                }
+            };
+            tokio::select! {
+                () = accept => return,
+                () = owner.state().shutdown.over() => {}
+            }
+            let socket = owner.path().join(crate::unix_socket::CONTROL_SOCKET);
+            if socket
+                .metadata()
+                .is_ok_and(|file| file.file_type().is_socket())
+            {
+                let _ = std::fs::remove_file(socket);
             }
         });
     }
+    state.control.listen(
+        &state.storage,
+        #[cfg(feature = "cluster")]
+        &state.cluster,
+    );
 }
 
 /// Says of a port that cannot be had which one it is.

@@ -9,7 +9,7 @@
 pub mod addresses;
 #[cfg(all(feature = "cli", unix))]
 #[doc(hidden)]
-pub mod socket;
+pub mod admin;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::boxed;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
 use bonsaidb_local::AsyncStorage;
-use tokio::sync::SetOnce;
+use tokio::sync::{Mutex, SetOnce};
 use tokio::time::sleep;
 
 use crate::Error;
@@ -33,51 +33,30 @@ use crate::hosted::{HOSTED, Hosted};
 
 pub(crate) type Selector = Option<Arc<dyn SelectNodes>>;
 
-/// Where the node of a server goes, from its start or later.
-#[derive(Debug, Default)]
-pub(crate) struct Place {
-    pub node: SetOnce<Node>,
-    /// Whether the commands `init` and `add` are allowed. A new node gets all data, without the vault key of this one.
-    #[cfg_attr(not(all(feature = "cli", unix)), allow(dead_code))]
-    pub allows_invitations: AtomicBool,
-    selector: Selector,
-}
-
-impl Place {
-    pub fn fill(&self, node: Node) {
-        if let Some(selector) = &self.selector {
-            node.set_selector(Arc::clone(selector));
-        }
-        let _ = self.node.set(node); // A storage has one at most.
-    }
-}
-
-/// The node of a server, if it is one of several.
+/// The cluster node of a server, which is set at startup or by `cluster init`.
 #[derive(Debug, Default)]
 #[doc(hidden)]
 pub struct Cluster {
-    place: Arc<Place>,
-    #[cfg(all(feature = "cli", unix))]
-    commands: socket::Listening,
+    node: SetOnce<Node>,
+    /// Whether `cluster init` and `cluster add` are allowed. A new node gets all data, without the vault key of this one.
+    pub allows_invitations: AtomicBool,
+    selector: Selector,
+    bootstrap_lock: Mutex<()>,
 }
 
 impl Cluster {
-    /// Starts the node of a storage that is part of a cluster, and waits until it can be read.
+    /// Starts the node, if the storage is part of a cluster.
     #[boxed]
     pub async fn open(
         storage: &AsyncStorage,
         selector: Selector,
         keeps_vault_key_elsewhere: bool,
-    ) -> Result<Self, Error> {
-        let cluster = Self {
-            place: Arc::new(Place {
-                node: SetOnce::new(),
-                allows_invitations: AtomicBool::new(!keeps_vault_key_elsewhere),
-                selector,
-            }),
-            #[cfg(all(feature = "cli", unix))]
-            commands: socket::Listening::default(),
-        };
+    ) -> Result<Arc<Self>, Error> {
+        let cluster = Arc::new(Self {
+            allows_invitations: AtomicBool::new(!keeps_vault_key_elsewhere),
+            selector,
+            ..Self::default()
+        });
         let Some(node) = Node::open(storage.as_blocking()).await? else {
             return Ok(cluster);
         };
@@ -86,14 +65,24 @@ impl Cluster {
             address = node.address(),
             "taking part in a cluster"
         );
-        cluster.place.fill(node);
-        cluster.listen(storage);
+        cluster.set_node(node);
+        Ok(cluster)
+    }
+
+    fn set_node(&self, node: Node) {
+        if let Some(selector) = &self.selector {
+            node.set_selector(Arc::clone(selector));
+        }
+        let _ = self.node.set(node); // A storage has at most one.
+    }
+
+    /// Waits until the server's own database is readable, which takes a leader.
+    pub async fn wait_until_readable(&self, storage: &AsyncStorage) -> Result<(), Error> {
         let read = || async {
             let hosted = storage.create_database::<Hosted>(HOSTED, true).await?;
             Ok(hosted.last_transaction_id().await?)
         };
-        cluster.when_available(read).await?;
-        Ok(cluster)
+        self.when_available(read).await.map(drop)
     }
 
     /// Repeats a step of a server's start until the cluster is available, or this node stops: a leader can be lost at any moment.
@@ -102,12 +91,12 @@ impl Cluster {
         F: Future<Output = Result<T, Error>>,
     {
         let is_running = || self.node().is_some_and(|node| !node.is_stopped());
-        let repeated = async {
-            let mut told = None;
+        let retries = async {
+            let mut last_logged = None;
             loop {
                 match step().await {
                     Err(Error::Core(error)) if error.is_unavailable() && is_running() => {
-                        if told.replace(error.to_string()) != told {
+                        if last_logged.replace(error.to_string()) != last_logged {
                             tracing::warn!(%error, "waiting for the other nodes");
                         }
                     }
@@ -117,37 +106,24 @@ impl Cluster {
             }
         };
         tokio::select! {
-            done = repeated => done,
+            done = retries => done,
             removed = self.removed() => Err(removed),
         }
     }
 
-    /// Allows the commands `init` and `add`, wherever the vault key is.
-    #[cfg(all(feature = "cli", unix))]
-    pub fn allow_invitations(&self) {
-        use std::sync::atomic::Ordering;
-
-        self.place.allows_invitations.store(true, Ordering::Relaxed);
-    }
-
-    /// Takes commands about the cluster.
-    #[cfg_attr(not(all(feature = "cli", unix)), allow(clippy::unused_self))]
-    pub fn listen(&self, storage: &AsyncStorage) {
-        #[cfg(all(feature = "cli", unix))]
-        self.commands.begin(storage, &self.place);
-        #[cfg(not(all(feature = "cli", unix)))]
-        let _ = storage;
-    }
-
     pub fn node(&self) -> Option<&Node> {
-        self.place.node.get()
+        self.node.get()
     }
 
     /// Bootstraps a cluster with this server as its only node.
-    pub async fn bootstrap(&self, storage: &AsyncStorage, address: &str) -> Result<&Node, Error> {
-        self.place
-            .fill(Node::bootstrap(storage.as_blocking(), address).await?);
-        Ok(self.place.node.wait().await)
+    pub async fn bootstrap(
+        &self,
+        storage: &AsyncStorage,
+        address: &str,
+    ) -> Result<&Node, NodeError> {
+        let _guard = self.bootstrap_lock.lock().await;
+        self.set_node(Node::bootstrap(storage.as_blocking(), address).await?);
+        Ok(self.node.wait().await)
     }
 
     /// Stops taking part.
@@ -160,7 +136,7 @@ impl Cluster {
 
     /// Waits until the other nodes have removed this one.
     pub async fn removed(&self) -> Error {
-        self.place.node.wait().await.removed().await;
+        self.node.wait().await.removed().await;
         NodeError::Removed.into()
     }
 }

@@ -26,6 +26,6 @@ impl<B: Backend> CustomServer<B> {
             let action = BonsaiAction::Server(ServerAction::CreateDatabase);
             Permissions::default().check(bonsaidb_resource_name(), &action)?;
         }
-        self.state().cluster.bootstrap(self, address).await
+        Ok(self.state().cluster.bootstrap(self, address).await?)
     }
 }

@@ -1,0 +1,130 @@
+//! The cluster administration RPC of the control socket.
+//!
+//! It bypasses sessions, backend hooks and request quotas, which all stall without a leader. Bodies are JSON, because during an
+//! upgrade the command line is newer than the running server.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bonsaidb_cluster::rpc;
+use bonsaidb_local::AsyncStorage;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::net::UnixStream;
+
+use super::{Cluster, Labels, Mode, NodeError, NodeId, PlacementPolicy, Plan, Settings, addresses};
+use crate::Error;
+use crate::service::BoxedStream;
+use crate::unix_socket::CONTROL_SOCKET;
+
+/// A request to the node. Unless noted, the response is the result of the [`Node`](super::Node) method that it calls.
+#[derive(Serialize, Deserialize)]
+pub enum AdminRequest {
+    Status,
+    CheckFailover(NodeId),
+    /// Returns the node's address, and whether that belongs to this machine.
+    Init(Option<String>),
+    /// Returns the node's address, an invitation and the last known status.
+    Invite,
+    Remove(NodeId),
+    Promote(NodeId),
+    /// Returns the status afterwards.
+    ForceFailover,
+    SetMode(Mode),
+    CancelRemoval(NodeId),
+    Place(String, PlacementPolicy),
+    Label(NodeId, Labels),
+    Configure(Settings),
+    PlanBalance,
+    Apply(Plan),
+}
+
+/// Sends a request to the server that has `folder` open.
+pub async fn call<T: DeserializeOwned>(folder: &Path, request: &AdminRequest) -> Result<T, Error> {
+    let Ok(stream) = UnixStream::connect(folder.join(CONTROL_SOCKET)).await else {
+        let folder = folder.display();
+        let text = format!("no server runs on {folder}: start it by `serve`");
+        return Err(NodeError::Refused(text).into());
+    };
+    let exchange = async {
+        let client = rpc::Client::connect(stream).await?;
+        let mut call = client.send(serde_json::to_vec(request)?)?;
+        call.receive::<Result<String, String>>().await
+    };
+    let lost = |_| io::Error::other("the server has ended before it responded");
+    let json = exchange.await.map_err(lost)?.map_err(NodeError::Refused)?;
+    Ok(serde_json::from_str(&json).map_err(io::Error::from)?)
+}
+
+/// Serves one connection. A request runs to its end, even if the command is interrupted.
+pub(crate) async fn serve(stream: BoxedStream, cluster: Arc<Cluster>, storage: AsyncStorage) {
+    let handle = |body: Vec<u8>, responder: rpc::Responder| {
+        let (cluster, storage) = (Arc::clone(&cluster), storage.clone());
+        tokio::spawn(async move {
+            let response = match execute(&body, &cluster, &storage).await {
+                Ok(value) => Ok(value.to_string()),
+                Err(error) => Err(error.to_string()),
+            };
+            bonsaidb_wire::encode(&response).map(|body| responder.respond(body))
+        });
+    };
+    rpc::serve(stream, rpc::Lane::Control, || true, handle).await;
+}
+
+async fn execute(
+    body: &[u8],
+    cluster: &Cluster,
+    storage: &AsyncStorage,
+) -> Result<Value, NodeError> {
+    let refuse = |text: &str| Err(NodeError::Refused(text.to_owned()));
+    let located = |address: String| json!((&address, addresses::is_own(&address)));
+    let request = serde_json::from_slice(body).map_err(io::Error::from)?;
+    let admits_nodes = matches!(request, AdminRequest::Init(_) | AdminRequest::Invite);
+    if admits_nodes && !cluster.allows_invitations.load(Ordering::Relaxed) {
+        return refuse(
+            "a new node would get all data without the vault key: restart this server with `serve --allow-invitations`",
+        );
+    }
+    let node = || {
+        let text = "this server is no cluster yet: `cluster init` makes it one";
+        cluster.node().ok_or(NodeError::Refused(text.to_owned()))
+    };
+    Ok(match request {
+        AdminRequest::Status => json!(node()?.status().await?),
+        AdminRequest::CheckFailover(id) if id != node()?.id() => {
+            return refuse("run this with the folder of the node that is to lead");
+        }
+        AdminRequest::CheckFailover(_) => json!(node()?.check_failover().await?),
+        AdminRequest::Init(Some(address)) if cluster.node().is_some() => {
+            node()?.set_host(addresses::host(&address)).await?;
+            located(node()?.address())
+        }
+        AdminRequest::Init(address) => {
+            let host = address.unwrap_or_else(|| addresses::own_host("192.0.2.1:9"));
+            let address = addresses::candidates(&host).into_iter().next();
+            let address = address.ok_or_else(addresses::none_free)?;
+            cluster.bootstrap(storage, &address).await?;
+            located(address)
+        }
+        AdminRequest::Invite => {
+            let invitation = node()?.invite()?.to_string();
+            json!((node()?.address(), invitation, node()?.last_status()))
+        }
+        AdminRequest::Remove(id) => json!(node()?.begin_removal(id).await?),
+        AdminRequest::CancelRemoval(id) => json!(node()?.cancel_removal(id).await?),
+        AdminRequest::Place(database, policy) => json!(node()?.place(&database, policy).await?),
+        AdminRequest::Label(id, labels) => json!(node()?.set_labels(id, labels).await?),
+        AdminRequest::Configure(settings) => json!(node()?.configure(settings).await?),
+        AdminRequest::Apply(plan) => json!(node()?.apply(plan).await?),
+        AdminRequest::PlanBalance => json!(node()?.plan_balance().await?),
+        AdminRequest::Promote(id) => json!(node()?.promote(id).await?),
+        AdminRequest::SetMode(mode) => json!(node()?.set_mode(mode).await?),
+        AdminRequest::ForceFailover => {
+            node()?.force_failover().await?;
+            json!(node()?.status().await?)
+        }
+    })
+}

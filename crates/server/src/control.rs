@@ -1,0 +1,113 @@
+//! The control socket: a Unix socket in the storage folder, by which the folder's owner reaches the running server.
+//!
+//! It speaks the wire protocol, and the identity in the peer's hello selects the service. Cluster administration is available from
+//! the start of a node, while the server still waits for a leader. Ordinary clients have all permissions, so they are admitted
+//! only if `serve` allows it.
+
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, Cursor};
+use std::path::Path;
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use bonsaidb_local::{AsyncStorage, StorageNonBlocking};
+use bonsaidb_wire::{Connection, Event, Identity, Limits, Side};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::UnixStream;
+use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+#[cfg(feature = "cluster")]
+use crate::cluster::{Cluster, admin};
+use crate::service::BoxedStream;
+use crate::sync::lock;
+use crate::unix_socket::{CONTROL_SOCKET, bind};
+
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The listener, which stops when this is dropped.
+#[derive(Debug, Default)]
+pub(crate) struct ControlSocket {
+    listener: OnceLock<JoinSet<()>>,
+    clients: Arc<Mutex<Option<UnboundedSender<BoxedStream>>>>,
+}
+
+impl ControlSocket {
+    /// Admits ordinary clients until the receiver of their connections is dropped.
+    pub fn admit_clients(&self) -> UnboundedReceiver<BoxedStream> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        *lock(&self.clients) = Some(sender);
+        receiver
+    }
+
+    /// Starts the listener, unless it is running.
+    pub fn listen(
+        &self,
+        storage: &AsyncStorage,
+        #[cfg(feature = "cluster")] cluster: &Arc<Cluster>,
+    ) {
+        let (storage, clients) = (storage.clone(), Arc::clone(&self.clients));
+        let path = storage.path().join(CONTROL_SOCKET);
+        #[cfg(feature = "cluster")]
+        let cluster = Arc::clone(cluster);
+        let serve = move |stream| async move {
+            match read_hello(stream).await? {
+                #[cfg(feature = "cluster")]
+                (bonsaidb_cluster::rpc::IDENTITY, stream) => {
+                    admin::serve(stream, cluster, storage).await
+                }
+                (_, stream) => lock(&clients).as_ref()?.send(stream).ok()?,
+            }
+            Some(())
+        };
+        let accept = async move {
+            let (listener, mut connections) = (bind(&path, 0o600).await?, JoinSet::new());
+            loop {
+                match listener.accept().await {
+                    Ok((stream, _)) => _ = connections.spawn(serve.clone()(stream)),
+                    Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
+                }
+                while connections.try_join_next().is_some() {}
+            }
+        };
+        self.listener.get_or_init(|| {
+            JoinSet::from_iter([async {
+                let Err(error): io::Result<std::convert::Infallible> = accept.await;
+                tracing::warn!(%error, "commands cannot reach this server by its folder");
+            }])
+        });
+    }
+}
+
+fn protocol(side: Side) -> Connection {
+    // A connection replaces an earlier one with the same identity, so concurrent probes must differ.
+    let identity = (1 << 64 | u128::from(RandomState::new().hash_one(()))).to_le_bytes();
+    Connection::new(side, identity, Limits::new(side), Duration::ZERO)
+}
+
+/// Returns the peer's identity, and a stream that starts with its hello again.
+async fn read_hello(stream: UnixStream) -> Option<(Identity, BoxedStream)> {
+    let ((mut reader, writer), mut head) = (stream.into_split(), Vec::new());
+    while reader.read_buf(&mut head).await.ok()? > 0 {
+        let mut parser = protocol(Side::Server);
+        parser.receive(&head, Duration::ZERO).ok()?;
+        if let Some(Event::Ready(identity)) = parser.event() {
+            let reader = Cursor::new(head).chain(reader);
+            return Some((identity, Box::pin(tokio::io::join(reader, writer))));
+        }
+    }
+    None
+}
+
+/// Whether a server listens at `socket` and admits ordinary clients. A paused server counts, so that the command reports a timeout.
+pub async fn admits_clients(socket: &Path) -> bool {
+    let probe = async {
+        let (mut stream, mut hello) = (UnixStream::connect(socket).await?, Vec::new());
+        protocol(Side::Client).transmit(&mut hello);
+        stream.write_all(&hello).await?;
+        stream.read_u8().await
+    };
+    !matches!(timeout(PROBE_TIMEOUT, probe).await, Ok(Err(_)))
+}
