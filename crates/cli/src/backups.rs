@@ -9,7 +9,7 @@ use bonsaidb_local::{DynLocation, Error, RestoreOptions, Storage};
 use bonsaidb_maintenance::IncrementalBackups;
 use clap::Subcommand;
 
-/// Commands for a [series of backups](IncrementalBackups) in a folder.
+/// Commands for [`IncrementalBackups`].
 #[derive(Subcommand, Debug)]
 pub enum BackupsCommand {
     /// Add a backup of what has changed since the last one

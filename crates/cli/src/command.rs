@@ -12,7 +12,7 @@ use crate::failure::{Failure, UNREACHABLE};
 use crate::serve::ServeCommand;
 use crate::target::Target;
 
-/// What to do where `backups` cannot open the storage.
+/// The advice for when `backups` cannot open the storage.
 pub(crate) const BACKUPS_ADVICE: &str = "To make backups, use `serve --backups` or `backup path`. To list, verify or restore them, create an empty folder and name it before `backups`";
 
 /// A built-in command.

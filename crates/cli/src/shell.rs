@@ -114,7 +114,7 @@ async fn execute(target: &Target, database: &str, words: Vec<String>) -> anyhow:
             let text = text.trim_start_matches("error: ").trim_end();
             return Err(Failure::new(USAGE, text).into());
         }
-        Err(error) => return Ok(error.print()?), // It was asked for help.
+        Err(error) => return Ok(error.print()?), // The help text.
     };
     let mut command = Command::from_arg_matches(&matches)?;
     if let Command::Documents(command) = &mut command {

@@ -61,7 +61,7 @@ pub(super) async fn verify(
     output: &Output,
 ) -> anyhow::Result<()> {
     if let Some(chosen) = &chosen {
-        target.ask(get(["db", chosen])).await?; // It is there.
+        target.ask(get(["db", chosen])).await?; // Check that it exists.
     }
     let problems = target.ask_json(get(["problems"])).await?;
     let mut problems = problems.as_array().cloned().unwrap_or_default();

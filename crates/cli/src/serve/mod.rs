@@ -44,7 +44,7 @@ impl FromArgMatches for ServeCommand {
 
 #[derive(Args, Debug)]
 struct Options {
-    /// The console for people, at /admin/: `on`, `off`, or an address of its own; `on` unless there is a domain
+    /// The admin console, at /admin/: `on`, `off`, or an address of its own; `on` unless there is a domain
     #[arg(long, env = "BONSAIDB_CONSOLE", value_name = "on|off|HOST:PORT")]
     console: Option<Console>,
     /// Another address for /metrics, /livez and /readyz, without authentication
@@ -53,7 +53,7 @@ struct Options {
     /// Trust reverse proxies that terminate TLS: those on this machine, or these addresses, such as 10.0.0.0/8,192.168.1.5
     #[arg(long, env = "BONSAIDB_BEHIND_PROXY", value_name = "ADDRESSES", num_args = 0..=1, default_missing_value = "loopback")]
     behind_proxy: Option<TrustedProxies>,
-    /// Pages of this site may use the API, such as `https://notes.example.org`
+    /// Allow cross-origin requests from this site, such as `https://notes.example.org`
     #[arg(
         long,
         env = "BONSAIDB_ALLOW_ORIGIN",
@@ -66,7 +66,7 @@ struct Options {
     #[cfg(all(feature = "cluster", unix))]
     #[arg(long, env = "BONSAIDB_ALLOW_INVITATIONS")]
     allow_invitations: bool,
-    /// Which backups are made meanwhile.
+    /// The backup schedule.
     #[command(flatten)]
     backups: Backups,
 }
