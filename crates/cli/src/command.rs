@@ -7,7 +7,7 @@ use bonsaidb_server::cli::certificate;
 use clap::Subcommand;
 
 use crate::backups::{BackupsCommand, warn_of_skipped};
-use crate::data::DocumentCommand;
+use crate::data::DataCommand;
 use crate::failure::{Failure, UNREACHABLE};
 use crate::serve::ServeCommand;
 use crate::target::Target;
@@ -20,7 +20,7 @@ pub(crate) const BACKUPS_ADVICE: &str = "To make backups, use `serve --backups` 
 pub enum Command {
     /// Commands for documents, views, the key-value store and pub/sub
     #[command(flatten)]
-    Documents(DocumentCommand),
+    Documents(DataCommand),
     /// Manage the server's certificate
     #[command(subcommand)]
     Certificate(certificate::Command),
@@ -51,7 +51,7 @@ impl Command {
         let refusal = match (self, target) {
             (Self::Documents(command), _) => return command.execute(target).await,
             (Self::Storage(command), _) => return execute_storage_command(command, target).await,
-            (Self::Backups(command), Target::Here(storage)) => {
+            (Self::Backups(command), Target::Local(storage)) => {
                 let storage = storage.to_blocking();
                 return Ok(run_blocking(move || command.execute(&storage)).await?);
             }
@@ -81,17 +81,17 @@ async fn execute_storage_command(command: StorageCommand, target: &Target) -> an
     };
     match (command, target) {
         (StorageCommand::Backup(location), _) => {
-            target.ask(request("backup", location)?).await?;
+            target.request(request("backup", location)?).await?;
             warn_of_skipped(target.databases_elsewhere().await?);
         }
         (StorageCommand::Restore(location), _) => {
-            target.ask(request("restore", location)?).await?;
+            target.request(request("restore", location)?).await?;
         }
-        (command, Target::Here(storage)) => command.execute_on_async(storage).await?,
-        (StorageCommand::Admin(command), Target::There { client, .. }) => {
+        (command, Target::Local(storage)) => command.execute_on_async(storage).await?,
+        (StorageCommand::Admin(command), Target::Remote { client, .. }) => {
             command.execute_async(client).await?
         }
-        (StorageCommand::Schema(command), Target::There { client, .. }) => {
+        (StorageCommand::Schema(command), Target::Remote { client, .. }) => {
             command.execute_async(client).await?
         }
     }

@@ -18,7 +18,7 @@ pub(crate) struct Failure {
 pub(crate) const USAGE: u8 = 2;
 pub(crate) const NOT_FOUND: u8 = 3;
 const CONFLICT: u8 = 4;
-pub(crate) const NOT_ALLOWED: u8 = 5;
+pub(crate) const FORBIDDEN: u8 = 5;
 /// Nothing answers, or the folder is in use.
 pub(crate) const UNREACHABLE: u8 = 6;
 pub(crate) const DAMAGED: u8 = 7;
@@ -43,7 +43,7 @@ impl std::error::Error for Failure {}
 pub(crate) struct Refused(pub Problem);
 
 impl Refused {
-    pub const fn is_about_rights(&self) -> bool {
+    pub const fn is_forbidden(&self) -> bool {
         self.0.status == 403
     }
 }
@@ -61,32 +61,32 @@ const fn of_status(status: u16) -> u8 {
     match status {
         404 => NOT_FOUND,
         409 | 412 => CONFLICT,
-        401 | 403 => NOT_ALLOWED,
+        401 | 403 => FORBIDDEN,
         503 | 504 => UNREACHABLE,
         _ => 1,
     }
 }
 
 /// What an error says, and those that have caused it, unless it repeats them itself.
-pub(crate) fn told(error: &anyhow::Error) -> String {
-    if let Some(missing) = error.chain().find(|cause| is_about_types(*cause)) {
+pub(crate) fn format_error(error: &anyhow::Error) -> String {
+    if let Some(missing) = error.chain().find(|cause| is_missing_schema(*cause)) {
         let text = missing.to_string();
         let (missing, _) = text.split_once(':').unwrap_or((&text, ""));
         return format!(
             "{missing} in this program: use the one that has its types, with the same commands"
         );
     }
-    let mut told = error.to_string();
+    let mut message = error.to_string();
     for cause in error.chain().skip(1).map(ToString::to_string) {
-        if !told.contains(&cause) {
-            told = format!("{told}: {cause}");
+        if !message.contains(&cause) {
+            message = format!("{message}: {cause}");
         }
     }
-    told
+    message
 }
 
 /// Whether a schema is missing, which programs are told in another way.
-fn is_about_types(error: &(dyn std::error::Error + 'static)) -> bool {
+fn is_missing_schema(error: &(dyn std::error::Error + 'static)) -> bool {
     match error.downcast_ref() {
         Some(core::Error::SchemaNotRegistered(_)) => true,
         Some(_) => false,
@@ -123,7 +123,7 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
 }
 
 /// The error that one of a backend is about, without saying that it comes from a server, which is in this process.
-pub fn inner<E: std::error::Error + Send + Sync + 'static>(
+pub fn unwrap_backend<E: std::error::Error + Send + Sync + 'static>(
     error: BackendError<E>,
 ) -> anyhow::Error {
     match error {

@@ -13,7 +13,7 @@ use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_server::Server;
 
 use crate::command::Command;
-use crate::failure::{Failure, USAGE, inner};
+use crate::failure::{Failure, USAGE, unwrap_backend};
 use crate::output::Output;
 use crate::serve::ServeCommand;
 use crate::shell;
@@ -107,7 +107,7 @@ impl Invocation {
             Command::Documents(_) | Command::Storage(_) => {
                 match application.open_storage(command.only_reads()).await {
                     Ok(storage) => {
-                        return run_on(Target::Here(self.login.apply(storage).await?), command)
+                        return run_on(Target::Local(self.login.apply(storage).await?), command)
                             .await;
                     }
                     Err(error) => error,
@@ -124,7 +124,7 @@ impl Invocation {
             }
             _ => {
                 if let Command::Serve(ServeCommand(serve)) = &command {
-                    serve.log.begin(); // A cluster node logs while it opens.
+                    serve.log.install(); // A cluster node logs while it opens.
                 }
                 match application.open_server().await {
                     Ok(server) => return run_on_server(server, command).await,
@@ -158,9 +158,9 @@ async fn run_on_server(server: Server, command: Command) -> anyhow::Result<()> {
     // The application may go on using its server after another command.
     let must_close = matches!(command, Command::Serve(_)) || server.state().node_id().is_some();
     let result = match command {
-        Command::Serve(ServeCommand(serve)) => serve.execute(&server).await.map_err(inner),
-        Command::Certificate(command) => command.execute(&server).await.map_err(inner),
-        command => command.execute(&Target::Here((*server).clone())).await,
+        Command::Serve(ServeCommand(serve)) => serve.execute(&server).await.map_err(unwrap_backend),
+        Command::Certificate(command) => command.execute(&server).await.map_err(unwrap_backend),
+        command => command.execute(&Target::Local((*server).clone())).await,
     };
     if !must_close {
         return result;

@@ -30,7 +30,7 @@ pub use program::{main, main_with, run_binary};
 pub mod internal {
     pub use bonsaidb_http::HttpExt;
 
-    pub use crate::failure::inner;
+    pub use crate::failure::unwrap_backend;
     pub use crate::invocation::{Application, Invocation, read_certificate};
     pub use crate::serve::ServeCommand;
 }

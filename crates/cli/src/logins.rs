@@ -13,19 +13,19 @@ use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, Identity, Id
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
-use crate::failure::{Failure, NOT_ALLOWED, NOT_FOUND, USAGE};
+use crate::failure::{FORBIDDEN, Failure, NOT_FOUND, USAGE};
 use crate::target::{TOKEN, Target, Token};
 
 /// Keeps the login of `--url` and `--username`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Keep {
+pub(crate) struct LoginCommand {
     /// What it is called from now on
     name: String,
 }
 
 /// A login that is kept.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Kept {
+pub(crate) struct SavedLogin {
     pub url: String,
     /// The certificate that the server has to have, in DER.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -44,7 +44,7 @@ fn path() -> anyhow::Result<PathBuf> {
     Ok(folder.join("bonsaidb").join("logins.json"))
 }
 
-fn read() -> anyhow::Result<BTreeMap<String, Kept>> {
+fn read() -> anyhow::Result<BTreeMap<String, SavedLogin>> {
     let path = path()?;
     match fs::read(&path) {
         Ok(logins) => {
@@ -57,13 +57,13 @@ fn read() -> anyhow::Result<BTreeMap<String, Kept>> {
 }
 
 /// Returns the login of this name, if there is one.
-pub(crate) fn find(name: &str) -> anyhow::Result<Option<Kept>> {
+pub(crate) fn find(name: &str) -> anyhow::Result<Option<SavedLogin>> {
     Ok(read()?.remove(name))
 }
 
-impl Keep {
+impl LoginCommand {
     pub async fn execute(self, target: &Target) -> anyhow::Result<()> {
-        let Target::There {
+        let Target::Remote {
             client,
             address,
             token,
@@ -76,7 +76,7 @@ impl Keep {
             Some(token) => token.clone(),
             None => create_token(client).await?,
         };
-        let kept = Kept {
+        let saved = SavedLogin {
             url: address.url.to_string(),
             certificate: address
                 .certificate
@@ -86,7 +86,7 @@ impl Keep {
             secret: token.secret.as_str().to_owned(),
         };
         let mut logins = read()?;
-        logins.insert(self.name.clone(), kept);
+        logins.insert(self.name.clone(), saved);
         write(&logins)?;
         eprintln!("the login is kept as `{}`", self.name);
         Ok(())
@@ -116,13 +116,13 @@ async fn create_token(client: &AsyncClient) -> anyhow::Result<Token> {
                 "a login is kept as a token, which this user may not create: ask an administrator for one, made by \
                  `admin token create {create}`, and run this again with it in {TOKEN} and without `--username`"
             );
-            Err(Failure::new(NOT_ALLOWED, text).into())
+            Err(Failure::new(FORBIDDEN, text).into())
         }
         Err(error) => Err(error.into()),
     }
 }
 
-fn write(logins: &BTreeMap<String, Kept>) -> anyhow::Result<()> {
+fn write(logins: &BTreeMap<String, SavedLogin>) -> anyhow::Result<()> {
     let path = path()?;
     let folder = path.parent().unwrap_or(&path);
     fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
@@ -132,7 +132,7 @@ fn write(logins: &BTreeMap<String, Kept>) -> anyhow::Result<()> {
 }
 
 /// The login that a name stands for, or an error.
-pub(crate) fn expect(name: &str) -> anyhow::Result<Kept> {
+pub(crate) fn expect(name: &str) -> anyhow::Result<SavedLogin> {
     let found = find(name)?;
     found.ok_or_else(|| {
         let text = format!("`{name}` is no folder, no address and no login that `login` has kept. For a new storage, create its folder first");

@@ -8,20 +8,20 @@ use serde_json::Value;
 /// Prints data: indented for people, and a value in each line for programs.
 #[derive(Debug)]
 pub(crate) struct Output {
-    is_for_programs: bool,
+    is_machine_readable: bool,
     failure: OnceLock<io::Error>,
 }
 
 impl Output {
     pub fn new(json: bool) -> Self {
         Self {
-            is_for_programs: json || !io::stdout().is_terminal(),
+            is_machine_readable: json || !io::stdout().is_terminal(),
             failure: OnceLock::new(),
         }
     }
 
-    pub const fn is_for_programs(&self) -> bool {
-        self.is_for_programs
+    pub const fn is_machine_readable(&self) -> bool {
+        self.is_machine_readable
     }
 
     /// Whether nothing more can be printed.
@@ -40,7 +40,7 @@ impl Output {
     }
 
     pub fn print(&self, value: &Value) {
-        let text = if self.is_for_programs {
+        let text = if self.is_machine_readable {
             value.to_string()
         } else {
             format!("{value:#}")
@@ -56,7 +56,7 @@ impl Output {
     pub fn print_lines(&self, lines: &[u8]) {
         // An empty line is a heartbeat.
         let lines = lines.trim_ascii_start();
-        if self.is_for_programs {
+        if self.is_machine_readable {
             self.write(lines);
             if !lines.is_empty() && !lines.ends_with(b"\n") {
                 self.write(b"\n");

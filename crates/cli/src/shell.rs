@@ -13,17 +13,17 @@ use rustyline::{Context, Editor, Helper};
 
 use crate::command::Command;
 use crate::data::{Settings, database};
-use crate::failure::{Failure, USAGE, told};
+use crate::failure::{Failure, USAGE, format_error};
 use crate::target::{Target, get};
 
 /// The words that a line may have.
-struct Words {
+struct Completions {
     commands: Vec<String>,
     /// Of collections and views.
     names: Vec<String>,
 }
 
-impl Completer for Words {
+impl Completer for Completions {
     type Candidate = String;
 
     fn complete(
@@ -45,15 +45,15 @@ impl Completer for Words {
     }
 }
 
-impl Hinter for Words {
+impl Hinter for Completions {
     type Hint = String;
 }
 
-impl Highlighter for Words {}
+impl Highlighter for Completions {}
 
-impl Validator for Words {}
+impl Validator for Completions {}
 
-impl Helper for Words {}
+impl Helper for Completions {}
 
 /// The commands of a line.
 fn commands() -> clap::Command {
@@ -69,7 +69,7 @@ fn commands() -> clap::Command {
 pub(crate) async fn run(target: &Target, settings: Settings) -> anyhow::Result<()> {
     let database = database(target, settings.database).await?;
     let words = words(target, &database).await?;
-    let mut editor = Editor::<Words, DefaultHistory>::new()?;
+    let mut editor = Editor::<Completions, DefaultHistory>::new()?;
     editor.set_helper(Some(words));
     let prompt = format!("{database}> ");
     let is_script = !std::io::stdin().is_terminal();
@@ -98,7 +98,7 @@ pub(crate) async fn run(target: &Target, settings: Settings) -> anyhow::Result<(
             _ = tokio::signal::ctrl_c() => Ok(()),
         };
         if let Err(error) = done {
-            eprintln!("error: {}", told(&error));
+            eprintln!("error: {}", format_error(&error));
             if is_script && failed.is_none() {
                 failed = Some(error.context("a command has failed"));
             }
@@ -123,14 +123,14 @@ async fn execute(target: &Target, database: &str, words: Vec<String>) -> anyhow:
     command.execute(target).await
 }
 
-async fn words(target: &Target, database: &str) -> anyhow::Result<Words> {
+async fn words(target: &Target, database: &str) -> anyhow::Result<Completions> {
     let commands = commands();
     let commands = commands
         .get_subcommands()
         .map(|command| command.get_name().to_owned());
     let commands = commands.collect();
     let mut names = Vec::new();
-    let description = target.ask_json(get(["db", database])).await?;
+    let description = target.request_json(get(["db", database])).await?;
     for collection in description["collections"].as_array().into_iter().flatten() {
         let name = collection["name"].as_str().unwrap_or_default();
         names.push(name.to_owned());
@@ -141,5 +141,5 @@ async fn words(target: &Target, database: &str) -> anyhow::Result<Words> {
             ));
         }
     }
-    Ok(Words { commands, names })
+    Ok(Completions { commands, names })
 }

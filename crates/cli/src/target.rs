@@ -142,8 +142,8 @@ impl Address {
 
 #[derive(Debug)]
 pub(crate) enum Target {
-    Here(AsyncStorage),
-    There {
+    Local(AsyncStorage),
+    Remote {
         client: AsyncClient,
         address: Address,
         /// What the command has logged in by, if not by a password.
@@ -153,7 +153,7 @@ pub(crate) enum Target {
 
 impl Target {
     pub async fn connect(address: Address, login: &Login) -> anyhow::Result<Self> {
-        Ok(Self::There {
+        Ok(Self::Remote {
             token: login.token()?,
             client: address.connect(login).await?,
             address,
@@ -162,9 +162,9 @@ impl Target {
 
     /// Sends a request that has to succeed.
     #[boxed]
-    pub async fn ask(&self, request: Request) -> anyhow::Result<Response> {
+    pub async fn request(&self, request: Request) -> anyhow::Result<Response> {
         let response = match self {
-            Self::Here(storage) => {
+            Self::Local(storage) => {
                 let access = Access {
                     hidden: &[HOSTED],
                     is_local: true,
@@ -172,25 +172,25 @@ impl Target {
                 };
                 respond(storage, access, request).await
             }
-            Self::There {
+            Self::Remote {
                 client, address, ..
             } => {
-                let answered = elsewhere(client, request).await;
-                answered.map_err(|error| unreachable(error, &address.url))?
+                let result = send_remote(client, request).await;
+                result.map_err(|error| unreachable(error, &address.url))?
             }
         };
         if response.status < 400 {
             return Ok(response);
         }
-        let body = whole(response.body).await?;
+        let body = collect_body(response.body).await?;
         let problem = serde_json::from_slice::<Problem>(&body);
         let unknown = || Failure::new(1, String::from_utf8_lossy(&body));
         Err(problem.map_or_else(|_| unknown().into(), |problem| Refused(problem).into()))
     }
 
     /// Sends a request, and reads all of its answer.
-    pub async fn ask_json(&self, request: Request) -> anyhow::Result<serde_json::Value> {
-        let body = whole(self.ask(request).await?.body).await?;
+    pub async fn request_json(&self, request: Request) -> anyhow::Result<serde_json::Value> {
+        let body = collect_body(self.request(request).await?.body).await?;
         match body.as_slice() {
             [] => Ok(serde_json::Value::Null),
             body => Ok(serde_json::from_slice(body)?),
@@ -198,34 +198,36 @@ impl Target {
     }
 
     pub async fn databases_elsewhere(&self) -> anyhow::Result<std::collections::BTreeSet<String>> {
-        if let Self::Here(storage) = self {
+        if let Self::Local(storage) = self {
             return Ok(storage.as_blocking().databases_elsewhere()?);
         }
-        let status = self.ask_json(Request::new(Method::Get, ["status"])).await?;
+        let status = self
+            .request_json(Request::new(Method::Get, ["status"]))
+            .await?;
         Ok(serde_json::from_value(status["cluster"]["elsewhere"].clone()).unwrap_or_default())
     }
 
     /// Whether this process has the folder open, so that no other one can change anything.
-    pub const fn is_here(&self) -> bool {
-        matches!(self, Self::Here(_))
+    pub const fn is_local(&self) -> bool {
+        matches!(self, Self::Local(_))
     }
 
     /// Makes what was done durable.
     pub async fn close(self) -> anyhow::Result<()> {
         match self {
-            Self::Here(storage) => Ok(storage.close().await?),
-            Self::There { .. } => Ok(()),
+            Self::Local(storage) => Ok(storage.close().await?),
+            Self::Remote { .. } => Ok(()),
         }
     }
 }
 
-async fn elsewhere(client: &AsyncClient, request: Request) -> Result<Response, Error> {
+async fn send_remote(client: &AsyncClient, request: Request) -> Result<Response, Error> {
     if request.method == Method::Get {
         let (head, body) = client.read_gateway(&request).await?;
         return Ok(Response {
             status: head.status,
             headers: head.headers,
-            body: Body::Stream(Box::new(Remote(body))),
+            body: Body::Stream(Box::new(RemoteBody(body))),
         });
     }
     let response = client.ask_gateway(&request).await?;
@@ -249,10 +251,10 @@ fn unreachable(error: Error, url: &Url) -> anyhow::Error {
     error.into()
 }
 
-struct Remote(GatewayBody);
+struct RemoteBody(GatewayBody);
 
 #[async_trait]
-impl BodyStream for Remote {
+impl BodyStream for RemoteBody {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         self.0.next().await
     }
@@ -264,7 +266,7 @@ pub(crate) fn get<'a>(names: impl IntoIterator<Item = &'a str>) -> Request {
 }
 
 /// Reads a body that has an end.
-pub(crate) async fn whole(body: Body) -> Result<Vec<u8>, Error> {
+pub(crate) async fn collect_body(body: Body) -> Result<Vec<u8>, Error> {
     match body {
         Body::Whole(body) => Ok(body),
         Body::Stream(mut parts) => {

@@ -51,7 +51,7 @@ use std::ffi::OsString;
 use std::fmt::Debug;
 
 use anyhow::Context;
-use bonsaidb_cli::internal::inner;
+use bonsaidb_cli::internal::unwrap_backend;
 pub use bonsaidb_cli::{
     BackupsCommand, Command as BuiltinCommand, exit_code, main, main_with, run_binary,
 };
@@ -89,7 +89,9 @@ pub trait CommandLine: Sized + Send + Sync {
     /// Opens the server. A program may start services of its own here.
     async fn open_server(&mut self) -> anyhow::Result<CustomServer<Self::Backend>> {
         let configuration = self.configuration().await?;
-        CustomServer::open(configuration).await.map_err(inner)
+        CustomServer::open(configuration)
+            .await
+            .map_err(unwrap_backend)
     }
 
     /// Opens the storage for a command that reads or writes documents, which may be one that `only_reads`. It is that of the server

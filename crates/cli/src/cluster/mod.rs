@@ -20,7 +20,7 @@ use clap::Subcommand;
 use tokio::time::timeout;
 
 pub use self::placement::PlacementCommand;
-pub use self::progress::Waiting;
+pub use self::progress::WaitOption;
 
 /// Commands for servers that take over from each other.
 #[derive(Subcommand, Debug)]
@@ -57,7 +57,7 @@ pub enum Command {
         cancel: bool,
         /// Whether to wait
         #[command(flatten)]
-        waiting: Waiting,
+        waiting: WaitOption,
     },
     /// Have another node take over, without losing a write
     Promote {
@@ -149,16 +149,18 @@ impl Command {
                 force,
             } => {
                 let status = status(&folder).await?;
-                let is_meant = |name: &String, policy: &PlacementPolicy| {
+                let is_selected = |name: &String, policy: &PlacementPolicy| {
                     database
                         .as_ref()
                         .map_or(policy.mode.is_none(), |database| database == name)
                 };
-                let mut meant = status
+                let mut selected = status
                     .placements
                     .iter()
-                    .filter(|(name, one)| is_meant(name, &one.policy));
-                if mode == Mode::Leader && !force && meant.any(|(_, one)| one.goal.voters.len() > 1)
+                    .filter(|(name, one)| is_selected(name, &one.policy));
+                if mode == Mode::Leader
+                    && !force
+                    && selected.any(|(_, one)| one.goal.voters.len() > 1)
                 {
                     return refuse(
                         "without a quorum, no node takes over by itself, and the loss of the leader can lose writes: add `--force`",
@@ -171,7 +173,7 @@ impl Command {
                         &database,
                         change,
                         true,
-                        Waiting::default(),
+                        WaitOption::default(),
                     )
                     .await;
                 }
@@ -188,13 +190,18 @@ async fn status(folder: &Path) -> Result<Status, Error> {
     request.or_else(|_| refuse("the server of this folder does not answer: is it paused?"))?
 }
 
-async fn remove(folder: &Path, node: NodeId, cancel: bool, waiting: Waiting) -> Result<(), Error> {
+async fn remove(
+    folder: &Path,
+    node: NodeId,
+    cancel: bool,
+    waiting: WaitOption,
+) -> Result<(), Error> {
     let request = if cancel {
         AdminRequest::CancelRemoval(node)
     } else {
         AdminRequest::Remove(node)
     };
-    match waiting.carry_out(folder, request, |_| true).await? {
+    match waiting.submit(folder, request, |_| true).await? {
         Some(status) if status.nodes.contains_key(&node) => {
             print(&format!("Node {node:016x} stays."))
         }
@@ -229,9 +236,9 @@ async fn confirm_failover(folder: &Path, node: NodeId, is_confirmed: bool) -> Re
     ))?;
     if !is_confirmed {
         eprint!("Go on? [y/N] ");
-        let mut answer = String::new();
-        io::stdin().read_line(&mut answer)?;
-        if !matches!(answer.trim(), "y" | "yes") {
+        let mut response = String::new();
+        io::stdin().read_line(&mut response)?;
+        if !matches!(response.trim(), "y" | "yes") {
             return refuse("nothing was changed");
         }
     }

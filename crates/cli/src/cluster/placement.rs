@@ -12,7 +12,7 @@ use bonsaidb_server::cluster::{
 };
 use clap::{Args, Subcommand};
 
-use super::{Waiting, parse_node, print, refuse, report, status};
+use super::{WaitOption, parse_node, print, refuse, report, status};
 
 /// With fewer replicas, the loss of one node stops a database.
 const SAFE_REPLICAS: usize = 3;
@@ -22,7 +22,7 @@ const SAFE_REPLICAS: usize = 3;
 #[allow(missing_docs)] // the help is that of the options
 pub enum PlacementCommand {
     /// Say how many nodes have a database, and of what kind. The cluster chooses them
-    Place {
+    DocumentRef {
         /// Its name
         database: String,
         /// How many nodes have it
@@ -38,7 +38,7 @@ pub enum PlacementCommand {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        waiting: Waiting,
+        waiting: WaitOption,
     },
     /// Move a database to these nodes, and keep it there until `place`
     Move {
@@ -51,7 +51,7 @@ pub enum PlacementCommand {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        waiting: Waiting,
+        waiting: WaitOption,
     },
     /// Say where a node is, for example `region=eu zone=eu-1`
     Label {
@@ -68,7 +68,7 @@ pub enum PlacementCommand {
         #[arg(long)]
         apply: bool,
         #[command(flatten)]
-        waiting: Waiting,
+        waiting: WaitOption,
     },
     /// Show or change how databases are placed and moved
     Set(Set),
@@ -98,7 +98,7 @@ pub struct Set {
     #[arg(long)]
     force: bool,
     #[command(flatten)]
-    waiting: Waiting,
+    waiting: WaitOption,
 }
 
 fn or_never<T, E>(text: &str, parse: fn(&str) -> Result<T, E>) -> Result<OrNever<T>, E> {
@@ -126,7 +126,7 @@ fn change_labels(labels: &mut Labels, changes: &[(String, String)]) {
 impl PlacementCommand {
     pub(super) async fn execute(self, folder: &Path) -> Result<(), Error> {
         match self {
-            Self::Place {
+            Self::DocumentRef {
                 database,
                 replicas,
                 labels,
@@ -189,7 +189,7 @@ pub(super) async fn change_policy(
     database: &str,
     change: impl Fn(&mut PlacementPolicy),
     force: bool,
-    waiting: Waiting,
+    waiting: WaitOption,
 ) -> Result<(), Error> {
     let status = status(folder).await?;
     let Some(present) = status.placements.get(database) else {
@@ -200,9 +200,9 @@ pub(super) async fn change_policy(
     let mut policy = present.policy.clone();
     change(&mut policy);
     check_replicas(replicas(&status, &policy), present.goal.nodes.len(), force)?;
-    let request = AdminRequest::Place(database.to_owned(), policy.clone());
+    let request = AdminRequest::DocumentRef(database.to_owned(), policy.clone());
     let done = waiting
-        .carry_out(folder, request, |name| is_part_of(name, database))
+        .submit(folder, request, |name| is_part_of(name, database))
         .await?;
     done.map_or(Ok(()), |status| match status.placements.get(database) {
         Some(now) if now.policy == policy => print(&report::databases(&status)),
@@ -236,7 +236,7 @@ fn check_replicas(after: usize, before: usize, force: bool) -> Result<(), Error>
     Ok(())
 }
 
-async fn balance(folder: &Path, apply: bool, waiting: Waiting) -> Result<(), Error> {
+async fn balance(folder: &Path, apply: bool, waiting: WaitOption) -> Result<(), Error> {
     let plan = call::<Plan>(folder, &AdminRequest::PlanBalance).await?;
     print(&report::plan(&plan, &status(folder).await?))?;
     if plan.moves.is_empty() {
@@ -250,7 +250,7 @@ async fn balance(folder: &Path, apply: bool, waiting: Waiting) -> Result<(), Err
         .map(|one| one.database.clone())
         .collect::<std::collections::BTreeSet<_>>();
     let done = waiting
-        .carry_out(folder, AdminRequest::Apply(plan), |name| {
+        .submit(folder, AdminRequest::Apply(plan), |name| {
             moved.contains(name)
         })
         .await?;
@@ -289,7 +289,7 @@ impl Set {
             });
         let request = AdminRequest::Configure(settings.clone());
         if settings.replicas != status.settings.replicas {
-            self.waiting.carry_out(folder, request, |_| true).await?;
+            self.waiting.submit(folder, request, |_| true).await?;
         } else if settings != status.settings {
             call::<()>(folder, &request).await?;
         }

@@ -11,32 +11,32 @@ use tokio::time::sleep;
 
 use super::{print, refuse, status};
 
-const LOOK: Duration = Duration::from_millis(250);
-const TELL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// After this time without progress, the command ends.
-const STUCK: Duration = Duration::from_secs(60);
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Whether a command waits until databases have moved.
 #[derive(Args, Clone, Copy, Debug, Default)]
-pub struct Waiting {
+pub struct WaitOption {
     /// Do not wait for it. Databases move whether this command runs or not
     #[arg(long)]
     no_wait: bool,
 }
 
-impl Waiting {
+impl WaitOption {
     /// Prints the progress of the databases that are meant, and returns the status at the end.
-    pub(super) async fn carry_out(
+    pub(super) async fn submit(
         self,
         folder: &Path,
         request: AdminRequest,
-        is_meant: impl Fn(&str) -> bool,
+        is_selected: impl Fn(&str) -> bool,
     ) -> Result<Option<Status>, Error> {
         call::<()>(folder, &request).await?;
         if self.no_wait {
             return print("It has begun. `cluster status` shows how far it is.").map(|()| None);
         }
-        let (mut last, mut changed, mut told) = (Vec::new(), Instant::now(), Instant::now());
+        let (mut last, mut changed, mut reported_at) = (Vec::new(), Instant::now(), Instant::now());
         loop {
             let status = status(folder).await;
             let mut status = status.or_else(|error| {
@@ -45,7 +45,7 @@ impl Waiting {
                 ))
             })?;
             let count = status.placements.len();
-            status.placements.retain(|name, _| is_meant(name));
+            status.placements.retain(|name, _| is_selected(name));
             if status.placements.len() < count {
                 status
                     .nodes
@@ -58,13 +58,13 @@ impl Waiting {
             };
             if left != last {
                 changed = Instant::now();
-            } else if changed.elapsed() > STUCK {
+            } else if changed.elapsed() > STALL_TIMEOUT {
                 return refuse(format!(
                     "no progress for a minute ({first}). The cluster keeps trying: see `cluster status`"
                 ));
             }
-            if changed > told && told.elapsed() > TELL {
-                told = Instant::now();
+            if changed > reported_at && reported_at.elapsed() > REPORT_INTERVAL {
+                reported_at = Instant::now();
                 print(&if left.len() == 1 {
                     first.clone()
                 } else {
@@ -72,7 +72,7 @@ impl Waiting {
                 })?;
             }
             last = left;
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }

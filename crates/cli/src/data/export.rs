@@ -33,7 +33,7 @@ impl Export {
         let collections = match self.collections.as_slice() {
             [] => {
                 let description = target
-                    .ask_json(get(["db", database]).with_query("brief", "true"))
+                    .request_json(get(["db", database]).with_query("brief", "true"))
                     .await?;
                 let all = description["collections"].as_array().into_iter().flatten();
                 let names = all.filter_map(|one| one["name"].as_str().map(str::to_owned));
@@ -101,7 +101,7 @@ async fn write(
 ) -> anyhow::Result<Counts> {
     let request = get(["db", database, "docs", collection]).with_header("accept", NDJSON);
     let mut counts = Counts::default();
-    let Body::Stream(mut parts) = target.ask(request).await?.body else {
+    let Body::Stream(mut parts) = target.request(request).await?.body else {
         return Ok(counts);
     };
     while let Some(part) = parts.next().await? {

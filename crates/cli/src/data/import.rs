@@ -18,9 +18,9 @@ use crate::failure::Refused;
 use crate::target::Target;
 
 /// How many batches are read ahead.
-const AHEAD: usize = 2;
+const READ_AHEAD: usize = 2;
 /// How often progress is told where there is no terminal.
-const TOLD_EVERY: Duration = Duration::from_secs(10);
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Adds a document for each line.
 #[derive(Args, Clone, Debug)]
@@ -55,7 +55,7 @@ enum Existing {
 impl Import {
     pub async fn execute(self, target: &Target, database: &str) -> anyhow::Result<()> {
         let (input, length) = self.open()?;
-        let (sender, mut batches) = mpsc::channel(AHEAD);
+        let (sender, mut batches) = mpsc::channel(READ_AHEAD);
         let from_line = self.from_line.max(1);
         let reading = thread::spawn(move || import_input::read(input, from_line, sender));
         let mut existing = match self.existing {
@@ -81,24 +81,24 @@ impl Import {
                 .clone()
                 .with_query("existing", existing)
                 .with_body(text);
-            let answer = target.ask_json(batch).await.map_err(|error| {
+            let response = target.request_json(batch).await.map_err(|error| {
                 progress.end();
                 at_line(error, first, lines, stored, has_numbered)
             })?;
             // From here on, a document that exists may be an earlier line of this file.
-            if answer["numbered"].is_number() {
+            if response["numbered"].is_number() {
                 (existing, has_numbered) = ("fail", true);
             }
-            stored += answer["stored"].as_u64().unwrap_or_default();
-            skipped += answer["skipped"].as_u64().unwrap_or_default();
+            stored += response["stored"].as_u64().unwrap_or_default();
+            skipped += response["skipped"].as_u64().unwrap_or_default();
             ignored.extend(
-                answer["ignored"]
+                response["ignored"]
                     .as_array()
                     .into_iter()
                     .flatten()
                     .map(ToString::to_string),
             );
-            progress.tell(stored + skipped, end, first + lines - 1);
+            progress.report(stored + skipped, end, first + lines - 1);
         }
         progress.end();
         let read = reading
@@ -172,7 +172,7 @@ struct Progress {
     name: String,
     length: Option<u64>,
     begun: Instant,
-    told: Instant,
+    reported_at: Instant,
 }
 
 impl Progress {
@@ -195,11 +195,11 @@ impl Progress {
             name: name.to_owned(),
             length,
             begun: now,
-            told: now,
+            reported_at: now,
         }
     }
 
-    fn tell(&mut self, documents: u64, bytes: u64, line: usize) {
+    fn report(&mut self, documents: u64, bytes: u64, line: usize) {
         let seconds = self.begun.elapsed().as_secs_f64().max(0.001);
         #[allow(
             clippy::cast_possible_truncation,
@@ -212,8 +212,8 @@ impl Progress {
         if let Some(bar) = &self.bar {
             bar.set_message(text);
             bar.set_position(bytes);
-        } else if self.told.elapsed() >= TOLD_EVERY {
-            self.told = Instant::now();
+        } else if self.reported_at.elapsed() >= REPORT_INTERVAL {
+            self.reported_at = Instant::now();
             let share = self.length.map(|length| 100 * bytes / length.max(1));
             let share = share.map_or_else(String::new, |share| format!("{share} %   "));
             eprintln!("{}  {share}line {line}   {text}", self.name);

@@ -9,8 +9,8 @@ use serde_json::value::RawValue;
 use tokio::sync::mpsc;
 
 /// How many lines are stored in one transaction, unless they are long.
-const LINES_AT_ONCE: usize = 1_000;
-const BYTES_AT_ONCE: usize = 4 << 20;
+const BATCH_LINES: usize = 1_000;
+const BATCH_BYTES: usize = 4 << 20;
 /// How many bytes are looked at to tell an array from lines.
 const HEAD: u64 = 256;
 
@@ -84,7 +84,7 @@ impl Batches {
         }
         batch.lines += 1;
         batch.text.extend_from_slice(line);
-        (batch.lines < LINES_AT_ONCE && batch.text.len() < BYTES_AT_ONCE) || self.send()
+        (batch.lines < BATCH_LINES && batch.text.len() < BATCH_BYTES) || self.send()
     }
 
     fn send(&mut self) -> bool {

@@ -1,12 +1,12 @@
 //! Commands for what is in databases. Each is a request, or a few, to the gateway of the storage.
 
-mod answers;
 mod export;
 mod import;
 mod import_input;
 mod input;
-mod keys;
+mod kv;
 mod overview;
+mod print;
 mod reindex;
 mod selection;
 
@@ -16,15 +16,15 @@ use bonsaidb_core::boxed;
 use bonsaidb_http::gateway::{Method, NDJSON, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 
-use self::answers::{lines, show, unchanged};
 use self::export::Export;
 use self::import::Import;
 use self::input::{json_or_text, text};
-use self::keys::Keys;
+use self::kv::KvCommand;
 pub(crate) use self::overview::database;
 use self::overview::{info, ping, verify};
+use self::print::{cannot_watch, lines, show};
 use self::reindex::reindex;
-use self::selection::{Place, Range, ViewPath};
+use self::selection::{DocumentRef, Range, ViewPath};
 use crate::failure::{Failure, NOT_FOUND, Refused, USAGE};
 use crate::logins;
 use crate::output::Output;
@@ -32,7 +32,7 @@ use crate::target::{Target, get};
 
 /// A command for what is in databases.
 #[derive(Clone, Debug)]
-pub struct DocumentCommand {
+pub struct DataCommand {
     pub(crate) settings: Settings,
     action: Action,
 }
@@ -124,25 +124,25 @@ enum Action {
     /// Store a document under an id
     Put {
         #[command(flatten)]
-        place: Place,
+        reference: DocumentRef,
         /// The document in JSON; without it, the input has it
         document: Option<String>,
     },
     /// Change fields of a document
     Patch {
         #[command(flatten)]
-        place: Place,
+        reference: DocumentRef,
         /// The fields in JSON, null for those that are to go; without it, the input has them
         fields: Option<String>,
     },
     /// Delete a document
     Delete {
         #[command(flatten)]
-        place: Place,
+        reference: DocumentRef,
     },
     /// Read and change keys of the key-value store
     #[command(subcommand)]
-    Kv(Keys),
+    Kv(KvCommand),
     /// Publish a message
     Publish {
         /// Its topic
@@ -180,7 +180,7 @@ enum Action {
         wait: u64,
     },
     /// Keep a login for commands, under a name
-    Login(logins::Keep),
+    Login(logins::LoginCommand),
     /// Enter commands one by one
     Shell,
     /// Print what a shell needs to complete the commands of this program
@@ -204,7 +204,7 @@ impl Action {
     }
 }
 
-impl DocumentCommand {
+impl DataCommand {
     /// Selects `database`, unless the command names another one or takes none.
     pub(crate) fn default_to(&mut self, database: &str) {
         if self.settings.database.is_none() && self.action.takes_database() {
@@ -279,14 +279,14 @@ impl DocumentCommand {
             } => {
                 let new = serde_json::json!({ "name": name, "schema": schema, "shards": shards });
                 let request = Request::new(Method::Post, ["db"]).with_body(new.to_string());
-                return target.ask(request).await.map(drop);
+                return target.request(request).await.map(drop);
             }
             Action::DeleteDatabase { name } => return delete_database(target, &name).await,
             Action::Verify => return verify(target, chosen, output).await,
             Action::Ping { wait } => return ping(target, Duration::from_secs(wait)).await,
             Action::Call { api, request } => {
                 let call = Request::new(Method::Post, ["call", &api]);
-                output.print(&target.ask_json(call.with_body(text(request)?)).await?);
+                output.print(&target.request_json(call.with_body(text(request)?)).await?);
                 return Ok(());
             }
             Action::Login(keep) => return keep.execute(target).await,
@@ -352,36 +352,41 @@ impl DocumentCommand {
                 document,
             } => {
                 let request = docs(Method::Post, &collection).with_body(text(document)?);
-                output.print(&target.ask_json(request).await?);
+                output.print(&target.request_json(request).await?);
                 Ok(())
             }
-            Action::Put { place, document } => {
-                let request = place
+            Action::Put {
+                reference,
+                document,
+            } => {
+                let request = reference
                     .request(Method::Put, &database)
                     .with_body(text(document)?);
-                output.print(&target.ask_json(request).await?);
+                output.print(&target.request_json(request).await?);
                 Ok(())
             }
-            Action::Patch { place, fields } => {
-                let request = place
+            Action::Patch { reference, fields } => {
+                let request = reference
                     .request(Method::Patch, &database)
                     .with_body(text(fields)?);
-                output.print(&target.ask_json(request).await?);
+                output.print(&target.request_json(request).await?);
                 Ok(())
             }
-            Action::Delete { place } => {
-                target.ask(place.request(Method::Delete, &database)).await?;
+            Action::Delete { reference } => {
+                target
+                    .request(reference.request(Method::Delete, &database))
+                    .await?;
                 Ok(())
             }
             Action::Kv(keys) => keys.execute(target, &database, output).await,
             Action::Publish { topic, message } => {
                 let request = Request::new(Method::Post, ["db", &database, "topics", &topic]);
                 target
-                    .ask(request.with_body(json_or_text(&text(message)?)))
+                    .request(request.with_body(json_or_text(&text(message)?)))
                     .await?;
                 Ok(())
             }
-            Action::Subscribe { .. } if target.is_here() => Err(unchanged()),
+            Action::Subscribe { .. } if target.is_local() => Err(cannot_watch()),
             Action::Subscribe { topics } => {
                 let mut request = get(["db", &database, "events"]);
                 for topic in &topics {
@@ -394,14 +399,14 @@ impl DocumentCommand {
             Action::Reindex => reindex(target, &database, output).await,
             Action::Compact => {
                 let request = Request::new(Method::Post, ["db", &database, "compact"]);
-                target.ask(request).await.map(drop)
+                target.request(request).await.map(drop)
             }
             _ => Ok(()),
         }
     }
 }
 
-impl Subcommand for DocumentCommand {
+impl Subcommand for DataCommand {
     fn augment_subcommands(command: clap::Command) -> clap::Command {
         let all = Action::augment_subcommands(clap::Command::new("documents"));
         let all = all.get_subcommands().cloned();
@@ -417,7 +422,7 @@ impl Subcommand for DocumentCommand {
     }
 }
 
-impl FromArgMatches for DocumentCommand {
+impl FromArgMatches for DataCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
         let settings = match matches.subcommand() {
             Some((_, arguments)) => Settings::from_arg_matches(arguments)?,
@@ -436,7 +441,7 @@ impl FromArgMatches for DocumentCommand {
 /// Deletes a database. If there is none, the error does not advise to create it.
 async fn delete_database(target: &Target, name: &str) -> anyhow::Result<()> {
     let request = Request::new(Method::Delete, ["db", name]).with_query("confirm", name);
-    let Err(error) = target.ask(request).await else {
+    let Err(error) = target.request(request).await else {
         return Ok(());
     };
     let refused = error.downcast_ref::<Refused>();

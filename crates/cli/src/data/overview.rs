@@ -6,7 +6,7 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use indicatif::HumanBytes;
 use serde_json::Value;
 
-use crate::failure::{DAMAGED, Failure, NOT_ALLOWED, NOT_FOUND, Refused};
+use crate::failure::{DAMAGED, FORBIDDEN, Failure, NOT_FOUND, Refused};
 use crate::output::Output;
 use crate::target::{Target, get};
 
@@ -22,10 +22,10 @@ pub(crate) async fn database(target: &Target, chosen: Option<String>) -> anyhow:
     if let Some(name) = chosen {
         return Ok(name);
     }
-    let databases = match target.ask_json(get(["db"])).await {
-        Err(error) if error.downcast_ref().is_some_and(Refused::is_about_rights) => {
+    let databases = match target.request_json(get(["db"])).await {
+        Err(error) if error.downcast_ref().is_some_and(Refused::is_forbidden) => {
             let text = "this user may not list databases: name one by `--database`";
-            return Err(Failure::new(NOT_ALLOWED, text).into());
+            return Err(Failure::new(FORBIDDEN, text).into());
         }
         databases => databases?,
     };
@@ -44,7 +44,7 @@ pub(crate) async fn database(target: &Target, chosen: Option<String>) -> anyhow:
 pub(super) async fn ping(target: &Target, wait: Duration) -> anyhow::Result<()> {
     let begun = Instant::now();
     loop {
-        match target.ask(get(["db"])).await {
+        match target.request(get(["db"])).await {
             // It may not be allowed.
             Err(error) if error.downcast_ref::<Refused>().is_none() && begun.elapsed() < wait => {
                 tokio::time::sleep(Duration::from_millis(200)).await;
@@ -61,9 +61,9 @@ pub(super) async fn verify(
     output: &Output,
 ) -> anyhow::Result<()> {
     if let Some(chosen) = &chosen {
-        target.ask(get(["db", chosen])).await?; // Check that it exists.
+        target.request(get(["db", chosen])).await?; // Check that it exists.
     }
-    let problems = target.ask_json(get(["problems"])).await?;
+    let problems = target.request_json(get(["problems"])).await?;
     let mut problems = problems.as_array().cloned().unwrap_or_default();
     problems.retain(|problem| match &chosen {
         Some(chosen) => problem["database"] == **chosen,
@@ -93,7 +93,7 @@ pub(super) async fn info(
     chosen: Option<String>,
     output: &Output,
 ) -> anyhow::Result<()> {
-    let databases = target.ask_json(get(["db"])).await?;
+    let databases = target.request_json(get(["db"])).await?;
     if let Some(chosen) = &chosen
         && names(&databases).all(|name| name != chosen)
     {
@@ -101,8 +101,8 @@ pub(super) async fn info(
     }
     let chosen = chosen.as_deref();
     for name in names(&databases).filter(|name| chosen.is_none_or(|chosen| chosen == *name)) {
-        let database = target.ask_json(get(["db", name])).await?;
-        if output.is_for_programs() {
+        let database = target.request_json(get(["db", name])).await?;
+        if output.is_machine_readable() {
             output.print(&database);
             continue;
         }

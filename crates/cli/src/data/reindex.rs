@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::output::Output;
-use crate::target::{Target, get, whole};
+use crate::target::{Target, collect_body, get};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -18,7 +18,7 @@ type Index = (String, String, Value);
 
 async fn indexes(target: &Target, database: &str) -> anyhow::Result<Vec<Index>> {
     let described = target
-        .ask_json(get(["db", database]).with_query("brief", "true"))
+        .request_json(get(["db", database]).with_query("brief", "true"))
         .await?;
     let name = |named: &Value| named["name"].as_str().unwrap_or_default().to_owned();
     let mut indexes = Vec::new();
@@ -32,7 +32,7 @@ async fn indexes(target: &Target, database: &str) -> anyhow::Result<Vec<Index>> 
 /// Waits until an index and its stored reductions are up to date.
 async fn update(target: &Target, path: [&str; 5]) -> anyhow::Result<()> {
     let response = loop {
-        match target.ask(get(path).with_query("limit", "1")).await {
+        match target.request(get(path).with_query("limit", "1")).await {
             // The server goes on building.
             Err(error)
                 if matches!(
@@ -42,9 +42,9 @@ async fn update(target: &Target, path: [&str; 5]) -> anyhow::Result<()> {
             response => break response?,
         }
     };
-    whole(response.body).await?;
+    collect_body(response.body).await?;
     // It is refused for a view without a reduce function.
-    let _ = target.ask(get(path).with_query("reduce", "true")).await;
+    let _ = target.request(get(path).with_query("reduce", "true")).await;
     Ok(())
 }
 
@@ -55,8 +55,8 @@ pub(super) async fn reindex(
     output: &Output,
 ) -> anyhow::Result<()> {
     let mut failure = None;
-    for (place, (collection, view, _)) in indexes(target, database).await?.into_iter().enumerate() {
-        let figure = |indexes: Vec<Index>, name: &str| indexes.get(place)?.2[name].as_u64();
+    for (index, (collection, view, _)) in indexes(target, database).await?.into_iter().enumerate() {
+        let figure = |indexes: Vec<Index>, name: &str| indexes.get(index)?.2[name].as_u64();
         let begun = Instant::now();
         let mut update = pin!(update(
             target,
@@ -83,7 +83,7 @@ pub(super) async fn reindex(
         }
         let seconds = begun.elapsed().as_secs_f64();
         let bytes = figure(indexes(target, database).await?, "bytes");
-        if output.is_for_programs() {
+        if output.is_machine_readable() {
             output.print(&json!({ "collection": collection, "view": view, "bytes": bytes, "seconds": seconds }));
         } else {
             let size = bytes.map_or_else(String::new, |bytes| format!(", {}", HumanBytes(bytes)));

@@ -5,7 +5,7 @@ use clap::Args;
 
 // One document. The text of a documentation would take the place of that of commands.
 #[derive(Args, Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct DocumentRef {
     /// Its collection
     collection: String,
     /// Its id
@@ -15,7 +15,7 @@ pub(super) struct Place {
     rev: Option<String>,
 }
 
-impl Place {
+impl DocumentRef {
     pub fn request(&self, method: Method, database: &str) -> Request {
         let request = Request::new(method, ["db", database, "docs", &self.collection, &self.id]);
         match &self.rev {

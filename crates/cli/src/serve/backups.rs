@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 /// How long it takes at most until it is looked whether one is due: a clock may be set, and a machine sleep.
-const LOOK_EVERY: Duration = Duration::from_secs(600);
+const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Which backups a server makes.
 #[derive(Args, Clone, Debug)]
@@ -38,11 +38,11 @@ pub struct Backups {
 
 impl Backups {
     /// Makes backups until the server ends.
-    pub(super) async fn make(&self, server: &Server) -> Result<(), Error> {
+    pub(super) async fn run(&self, server: &Server) -> Result<(), Error> {
         let Some(folder) = &self.folder else {
             return Ok(());
         };
-        let place = local::DynLocation::open(folder)?;
+        let location = local::DynLocation::open(folder)?;
         server.http().add_backups_to(folder.clone());
         loop {
             // One node of a cluster makes them, as long as each has all databases.
@@ -59,7 +59,7 @@ impl Backups {
                 }
             }
             let storage = Storage::from(server);
-            let repository = IncrementalBackups::new(&storage, place.clone());
+            let repository = IncrementalBackups::new(&storage, location.clone());
             let (sender, done) = oneshot::channel();
             let (every, keep) = (self.every, self.keep.get());
             // Not one of the runtime's threads, which would keep the process until it is done.
@@ -71,12 +71,12 @@ impl Backups {
                 let pause = match done.await {
                     Ok(Ok(pause)) => pause,
                     Ok(Err(error)) => {
-                        tracing::error!(folder = %folder.display(), %error, again_in = ?LOOK_EVERY, "the backup has failed");
-                        LOOK_EVERY
+                        tracing::error!(folder = %folder.display(), %error, again_in = ?CHECK_INTERVAL, "the backup has failed");
+                        CHECK_INTERVAL
                     }
-                    Err(_) => LOOK_EVERY, // It has panicked, which was printed.
+                    Err(_) => CHECK_INTERVAL, // It has panicked, which was printed.
                 };
-                sleep(pause.min(LOOK_EVERY)).await;
+                sleep(pause.min(CHECK_INTERVAL)).await;
             };
             tokio::select! {
                 () = over => return Ok(()),

@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 use bonsaidb_http::HttpExt;
 use bonsaidb_local::StorageNonBlocking;
-use bonsaidb_server::cli::serve::{Serve, parse_address, usual_port};
+use bonsaidb_server::cli::serve::{Serve, default_port, parse_address};
 use bonsaidb_server::{Error, Server};
 
 /// The file with the link for the first administrator, in the folder of the storage. No database can have this name.
@@ -55,7 +55,7 @@ impl Console {
             (Console::On, None) => match serve.http_port {
                 Some(address) if !address.ip().is_unspecified() => format!("http://{address}"),
                 address => {
-                    let port = address.map_or(usual_port(server), |address| address.port());
+                    let port = address.map_or(default_port(server), |address| address.port());
                     format!("http://localhost:{port}")
                 }
             },
@@ -99,8 +99,8 @@ mod tests {
     fn the_console_is_on_off_or_elsewhere() {
         assert_eq!("on".parse(), Ok(Console::On));
         assert_eq!("off".parse(), Ok(Console::Off));
-        let elsewhere = "127.0.0.1:80".parse::<Console>();
-        assert_eq!(elsewhere, Ok(Console::At(([127, 0, 0, 1], 80).into())));
+        let send_remote = "127.0.0.1:80".parse::<Console>();
+        assert_eq!(send_remote, Ok(Console::At(([127, 0, 0, 1], 80).into())));
         assert!("yes".parse::<Console>().is_err());
     }
 }

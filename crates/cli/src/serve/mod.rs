@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_http::{Http, HttpExt, TrustedProxies, parse_origin};
-use bonsaidb_server::cli::serve::{Extension, Serve, Task, named, parse_address};
+use bonsaidb_server::cli::serve::{Extension, Serve, Task, parse_address, with_address};
 use bonsaidb_server::internal::AnyTcpService;
 use bonsaidb_server::{Error, Server};
 use clap::{ArgMatches, Args, FromArgMatches};
@@ -107,7 +107,7 @@ impl Extension for Options {
             tokio::try_join!(
                 listen(&server, "the console", console_address, http.with_console()),
                 listen(&server, "metrics", metrics, server.http().for_metrics()),
-                backups.make(&server),
+                backups.run(&server),
             )
             .map(drop)
         };
@@ -127,5 +127,5 @@ async fn listen(
     };
     tracing::info!(%address, "serving {name} by HTTP");
     let result = server.listen_for_tcp_on(address, http).await;
-    result.map_err(|error| named(error, &address.to_string()))
+    result.map_err(|error| with_address(error, &address.to_string()))
 }

@@ -20,7 +20,7 @@ pub enum Log {
 
 impl Log {
     /// Begins the log, unless the program has one of its own. The environment variable `RUST_LOG` sets the levels.
-    pub fn begin(self) {
+    pub fn install(self) {
         let wanted = wanted_levels();
         let targets = Targets::new()
             .with_default(wanted.default_level().unwrap_or(LevelFilter::INFO))

@@ -11,7 +11,7 @@ use crate::{HttpService, Peer};
 
 /// How long the head of a request may be, and how long it may take to come.
 const HEAD_MAX: usize = 8 << 10;
-const PATIENCE: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Sends clients to the same path by HTTPS.
 #[derive(Clone, Debug)]
@@ -29,7 +29,7 @@ impl Redirect {
         Self { host }
     }
 
-    fn answer(&self, head: &[u8]) -> String {
+    fn response(&self, head: &[u8]) -> String {
         let path = path(head).unwrap_or("/");
         let host = &self.host;
         format!(
@@ -63,13 +63,13 @@ impl HttpService for Redirect {
         mut connection: S,
         _: &Peer,
     ) -> Result<(), S> {
-        let answered = timeout(PATIENCE, async {
+        let result = timeout(REQUEST_TIMEOUT, async {
             let head = read_head(&mut connection).await?;
-            let answer = self.answer(&head);
-            connection.write_all(answer.as_bytes()).await?;
+            let response = self.response(&head);
+            connection.write_all(response.as_bytes()).await?;
             connection.shutdown().await
         });
-        let _ = answered.await; // Who does not listen misses it.
+        let _ = result.await; // Who does not listen misses it.
         Ok(())
     }
 }
@@ -82,8 +82,8 @@ mod tests {
     fn the_path_stays_and_nothing_else_of_a_request() {
         let redirect = Redirect::new("db.example.com", 443);
         let location = |head: &[u8]| {
-            let answer = redirect.answer(head);
-            let line = answer.lines().nth(1).unwrap().to_owned();
+            let response = redirect.response(head);
+            let line = response.lines().nth(1).unwrap().to_owned();
             line.strip_prefix("Location: ").unwrap().to_owned()
         };
         let request = b"GET /notes?a=1 HTTP/1.1\r\nHost: other\r\n\r\n";
@@ -96,7 +96,7 @@ mod tests {
         ] {
             assert_eq!(location(strange), "https://db.example.com/");
         }
-        let other = Redirect::new("db.example.com", 8443).answer(b"");
+        let other = Redirect::new("db.example.com", 8443).response(b"");
         assert!(other.contains("https://db.example.com:8443/\r\n"));
     }
 }

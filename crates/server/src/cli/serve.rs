@@ -172,24 +172,24 @@ impl<B: Backend> Serve<B> {
 impl Serve {
     #[boxed]
     async fn run(&self, server: &Server, mut service: Arc<dyn AnyTcpService>) -> Result<(), Error> {
-        self.log.begin();
+        self.log.install();
         server
             .state()
             .when_available(|| self.prepare_certificate(server))
             .await?;
         let mut quic =
             BonsaiListenConfig::default().reuse_address(self.reuse_address.unwrap_or_default());
-        quic.address.set_port(usual_port(server));
+        quic.address.set_port(default_port(server));
         quic.address = self.listen_on.unwrap_or(quic.address);
         tracing::info!(address = %quic.address, "serving by QUIC");
-        allow_many_connections();
+        raise_open_file_limit();
         #[cfg(unix)]
-        listen_to_commands(server);
+        open_control_socket(server);
         if self.domain().is_none() {
             // Before anything is said of this address, which may be that of another server.
             let address = self.http_address(server);
             let bound = TcpListener::bind(&*address).await;
-            bound.map_err(|error| named(error.into(), &address))?;
+            bound.map_err(|error| with_address(error.into(), &address))?;
         }
         let mut extension: Task = Box::pin(async { Ok(()) });
         if let Some(options) = &self.extension {
@@ -251,7 +251,7 @@ impl Serve {
 
     /// Where to listen by HTTP without a domain.
     fn http_address(&self, server: &Server) -> String {
-        let usual = || format!("localhost:{}", usual_port(server));
+        let usual = || format!("localhost:{}", default_port(server));
         self.http_port
             .map_or_else(usual, |address| address.to_string())
     }
@@ -295,14 +295,14 @@ impl Serve {
             tracing::info!(%address, "redirecting from HTTP to HTTPS");
             let redirect = Redirect::new(domain, https.port());
             let listened = server.listen_for_tcp_on(address, redirect).await;
-            return listened.map_err(|error| named(error, &address.to_string()));
+            return listened.map_err(|error| with_address(error, &address.to_string()));
         }
         let address = self.http_address(server);
         tracing::info!(address, "serving by HTTP");
         let listened = server
             .listen_for_streams_on(&*address, service, false)
             .await;
-        listened.map_err(|error| named(error, &address))
+        listened.map_err(|error| with_address(error, &address))
     }
 
     async fn listen_by_https(
@@ -315,14 +315,14 @@ impl Serve {
         };
         tracing::info!(%address, "serving by HTTPS");
         let listened = server.listen_for_streams_on(address, service, true).await;
-        listened.map_err(|error| named(error, &address.to_string()))
+        listened.map_err(|error| with_address(error, &address.to_string()))
     }
 }
 
 /// Where to listen to clients unless told. Nodes on one machine have a port each.
 #[cfg_attr(not(all(feature = "cluster", unix)), allow(unused_variables))]
 #[doc(hidden)]
-pub fn usual_port(server: &Server) -> u16 {
+pub fn default_port(server: &Server) -> u16 {
     #[cfg(all(feature = "cluster", unix))]
     if let Some(node) = server.state().cluster.node() {
         return crate::cluster::addresses::client_port(&node.address());
@@ -331,7 +331,7 @@ pub fn usual_port(server: &Server) -> u16 {
 }
 
 /// Raises the number of files that the process may have open, as far as the system lets it: each connection takes one.
-fn allow_many_connections() {
+fn raise_open_file_limit() {
     #[cfg(target_os = "linux")]
     {
         use rustix::process::{Resource, getrlimit, setrlimit};
@@ -349,7 +349,7 @@ fn allow_many_connections() {
 
 /// Opens the control socket. With an external vault key, the folder alone must not give access to data, so no clients are admitted.
 #[cfg(unix)]
-fn listen_to_commands(server: &Server) {
+fn open_control_socket(server: &Server) {
     use std::os::unix::fs::FileTypeExt;
 
     let state = server.state();
@@ -388,7 +388,7 @@ fn listen_to_commands(server: &Server) {
 
 /// Says of a port that cannot be had which one it is.
 #[doc(hidden)]
-pub fn named(error: Error, address: &str) -> Error {
+pub fn with_address(error: Error, address: &str) -> Error {
     match error {
         Error::Io(error) => {
             let help = match error.kind() {

@@ -4,10 +4,10 @@ use bonsaidb_http::gateway::{Body, Request};
 
 use crate::failure::Failure;
 use crate::output::Output;
-use crate::target::{Target, get, whole};
+use crate::target::{Target, collect_body, get};
 
 /// Why it makes no sense to wait for changes in a folder that is open.
-pub(super) fn unchanged() -> anyhow::Error {
+pub(super) fn cannot_watch() -> anyhow::Error {
     let text = "while this command has the folder open, nothing else can change it: run `serve` before, and then this";
     Failure::new(1, text).into()
 }
@@ -21,7 +21,7 @@ pub(super) async fn show(
     output: &Output,
 ) -> anyhow::Result<()> {
     match watched {
-        Some(_) if target.is_here() => Err(unchanged()),
+        Some(_) if target.is_local() => Err(cannot_watch()),
         Some(collection) => watch(target, database, collection, &request, output).await,
         None => lines(target, request, output).await,
     }
@@ -33,7 +33,7 @@ pub(super) async fn lines(
     request: Request,
     output: &Output,
 ) -> anyhow::Result<()> {
-    let response = target.ask(request).await?;
+    let response = target.request(request).await?;
     let mut parts = match response.body {
         Body::Whole(body) => {
             output.print_lines(&body);
@@ -68,18 +68,18 @@ async fn watch(
 ) -> anyhow::Result<()> {
     // What changes from here on is seen.
     let follow = get(["db", database, "events"]).with_query("changes", collection);
-    let Body::Stream(mut changes) = target.ask(follow).await?.body else {
+    let Body::Stream(mut changes) = target.request(follow).await?.body else {
         return Ok(());
     };
     let mut last = None;
     while !output.is_closed() {
-        let answer = whole(target.ask(request.clone()).await?.body).await?;
-        if last.as_ref() != Some(&answer) {
+        let response = collect_body(target.request(request.clone()).await?.body).await?;
+        if last.as_ref() != Some(&response) {
             if last.is_some() {
                 output.line("");
             }
-            output.print_lines(&answer);
-            last = Some(answer);
+            output.print_lines(&response);
+            last = Some(response);
         }
         if changes.next().await?.is_none() {
             break;

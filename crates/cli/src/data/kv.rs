@@ -8,7 +8,7 @@ use crate::output::Output;
 use crate::target::{Target, get};
 
 #[derive(Subcommand, Clone, Debug)]
-pub(super) enum Keys {
+pub(super) enum KvCommand {
     /// Print the value of a key
     Get {
         /// The key
@@ -45,7 +45,7 @@ pub(super) enum Keys {
     },
 }
 
-impl Keys {
+impl KvCommand {
     /// Whether nothing is written.
     pub const fn only_reads(&self) -> bool {
         matches!(self, Self::Get { .. } | Self::List { .. })
@@ -60,7 +60,7 @@ impl Keys {
         let of_key = |method, key: &str| Request::new(method, ["db", database, "kv", key]);
         match self {
             Self::Get { key } => {
-                output.print(&target.ask_json(of_key(Method::Get, &key)).await?);
+                output.print(&target.request_json(of_key(Method::Get, &key)).await?);
             }
             Self::Set { key, value, ttl } => {
                 let request = of_key(Method::Put, &key).with_body(json_or_text(&value));
@@ -68,13 +68,13 @@ impl Keys {
                     Some(seconds) => request.with_query("ttl", &seconds.to_string()),
                     None => request,
                 };
-                target.ask(request).await?;
+                target.request(request).await?;
             }
             Self::Incr { key, by } => {
                 let request = of_key(Method::Post, &key).with_body(by);
-                output.print(&target.ask_json(request).await?);
+                output.print(&target.request_json(request).await?);
             }
-            Self::Delete { key } => drop(target.ask(of_key(Method::Delete, &key)).await?),
+            Self::Delete { key } => drop(target.request(of_key(Method::Delete, &key)).await?),
             Self::List { prefix } => {
                 let prefix = prefix.unwrap_or_default();
                 let mut after = None::<String>;
@@ -83,7 +83,7 @@ impl Keys {
                     if let Some(after) = &after {
                         request = request.with_query("after", after);
                     }
-                    let page = target.ask_json(request).await?;
+                    let page = target.request_json(request).await?;
                     for key in page["items"].as_array().into_iter().flatten() {
                         output.print(key);
                     }
