@@ -1,4 +1,4 @@
-//! Three servers that take over from each other: the leader is killed or paused every few seconds. The writer, the reader and the
+//! Failover in a three-node cluster: the leader is killed or paused every few seconds. The writer, the reader and the
 //! subscriber are written as for one server, and continue.
 //!
 //! ```text
@@ -42,7 +42,7 @@ struct Server {
     process: Option<Child>,
 }
 
-/// How a server is opened in its own process.
+/// The command line of a server process.
 struct Opened(PathBuf);
 
 #[async_trait]
@@ -179,7 +179,7 @@ async fn make_cluster(folder: &Path) -> Result<Vec<Server>, Failure> {
     Ok(servers)
 }
 
-/// Has the leader fail, again and again: it is killed, or stands still and does not know that others take over.
+/// Kills or pauses the leader repeatedly.
 async fn disturb(
     servers: &mut [Server],
     begin: Instant,
@@ -220,7 +220,7 @@ async fn disturb(
 
 async fn show(folder: &Path, time: Duration) -> Result<(), Failure> {
     let mut servers = make_cluster(folder).await?;
-    // All have the same certificate, which clients have to know since no authority vouches for it.
+    // All nodes share one self-signed certificate, which clients must pin.
     let certificate = std::fs::read(servers[0].folder.join("pinned-certificate.der"))?;
     let url = |server: &Server| Url::parse(&format!("bonsaidb://localhost:{}", server.port));
     let mut client =

@@ -14,7 +14,7 @@ usage: earthquakes [FILE] [--data DIR]
 
 const BUNDLED_FEED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/earthquakes/earthquakes.json");
 
-/// What to import, and where the database is.
+/// The input file and the database folder.
 pub struct Arguments {
     pub file: PathBuf,
     pub data: PathBuf,

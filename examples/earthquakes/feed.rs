@@ -1,7 +1,6 @@
-//! Reading a feed as the USGS publishes it: GeoJSON, one feature a report.
+//! The parser of USGS feeds: GeoJSON, with one feature per report.
 //!
-//! Other people's feeds leave things out. Whatever is missing or of another type is simply not known, except for
-//! the id: without it a report could not be told from the others.
+//! Missing and mistyped fields count as unknown. Only the id is required.
 
 use std::collections::HashMap;
 use std::error::Error;

@@ -1,4 +1,4 @@
-//! Bringing reports into the database, all of them or none.
+//! The atomic import of reports.
 
 use std::fmt::{self, Display};
 use std::time::Duration;
@@ -10,20 +10,20 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::schema::Earthquake;
 
-/// What became of the reports.
+/// The counts of an import.
 #[derive(Default)]
 pub struct Imported {
     new: usize,
     already_there: usize,
-    /// Of those already there, how many the file told more recent news of.
+    /// Existing reports for which the file had a newer version.
     updated: usize,
-    /// Of those already there, how many were more recent than in the file.
+    /// Existing reports that were newer than the file's.
     kept: usize,
 }
 
-/// Stores the reports that are not there yet, and updates those of which there is news.
+/// Inserts new reports, and updates revised ones.
 ///
-/// Networks revise their reports for weeks, so a later feed tells of the same earthquakes differently.
+/// Seismic networks revise their reports for weeks, so a later feed may differ.
 pub fn import(
     earthquakes: Vec<Earthquake>,
     database: &impl Connection,

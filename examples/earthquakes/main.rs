@@ -1,10 +1,10 @@
-//! A week of the world's earthquakes: import a file of reports, then ask views about them.
+//! A week of the world's earthquakes: imports a file of reports, then queries views.
 //!
 //! ```text
 //! cargo run --bin earthquakes [-- [FILE] [--data DIR]]
 //! ```
 //!
-//! What it shows, and where:
+//! It shows:
 //!
 //! - a collection whose documents have ids of their own, and four views: `schema.rs`
 //! - comparing what is new with what is stored, and writing all of it in one transaction: `import.rs`

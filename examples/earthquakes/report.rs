@@ -1,4 +1,4 @@
-//! Asking the database what it knows.
+//! The summary report, made of view queries.
 
 use std::error::Error;
 use std::io::Write;

@@ -26,11 +26,11 @@ pub struct Earthquake {
     pub coordinates: Vec<f64>,
     pub time_ms: Option<i64>,
     pub updated_ms: Option<i64>,
-    /// How many people reported that they felt it.
+    /// The number of people who reported feeling it.
     pub felt: Option<u64>,
 }
 
-/// How many earthquakes have which magnitude, to the last digit.
+/// Counts earthquakes by exact magnitude.
 #[derive(Debug, Clone, View, ViewSchema)]
 #[view(collection = Earthquake, key = Magnitude, value = u64, name = "by-magnitude")]
 pub struct ByMagnitude;
@@ -51,7 +51,7 @@ impl CollectionMapReduce for ByMagnitude {
     }
 }
 
-/// How many earthquakes have a magnitude of 4 point something, of 5 point something, and so on.
+/// Counts earthquakes by magnitude, rounded down.
 #[derive(Debug, Clone, View, ViewSchema)]
 #[view(collection = Earthquake, key = i32, value = u64, name = "by-whole-magnitude")]
 pub struct ByWholeMagnitude;
@@ -78,7 +78,7 @@ impl CollectionMapReduce for ByWholeMagnitude {
     }
 }
 
-/// How many earthquakes there were on which day, counted as [`calendar`] does.
+/// Counts earthquakes by [`calendar`] day.
 #[derive(Debug, Clone, View, ViewSchema)]
 #[view(collection = Earthquake, key = i64, value = u64, name = "by-day")]
 pub struct ByDay;
@@ -102,7 +102,7 @@ impl CollectionMapReduce for ByDay {
     }
 }
 
-/// How many people felt an earthquake. There is nothing to look up by, so the key is `()`.
+/// Sums the people who felt an earthquake. There is nothing to look up by, so the key is `()`.
 #[derive(Debug, Clone, View, ViewSchema)]
 #[view(collection = Earthquake, key = (), value = u64, name = "felt")]
 pub struct Felt;

@@ -1,4 +1,4 @@
-//! Notes over HTTP: all of them as they are read from the database, and in pages, each with the address of the next one.
+//! Notes over HTTP with axum: a streamed list, and cursor-based pagination.
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
@@ -22,7 +22,7 @@ struct Note {
     text: String,
 }
 
-/// However many notes there are, few of them are in memory. What is wrong before the first one has an answer of its own.
+/// Streams all notes in constant memory. An error before the first note becomes an error response.
 async fn all(State(db): State<AsyncDatabase>) -> Result<Body, Wrong> {
     let notes = Note::all_async(&db).stream().await?;
     let lines = notes.map_ok(|note| note.contents.text + "\n");
@@ -44,7 +44,7 @@ async fn page(State(db): State<AsyncDatabase>, uri: Uri) -> Result<String, Wrong
     Ok(format!("{page}before: /page?after={}\n", notes.token()))
 }
 
-/// What is wrong, as an answer.
+/// An error as an HTTP response.
 struct Wrong(Error);
 
 impl From<Error> for Wrong {
@@ -91,7 +91,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     .await?
 }
 
-/// What a browser would show.
+/// Fetches a page, as a browser would.
 fn fetch(
     address: SocketAddr,
     path: &str,

@@ -1,4 +1,4 @@
-//! Recipes that survive a slip of the hand: a backup of everything, and one database of it brought back beside the other.
+//! A full backup, and the restore of one database under another name.
 //!
 //! `cargo run -p small-examples --bin backup`
 

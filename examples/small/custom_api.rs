@@ -1,5 +1,4 @@
-//! Two requests of a program's own: `Ping`, which every client may send, and `IncrementCounter`, which takes a permission that the
-//! program has made up.
+//! Two custom APIs: `Ping`, which every client may call, and `IncrementCounter`, which needs a custom permission.
 use std::time::Duration;
 
 use bonsaidb::client::url::Url;
@@ -31,7 +30,7 @@ struct IncrementCounter {
 #[derive(Serialize, Deserialize, Debug, Clone)]
 struct Counter(u64);
 
-/// What the program's permissions are about.
+/// The actions of the custom permissions.
 #[derive(Debug, Action)]
 enum ExampleAction {
     Increment,

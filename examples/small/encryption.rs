@@ -1,4 +1,4 @@
-//! A diary that cannot be read by those who find the disk.
+//! Encryption at rest and key rotation, for a diary.
 //!
 //! `cargo run -p small-examples --bin encryption`
 
@@ -60,7 +60,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let is_found = can_be_found(&entry.contents.text, &data)?;
     println!("In the files: {}", if is_found { "yes" } else { "no" });
 
-    // Say that a copy of the keys got into wrong hands.
+    // Suppose that the keys were leaked.
     storage.change_vault_key()?;
     storage.change_master_key()?;
     diary.compact()?; // With a new key for the file as well.

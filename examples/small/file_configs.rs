@@ -21,7 +21,7 @@ impl Schema for Album {
     }
 }
 
-/// What the derive would write for
+/// The expansion of
 /// `#[file_config(metadata = Caption, files_name = "photos", blocks_name = "photo-blocks")]`.
 #[derive(Debug)]
 struct Photos;

@@ -1,4 +1,4 @@
-//! A view whose value is a histogram and whose key is of a type of one's own: times by day.
+//! A view with a custom key type and a histogram as its value: times by day.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -59,7 +59,7 @@ struct Sample {
     milliseconds: Vec<u32>,
 }
 
-/// How many values there are in each bucket of powers of two.
+/// The number of values in each power-of-two bucket.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 struct Histogram(BTreeMap<u32, u64>);
 

@@ -7,7 +7,7 @@ use bonsaidb::core::keyvalue::{KeyStatus, KeyTransaction, KeyValue};
 use bonsaidb::local::Database;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 
-/// Takes a lock that gives itself back if its owner forgets it.
+/// Takes a lock that expires if its owner never releases it.
 fn take_lock<K: KeyValue>(locks: &K, name: &str, owner: &str) -> Result<bool, Error> {
     let status = locks
         .set_key(name, &owner)
@@ -38,7 +38,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("Bob has it, too: {}", take_lock(&locks, "printer", "Bob")?);
     println!("keys there: {:?}", locks.list_keys("").query()?);
 
-    // Several keys change together, and only if no other program was faster.
+    // A conditional transaction changes several keys atomically.
     db.set_numeric_key("tickets", 2_u64).execute()?;
     let sale = KeyTransaction::new()
         .only_if("tickets", Some(2_u64))

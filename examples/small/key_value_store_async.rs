@@ -16,7 +16,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let greeting: Option<String> = db.get_key("greeting").into().await?;
     println!("{}", greeting.expect("set above"));
 
-    // Tasks that count at the same time do not get into each other's way.
+    // Concurrent increments are atomic.
     let tasks = (0..8).map(|_| {
         let db = db.clone();
         tokio::spawn(async move { db.increment_key_by("visitors", 1_u64).await })

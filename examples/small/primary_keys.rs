@@ -1,5 +1,4 @@
-//! Primary keys: assigned ones, natural ones that a value brings with it, and a key of several
-//! fields.
+//! Primary keys: generated, natural and composite.
 
 use bonsaidb::core::Error;
 use bonsaidb::core::key::{Key, NextValueError};
@@ -8,7 +7,7 @@ use bonsaidb::local::Database;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};
 
-/// Without further words the primary key is a `u64` that the database assigns.
+/// By default, the primary key is a `u64` that the database assigns.
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "notes")]
 struct Note {

@@ -25,7 +25,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let folder = tempfile::tempdir()?;
     let db = Database::open::<()>(StorageConfiguration::new(folder.path()))?;
 
-    // Subscribe first: nothing is kept for those who come later.
+    // Subscribe first: messages are not stored.
     let (first, second, listener) = (
         db.create_subscriber()?,
         db.create_subscriber()?,

@@ -1,4 +1,4 @@
-//! A disk has damaged a database. What can be read of it is saved; `docs/operations/damage.md` explains what this prints.
+//! Recovery of a damaged database. `docs/operations/damage.md` explains the output.
 //!
 //! `cargo run -p small-examples --bin recovery [FOLDER]`
 

@@ -1,4 +1,4 @@
-//! A website whose files are in the database, over HTTP with ranges and entity tags, as browsers and players ask for them.
+//! A static website served from the database, with HTTP range requests and entity tags.
 //!
 //! `cargo run -p small-examples --features network --bin static-files -- FOLDER [ADDRESS]` copies a folder into a database and serves it until it is stopped. Without a
 //! folder there are two pages, three requests and an end.
@@ -50,7 +50,7 @@ async fn answer(db: &AsyncDatabase, asked_path: &str, asked: &HeaderMap) -> Outc
     };
     let mut contents = file.contents().await?;
     let length = contents.len();
-    // Files are replaced, grow, or shrink: one of these is another one then.
+    // One of these changes whenever the file is replaced, grows or shrinks.
     let appended_at = contents.last_appended_at().map(|at| at.representation());
     let tag = format!(
         "\"{:x}-{length:x}-{:x}\"",
@@ -110,7 +110,7 @@ fn body(contents: Reader, length: u64) -> Body {
     Body::from_stream(blocks)
 }
 
-/// The part of a file that is asked for, without the byte at its end.
+/// The requested byte range, with an exclusive end.
 enum RequestedRange {
     All,
     Part(u64, u64),
@@ -200,7 +200,7 @@ async fn run(folder: Option<&str>, address: &str) -> Outcome {
     tokio::task::spawn_blocking(move || visit(address)).await?
 }
 
-/// What a browser does.
+/// Sends a request, as a browser would.
 fn visit(address: SocketAddr) -> Outcome {
     let page = fetch(address, "/", "")?;
     println!("{page}");

@@ -1,4 +1,4 @@
-//! Users, groups and roles: who may do what. It can be run again on the same folder.
+//! Users, groups, roles and their permissions. It can be run again on the same folder.
 
 use std::path::PathBuf;
 
@@ -54,7 +54,7 @@ fn run(folder: PathBuf) -> Result<(), Box<dyn std::error::Error>> {
     storage.add_permission_group_to_user("ana", &readers)?;
     storage.remove_role_from_user("ana", "editor")?;
 
-    // A connection that may do what Ana may.
+    // A connection with Ana's permissions.
     let ana = storage.authenticate_with_password("ana", "a long secret".into())?;
     let db = ana.database::<Shape>("shapes")?;
     println!("Ana sees {} shapes", Shape::all(&db).query()?.len());
@@ -63,7 +63,7 @@ fn run(folder: PathBuf) -> Result<(), Box<dyn std::error::Error>> {
         .expect_err("she is no editor yet");
     println!("{}", denied.error);
 
-    // What she may do changes at once, also for connections that she has.
+    // Permission changes apply at once, even to open connections.
     storage.add_role_to_user("ana", "editor")?;
     let shape = Shape { sides: 3 }.push_into(&db)?;
     println!("Ana has added a shape with {} sides", shape.contents.sides);

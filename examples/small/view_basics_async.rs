@@ -17,7 +17,7 @@ struct Shape {
     sides: u32,
 }
 
-/// How many shapes there are, by the number of their sides.
+/// Counts shapes by their number of sides.
 #[derive(Debug, Clone, View, ViewSchema)]
 #[view(collection = Shape, key = u32, value = usize, name = "by-sides")]
 struct ShapesBySides;

@@ -1,4 +1,4 @@
-//! Clients in a browser have to do what a storage in the process does. `BONSAIDB_ONLY=documents` runs a part.
+//! The conformance suite on the browser client. `BONSAIDB_ONLY=documents` runs a part.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The example with several servers says itself what it has lost.
+//! The cluster example: no acknowledged write is lost or duplicated during failovers.
 
 use std::process::Command;
 

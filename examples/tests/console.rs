@@ -1,4 +1,4 @@
-//! The console of the program `notes`, as people use it: from the link that the server prints to two tabs that change one document.
+//! A browser test of the console, from the setup link to a write conflict between two tabs.
 //!
 //! It needs `chromium`. `BONSAIDB_AXE` names the file of axe-core, which checks the accessibility of each page.
 
@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context, ensure};
 use bonsaidb_browser::{Chromium, Tab};
 
-/// What must never become more than text.
+/// Markup that must always be escaped.
 const SCRIPT: &str =
     "<img src=x onerror=\"document.title='broken'\"><script>document.title = 'broken'</script>";
 
@@ -130,7 +130,7 @@ async fn people_use_the_console() -> anyhow::Result<()> {
     browser.expect(&one, TEXTS, SCRIPT).await?;
     browser.expect(&one, REVISION, "rev 0").await?;
 
-    // Another tab has the same login. What is added there shows up here.
+    // Another tab shares the login, and its inserts show up here.
     let (address, _) = link.split_once('#').context("the link has no secret")?;
     let two = browser.0.open(address).await?;
     browser.click(&two, "New").await?;
@@ -148,7 +148,7 @@ async fn people_use_the_console() -> anyhow::Result<()> {
     check_accessibility(&mut browser, &one).await
 }
 
-/// Both tabs change the second document. The one that comes later is told, and decides.
+/// Both tabs change the second document. The later one gets a conflict, and resolves it.
 async fn change_one_document(browser: &mut Browser, one: &Tab, two: &Tab) -> anyhow::Result<()> {
     browser.click(one, "2").await?;
     browser

@@ -1,4 +1,4 @@
-//! The commands in the guide print what it says.
+//! A test of the guide's shell commands against their documented output.
 //!
 //! Each page has a folder and a shell of its own. In what is expected, `..` stands for anything.
 
@@ -7,7 +7,7 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// What separates the output of commands.
+/// The separator between the outputs of commands.
 const END: &str = "-- the end of a command --";
 
 /// A command, and what it prints according to the page.

@@ -1,4 +1,4 @@
-//! The program `notes`, as people use it: every command, on a folder and while a server has it open.
+//! End-to-end tests of all commands of `notes`, on a folder and through a running server.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -79,7 +79,7 @@ impl Folder {
 /// A server on the folder, which ends with this.
 struct Server {
     process: Child,
-    /// Where it listens by QUIC.
+    /// Its QUIC address.
     quic: String,
 }
 
@@ -113,7 +113,7 @@ impl Server {
     }
 }
 
-/// Sends a request by HTTP, and returns the answer with its head.
+/// Sends an HTTP request, and returns the raw response.
 fn ask(address: &str, head: &str, body: &str) -> String {
     let mut connection = TcpStream::connect(address).unwrap();
     let length = body.len();
@@ -191,7 +191,7 @@ impl Drop for Server {
 
 const WATER: &str = r#"{"text":"Water the tree","color":"green"}"#;
 
-/// What works in the same way whether the folder is open or not.
+/// The commands that behave the same with and without a server.
 fn use_documents(folder: &Folder) {
     let added = &folder.json(&["add", "notes", WATER])[0];
     let id = added["id"].to_string();
@@ -339,7 +339,7 @@ fn an_import_names_the_first_bad_line_and_goes_on_from_there() {
         .map(|note| note["doc"]["text"].as_str().unwrap().parse::<u32>());
     assert!(texts.map(Result::unwrap).eq(1..=2_500));
 
-    // What is exported can be imported.
+    // An export can be imported.
     folder.text(&["export", "--to", "files"]);
     let other = Folder::new();
     let exported = fs::read_to_string(folder.path().join("files/notes.jsonl")).unwrap();

@@ -1,4 +1,4 @@
-//! The list is used as people use it, in two tabs of a browser, while the server comes and goes.
+//! A browser test of the to-do example, with two tabs and a server restart.
 
 use std::net::TcpListener;
 use std::path::Path;
@@ -27,7 +27,7 @@ impl Drop for Server {
     }
 }
 
-/// What the tasks on the page are, with an x before those that are done.
+/// Lists the tasks on the page, with an x before completed ones.
 const TASKS: &str = "[...document.querySelectorAll('li')].map(item => \
     (item.querySelector('input').checked ? 'x ' : '') + item.querySelector('span').textContent).join(', ')";
 

@@ -1,4 +1,4 @@
-//! The page `docs/guide/http.md`: each `sh` block is run, against the program `notes`, and answers what the page says.
+//! A test of `docs/guide/http.md`: runs each `sh` block against `notes`, and compares the responses.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -10,9 +10,9 @@ use std::process::{Child, Command, Stdio};
 use serde_json::{Deserializer, Value};
 
 const PAGE: &str = include_str!("../../docs/guide/http.md");
-/// Where the page has the server.
+/// The server address in the guide.
 const ADDRESS: &str = "localhost:5645";
-/// What stands before the output of each example.
+/// The separator before the output of each example.
 const MARK: &str = "\n--- example ";
 
 /// An example, and the answers that follow it on the page.
@@ -133,7 +133,7 @@ fn examples_answer_what_the_page_says() {
     let mut script = String::new();
     for (place, example) in examples.iter().enumerate() {
         let commands = example.commands.replace(ADDRESS, &server.address);
-        // What has no end is looked at for a moment.
+        // Endless streams are read only briefly.
         let commands = commands.replace("curl -N", "curl -N --max-time 2");
         write!(script, "printf '%s' '{MARK}{place}'; echo\n{commands}").unwrap();
     }

@@ -1,4 +1,4 @@
-//! One type for a server in the process and one at the other side of a network.
+//! Connection types that hold either an in-process server or a network client.
 
 use bonsaidb_client::{AsyncClient, AsyncRemoteDatabase};
 use bonsaidb_core::Error;
@@ -11,21 +11,21 @@ use bonsaidb_core::request::{AsyncService, Request, Response, StorageRequest};
 use bonsaidb_core::schema::{Schema, Schematic};
 use bonsaidb_server::{Backend, CustomServer, NoBackend, ServerDatabase};
 
-/// A server, wherever it is. Every call goes to the one inside.
+/// An in-process or remote server. All calls are delegated.
 #[derive(Debug)]
 pub enum AnyServerConnection<B: Backend> {
     /// In this process.
     Local(CustomServer<B>),
-    /// At the other side of a network.
+    /// A network client.
     Networked(AsyncClient),
 }
 
-/// A database of a server, wherever that is. Every call goes to the one inside.
+/// A database of an in-process or remote server. All calls are delegated.
 #[derive(Debug)]
 pub enum AnyDatabase<B: Backend = NoBackend> {
     /// In this process.
     Local(ServerDatabase<B>),
-    /// At the other side of a network.
+    /// A database of a network client.
     Networked(AsyncRemoteDatabase),
 }
 

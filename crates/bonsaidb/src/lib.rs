@@ -35,7 +35,7 @@
 //!
 //! # Features
 //!
-//! This crate is a front for the others. [`core`] is always there: keys, documents, schemas, views, transactions, permissions and the
+//! This crate is a facade for the others. [`core`] is always there: keys, documents, schemas, views, transactions, permissions and the
 //! connection traits.
 //!
 //! | feature | adds |
@@ -73,22 +73,22 @@
 //! |---|---|
 //! | store and read values | [`SerializedCollection`](core::schema::SerializedCollection) |
 //! | go through many of them, or in pages | [`Stream`](core::connection::Stream), `core::connection::AsyncStream` |
-//! | change values that others change, too | [`CollectionDocument`](core::document::CollectionDocument) |
+//! | update with optimistic concurrency | [`CollectionDocument`](core::document::CollectionDocument) |
 //! | choose primary keys and formats | [`Collection`](core::schema::Collection), [`key`](core::key) |
 //! | find documents by name | [`NamedCollection`](core::schema::NamedCollection) |
 //! | define a view | [`View`](core::schema::View), [`ViewUpdatePolicy`](core::schema::view::ViewUpdatePolicy) |
 //! | reduce what it maps | [`CollectionMapReduce`](core::schema::CollectionMapReduce) |
-//! | ask it | [`schema::view`](core::schema::view), [`AccessPolicy`](core::connection::AccessPolicy) |
+//! | query it | [`schema::view`](core::schema::view), [`AccessPolicy`](core::connection::AccessPolicy) |
 //! | change the type of documents that are stored already | [`versions`](core::schema::versions) |
 //! | change several documents at once | [`Transaction`](core::transaction::Transaction) |
 //! | see what was changed | [`Executed`](core::transaction::Executed) |
-//! | say who may do what | [`admin`](core::admin), [`permissions`](core::permissions) |
+//! | define users and permissions | [`admin`](core::admin), [`permissions`](core::permissions) |
 //! | open a database, or several | `local::Database`, `local::Storage`, `local::config::StorageConfiguration` |
-//! | copy all of it to another place, and back | `local::Storage::backup`, `local::BackupLocation` |
+//! | back up and restore | `maintenance::IncrementalBackups`, `local::Storage::backup`, `local::BackupLocation` |
 //! | do all of it from async code | `local::AsyncDatabase` |
 //! | let other programs use it | `server::CustomServer`, `client::AsyncClient`, `client::BlockingClient` |
 //! | store files | `files::FileConfig`, `files::direct::File` |
-//! | answer requests of your own | [`api`](core::api), `server::api::Handler` |
+//! | define custom APIs | [`api`](core::api), `server::api::Handler` |
 //!
 //! The repository's example `earthquakes` is a whole program.
 
@@ -113,7 +113,7 @@ pub use bonsaidb_maintenance as maintenance;
 #[cfg(feature = "server")]
 pub use bonsaidb_server as server;
 
-/// Places for the keys of encrypted storages and for backups, besides folders.
+/// Remote storage for vault keys and backups.
 #[cfg(feature = "keystorage-s3")]
 pub mod keystorage {
     pub use bonsaidb_keystorage_s3 as s3;

@@ -1,4 +1,4 @@
-//! Commands for a storage in a folder, here `db.bonsaidb` unless it is named, or for a server elsewhere.
+//! The `bonsaidb` binary: the built-in commands, for any storage folder or server.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! A program that works with a server in its own process works with one elsewhere.
+//! `AnyServerConnection`: the same code runs on an in-process and a remote server.
 
 use bonsaidb::client::AsyncClient;
 use bonsaidb::client::url::Url;

@@ -1,4 +1,4 @@
-//! The command line: that of the binary, and that of a program with commands of its own.
+//! The command line: the `bonsaidb` binary, and a `CommandLine` with custom commands.
 
 use std::io::Write;
 use std::net::TcpListener;
@@ -46,7 +46,7 @@ fn lines(folder: &Path, arguments: &[&str], input: &str) -> Vec<String> {
 /// Returns the error, which has one line.
 fn error(folder: &Path, arguments: &[&str], input: &str) -> String {
     let output = run(folder, arguments, input);
-    // 3 is for what is not there, 4 for a name that is taken.
+    // 3 means not found, and 4 a conflict.
     assert!(
         matches!(output.status.code(), Some(1 | 3 | 4)),
         "{arguments:?}"
@@ -94,7 +94,7 @@ fn users_are_managed_and_backed_up() {
     assert!(error(other, &create, "").contains("ada"));
 }
 
-/// The binary does not have the types. It can still save what is there.
+/// The binary can back up a storage without having its types.
 #[test]
 fn a_storage_of_another_program_is_backed_up() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! Ids, revisions and positions after a restore or a re-creation, and whose backups a storage may continue.
+//! Ids, revisions and cursors after a restore or a re-creation, and the lineage check of backups.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,5 @@
-//! An index counts all that was emitted, is rebuilt when in doubt, and says so when it lacks documents. Constraints hold for the end
-//! state of a transaction, at every entrance.
+//! Index correctness: duplicate keys, rebuilds, unreadable documents, and constraints on the final state of a
+//! transaction.
 
 use bonsaidb::core::Error;
 use bonsaidb::core::connection::{Connection, LowLevelConnection, StorageConnection};

@@ -406,7 +406,7 @@ fn everything_that_names_a_document_is_nameable() {
     assert!(NamedReference::try_from(&typed).is_ok());
 }
 
-/// What a key names may live as long as something else that is borrowed.
+/// A key reference may have the lifetime of another borrow.
 fn either<'a>(name: &'a str, key: impl Nameable<'a, u64>) -> [NamedReference<'a, u64>; 2] {
     [name.name().unwrap(), key.name().unwrap()]
 }

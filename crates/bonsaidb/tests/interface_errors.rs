@@ -1,4 +1,4 @@
-//! Errors on their way through `?`, from every crate to every other.
+//! Error conversions by `?` between all crates.
 
 use std::error::Error as StdError;
 use std::io;
@@ -81,7 +81,7 @@ fn question_marks_convert_in_every_direction() {
     assert!(plain_boxed(&db).unwrap_err().is::<InsertError<Thing>>());
 }
 
-/// All messages of an error, as a program shows them that looks for causes.
+/// Returns the messages of an error and its sources.
 fn report(error: &dyn StdError) -> Vec<String> {
     let mut texts = vec![error.to_string()];
     let mut cause = error.source();

@@ -230,7 +230,7 @@ where
     Ok(Some(document))
 }
 
-/// The blocking half does not send what it is given to other threads.
+/// The blocking API accepts arguments that are not `Send`.
 fn store_numbered<C: Connection>(names: &[&str], db: &C) -> Result<usize, Error> {
     let numbers = Rc::new(Cell::new(0));
     let next = Rc::clone(&numbers);
@@ -243,7 +243,7 @@ fn store_numbered<C: Connection>(names: &[&str], db: &C) -> Result<usize, Error>
     usize::try_from(numbers.get()).map_err(|error| Error::other("items", error))
 }
 
-/// A name that stays in its thread.
+/// A name that is not `Send`.
 #[derive(Clone)]
 struct Local(Rc<String>);
 
@@ -502,7 +502,7 @@ fn blocking_helpers_keep_to_their_thread() {
     assert!(session.session().unwrap().identity().is_some());
 }
 
-/// Anything that is a key may be asked for through these bounds.
+/// These bounds accept any key type.
 fn encoded<K: for<'k> Key<'k>, E: KeyEncoding<K> + ?Sized>(key: &E) -> Vec<u8> {
     key.as_ord_bytes().unwrap().into_owned()
 }

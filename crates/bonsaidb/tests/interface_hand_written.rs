@@ -448,7 +448,7 @@ fn contents_of_another_type_go_through_their_own_format() {
         .unwrap();
     assert_eq!(&stored.contents[..], b"first\n");
     assert_eq!(Songs::document_contents(&stored).unwrap(), song(&["first"]));
-    // What the format refuses is given back.
+    // A value that fails to serialize is returned in the error.
     let refused = Songs::push(song(&["a\nb"]), &db).unwrap_err();
     assert_eq!(refused.contents, song(&["a\nb"]));
     let Error::Other { origin, error } = refused.error else {

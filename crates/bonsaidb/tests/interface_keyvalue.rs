@@ -1,5 +1,4 @@
-//! The key-value store as programs use it: generic functions, every builder, namespaces. What answers here is a script, since
-//! it is the types that are tested.
+//! The key-value API against a scripted mock: generic functions, builders and namespaces.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
@@ -23,7 +22,7 @@ struct Cart {
     items: Vec<u32>,
 }
 
-/// Answers one line of a script after the other.
+/// A mock that returns scripted responses in order.
 struct Script(Mutex<VecDeque<Output>>);
 
 impl Script {

@@ -1,4 +1,4 @@
-//! What programs should not do, or rarely do, and what they are told then.
+//! API misuse and edge cases, and the errors that they give.
 
 use std::borrow::Cow;
 use std::time::Duration;

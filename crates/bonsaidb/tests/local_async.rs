@@ -1,4 +1,4 @@
-//! Async connections to a storage on this machine, in memory and on disk.
+//! The conformance suite on async embedded connections, in memory and on disk.
 
 use bonsaidb::core::async_trait::async_trait;
 use bonsaidb::core::permissions::Permissions;

@@ -1,4 +1,4 @@
-//! Blocking connections to a storage on this machine, in memory, on disk, and as a node of a cluster.
+//! The conformance suite on blocking embedded connections: in memory, on disk, and on cluster nodes.
 
 use bonsaidb::core::permissions::Permissions;
 use bonsaidb::core::schema::Schema;

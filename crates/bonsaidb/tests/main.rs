@@ -1,4 +1,4 @@
-//! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
+//! The integration tests, as one executable with a module for each behaviour.
 
 mod after_shutdown;
 mod any_server;

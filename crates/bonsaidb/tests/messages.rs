@@ -126,7 +126,7 @@ struct Page {
     text: String,
     /// Messages name the folder of the test.
     folder: String,
-    /// Which errors of connections are on it.
+    /// The error variants that the page covers.
     codes: BTreeSet<u16>,
 }
 
@@ -361,7 +361,7 @@ fn storages(page: &mut Page, folder: &Path) {
     );
 }
 
-/// What is lost or exchanged of an encrypted storage.
+/// Lost or swapped keys of an encrypted storage.
 fn encryption(page: &mut Page, folder: &Path) {
     page.section("Encryption");
     let path = folder.join("encrypted");
@@ -399,7 +399,7 @@ fn encryption(page: &mut Page, folder: &Path) {
     );
 }
 
-/// What people, disks and programs do to files.
+/// Missing, replaced and damaged files.
 fn files(page: &mut Page, folder: &Path) {
     const FILES: [&str; 4] = [
         "storage-id",
@@ -575,7 +575,7 @@ fn networks(page: &mut Page) {
     );
 }
 
-/// What takes more than a test to happen.
+/// Errors that a test cannot provoke.
 #[allow(clippy::too_many_lines)] // a table
 fn rare(page: &mut Page) {
     use bonsaidb::local::Error as Local;

@@ -1,4 +1,4 @@
-//! Keys and storages at process exit and after a fork, and storages in memory.
+//! Key-value durability at process exit, storages after a fork, and in-memory storages.
 
 use std::time::Duration;
 use std::{env, process, thread};

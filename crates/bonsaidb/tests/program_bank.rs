@@ -1,4 +1,4 @@
-//! A program written against 0.5: money moves between accounts while others look whether it is all there.
+//! A program written against 0.5: concurrent transfers, while readers check the total balance.
 
 use std::borrow::Cow;
 
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 #[schema(name = "bank", collections = [Account, Transfer])]
 struct Bank;
 
-/// What an owner has.
+/// The balance of each owner.
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "accounts", views = [AccountsByOwner, TotalBalance])]
 pub struct Account {
@@ -88,7 +88,7 @@ trait Teller {
 
 #[async_trait]
 impl<Db: AsyncConnection> Teller for Db {
-    /// Tries again when another writer was faster.
+    /// Retries on conflict.
     async fn transfer(&self, from: &str, to: &str, amount: i64) -> Result<(), Error> {
         loop {
             let account = async |owner| {

@@ -1,4 +1,4 @@
-//! A program written against 0.5: primary keys of every making, and helpers that do not care where the database is.
+//! A program written against 0.5: all kinds of primary key, and helpers that are generic over the connection.
 
 use bonsaidb::core::Error;
 use bonsaidb::core::connection::{Connection, StorageConnection};

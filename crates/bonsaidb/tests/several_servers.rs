@@ -1,4 +1,4 @@
-//! Clients of a cluster: each server answers the same, and they go on with the next one.
+//! Clients of a cluster: consistent responses from all nodes, and failover to the next one.
 
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::time::Duration;
@@ -25,7 +25,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
-/// Counts, and tells all clients.
+/// Increments a counter, and broadcasts it.
 #[derive(Serialize, Deserialize, Debug, Api)]
 #[api(name = "count", response = u64)]
 struct Count;

@@ -1,4 +1,4 @@
-//! Commands for series of backups.
+//! The `backups` commands: add, list, verify and restore incremental backups.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
@@ -12,11 +12,11 @@ use clap::Subcommand;
 /// Commands for [`IncrementalBackups`].
 #[derive(Subcommand, Debug)]
 pub enum BackupsCommand {
-    /// Add a backup of what has changed since the last one
+    /// Add a backup of the changes since the last one
     Add {
-        /// The folder of the backups, which is made if it is not there, or `s3://BUCKET/PREFIX`
+        /// The backup folder, which is created if needed, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
-        /// Remove all but the last ones
+        /// Retain only this many backups
         #[arg(long, value_name = "NUMBER")]
         keep: Option<NonZeroUsize>,
     },
@@ -25,25 +25,25 @@ pub enum BackupsCommand {
         /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
     },
-    /// Read all backups, and name what cannot be restored
+    /// Read all backups, and list those that cannot be restored
     Verify {
         /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
     },
-    /// Bring back the databases of a backup
+    /// Restore the databases of a backup
     Restore {
         /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
-        /// The number of the backup, as listed; the last one without
+        /// The number of the backup; defaults to the last
         #[arg(long, value_name = "NUMBER")]
         backup: Option<u32>,
         /// The backups of other nodes of a cluster. Each database comes from the newest one that has it
         #[arg(long, value_name = "FOLDER", num_args = 1.., conflicts_with_all = ["backup", "until"])]
         with: Vec<PathBuf>,
-        /// The only database that is restored
+        /// Restore only this database
         #[arg(long, value_name = "DATABASE")]
         only: Option<String>,
-        /// As it was after this transaction, if the storage keeps history
+        /// Restore the state after this transaction; requires history
         #[arg(
             long,
             value_name = "TRANSACTION",
@@ -52,14 +52,14 @@ pub enum BackupsCommand {
             conflicts_with = "backup"
         )]
         until: Option<u64>,
-        /// What the restored database is called
+        /// The name of the restored database
         #[arg(long = "as", value_name = "NAME", requires = "only")]
         name: Option<String>,
     },
 }
 
 impl BackupsCommand {
-    /// Runs the command, and prints what there is to know.
+    /// Runs the command, and prints its result.
     ///
     /// # Errors
     ///
@@ -138,7 +138,7 @@ impl BackupsCommand {
                     number
                 } else {
                     let last = repository.list()?.pop().ok_or(Error::NoBackup)?;
-                    // An older one is chosen, and not taken in silence.
+                    // Never fall back to an older backup silently.
                     let last = last.map_err(|unreadable| {
                         failed(format!("{unreadable}. Choose another one by --backup"))
                     });
@@ -163,7 +163,7 @@ pub(crate) fn warn_of_skipped(databases: BTreeSet<String>) {
     }
 }
 
-/// Adds a backup, and removes old ones. What is damaged in the storage is told of at the end.
+/// Adds a backup and prunes old ones. Damage in the storage is reported afterwards.
 fn add(
     repository: &IncrementalBackups<DynLocation>,
     keep: Option<NonZeroUsize>,
@@ -179,7 +179,7 @@ fn add(
     Ok(())
 }
 
-/// Fails if there is no such folder, which would be made.
+/// Opens a location, but refuses a missing folder.
 fn existing(folder: &std::path::Path) -> Result<DynLocation, Error> {
     if folder.is_dir() || DynLocation::is_url(folder) {
         return DynLocation::open(folder);
@@ -191,7 +191,7 @@ fn failed(text: impl std::fmt::Display) -> Error {
     bonsaidb_core::Error::invalid_request(text).into()
 }
 
-/// How long something is ago, in the unit that is short.
+/// Formats an age in a suitable unit.
 fn age(moment: SystemTime) -> String {
     let seconds = moment.elapsed().unwrap_or_default().as_secs();
     let (count, unit) = match seconds {

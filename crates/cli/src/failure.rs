@@ -8,7 +8,7 @@ use bonsaidb_http::gateway::Problem;
 use bonsaidb_local as local;
 use bonsaidb_server::BackendError;
 
-/// A failure with the status that it ends the process with.
+/// An error message with its exit status.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub status: u8,
@@ -19,7 +19,7 @@ pub(crate) const USAGE: u8 = 2;
 pub(crate) const NOT_FOUND: u8 = 3;
 const CONFLICT: u8 = 4;
 pub(crate) const FORBIDDEN: u8 = 5;
-/// Nothing answers, or the folder is in use.
+/// The server does not respond, or the folder is locked.
 pub(crate) const UNREACHABLE: u8 = 6;
 pub(crate) const DAMAGED: u8 = 7;
 
@@ -38,7 +38,7 @@ impl Display for Failure {
 
 impl std::error::Error for Failure {}
 
-/// What a request was refused with.
+/// An error response of the JSON API.
 #[derive(Debug)]
 pub(crate) struct Refused(pub Problem);
 
@@ -56,7 +56,7 @@ impl Display for Refused {
 
 impl std::error::Error for Refused {}
 
-/// The status of the process for one of HTTP.
+/// Maps an HTTP status to an exit status.
 const fn of_status(status: u16) -> u8 {
     match status {
         404 => NOT_FOUND,
@@ -67,7 +67,7 @@ const fn of_status(status: u16) -> u8 {
     }
 }
 
-/// What an error says, and those that have caused it, unless it repeats them itself.
+/// Formats an error and its causes, without repetitions.
 pub(crate) fn format_error(error: &anyhow::Error) -> String {
     if let Some(missing) = error.chain().find(|cause| is_missing_schema(*cause)) {
         let text = missing.to_string();
@@ -85,7 +85,7 @@ pub(crate) fn format_error(error: &anyhow::Error) -> String {
     message
 }
 
-/// Whether a schema is missing, which programs are told in another way.
+/// Whether the error is a missing schema, whose usual advice addresses programmers.
 fn is_missing_schema(error: &(dyn std::error::Error + 'static)) -> bool {
     match error.downcast_ref() {
         Some(core::Error::SchemaNotRegistered(_)) => true,
@@ -96,8 +96,8 @@ fn is_missing_schema(error: &(dyn std::error::Error + 'static)) -> bool {
     }
 }
 
-/// Returns the status with which a process ends that failed like this: 3 if something is not there, 4 for a conflict, 5 if it is not
-/// allowed, 6 if the server does not answer or the folder is in use, 7 if data is damaged, and else 1.
+/// Returns the exit status for an error: 2 usage, 3 not found, 4 conflict, 5 permission denied, 6 unreachable server or
+/// locked folder, 7 damaged data, and otherwise 1.
 #[must_use]
 pub fn exit_code(error: &anyhow::Error) -> ExitCode {
     let status = error.chain().find_map(|cause| {
@@ -122,7 +122,7 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
     ExitCode::from(status.unwrap_or(1))
 }
 
-/// The error that one of a backend is about, without saying that it comes from a server, which is in this process.
+/// Unwraps the error of an in-process server, so that it can be downcast and has no "server:" prefix.
 pub fn unwrap_backend<E: std::error::Error + Send + Sync + 'static>(
     error: BackendError<E>,
 ) -> anyhow::Error {

@@ -1,4 +1,4 @@
-//! Logins that commands keep: an address, and a token for it. `bonsaidb NAME COMMAND` uses one.
+//! Saved logins: named pairs of a server address and a token, used as `bonsaidb NAME COMMAND`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,18 +16,18 @@ use serde::{Deserialize, Serialize};
 use crate::failure::{FORBIDDEN, Failure, NOT_FOUND, USAGE};
 use crate::target::{TOKEN, Target, Token};
 
-/// Keeps the login of `--url` and `--username`.
+/// Saves the login of `--url` and `--username`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct LoginCommand {
-    /// What it is called from now on
+    /// The name of the login
     name: String,
 }
 
-/// A login that is kept.
+/// An entry of `logins.json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SavedLogin {
     pub url: String,
-    /// The certificate that the server has to have, in DER.
+    /// The pinned certificate, in DER.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<Vec<u8>>,
     pub token: u64,

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use serde_json::Value;
 
-/// Prints data: indented for people, and a value in each line for programs.
+/// Prints JSON: indented on a terminal, and otherwise one value per line.
 #[derive(Debug)]
 pub(crate) struct Output {
     is_machine_readable: bool,
@@ -29,7 +29,7 @@ impl Output {
         self.failure.get().is_some()
     }
 
-    /// Fails if something could not be printed, unless the reader has had enough, as `head` has.
+    /// Returns the first write error, except for a broken pipe.
     pub fn finish(self) -> anyhow::Result<()> {
         match self.failure.into_inner() {
             Some(error) if error.kind() != io::ErrorKind::BrokenPipe => {
@@ -52,7 +52,7 @@ impl Output {
         self.write(format!("{text}\n").as_bytes());
     }
 
-    /// Prints lines with a value of JSON in each.
+    /// Prints JSON lines.
     pub fn print_lines(&self, lines: &[u8]) {
         // An empty line is a heartbeat.
         let lines = lines.trim_ascii_start();

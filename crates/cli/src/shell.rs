@@ -1,4 +1,4 @@
-//! The commands one by one, over one open connection.
+//! The interactive shell: runs commands over one connection, with tab completion.
 
 use std::io::IsTerminal;
 
@@ -16,7 +16,7 @@ use crate::data::{Settings, database};
 use crate::failure::{Failure, USAGE, format_error};
 use crate::target::{Target, get};
 
-/// The words that a line may have.
+/// The candidates for tab completion.
 struct Completions {
     commands: Vec<String>,
     /// Of collections and views.
@@ -55,7 +55,7 @@ impl Validator for Completions {}
 
 impl Helper for Completions {}
 
-/// The commands of a line.
+/// Returns the parser of one line.
 fn commands() -> clap::Command {
     let all = clap::Command::new("")
         .no_binary_name(true)
@@ -65,7 +65,7 @@ fn commands() -> clap::Command {
         .help_template("{subcommands}\n  exit         End")
 }
 
-/// Reads commands and runs them, until the input ends. That fails like the first one of a script that has failed.
+/// Runs commands until the input ends. A script fails with the status of its first failed command.
 pub(crate) async fn run(target: &Target, settings: Settings) -> anyhow::Result<()> {
     let database = database(target, settings.database).await?;
     let words = words(target, &database).await?;
@@ -92,7 +92,7 @@ pub(crate) async fn run(target: &Target, settings: Settings) -> anyhow::Result<(
             Some(_) => {}
         }
         let _ = editor.add_history_entry(&line);
-        // An interrupt ends what has no end, and not the shell.
+        // Ctrl+C cancels the command, and not the shell.
         let done = tokio::select! {
             done = execute(target, &database, words) => done,
             _ = tokio::signal::ctrl_c() => Ok(()),

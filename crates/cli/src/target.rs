@@ -20,22 +20,22 @@ use bonsaidb_server::HOSTED;
 
 use crate::failure::{Failure, Refused, UNREACHABLE};
 
-/// Where the secret of a token is looked for whose id was given.
+/// The environment variable with the secret for `--token`.
 const TOKEN_SECRET: &str = "BONSAIDB_TOKEN_SECRET";
-/// Where a whole token is looked for, as `admin token create` prints it, for servers elsewhere.
+/// The environment variable with a complete token for remote servers, as `admin token create` prints it.
 pub(crate) const TOKEN: &str = "BONSAIDB_TOKEN";
 
-/// People wait.
+/// Short, because commands are interactive.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a program logs in by.
+/// An authentication token.
 #[derive(Clone, Debug)]
 pub(crate) struct Token {
     pub id: u64,
     pub secret: SensitiveString,
 }
 
-/// Who the command is from.
+/// The credentials of a command.
 #[derive(Debug)]
 pub struct Login {
     pub username: Option<String>,
@@ -45,12 +45,12 @@ pub struct Login {
 }
 
 impl Login {
-    /// Whether it was said who the command is from.
+    /// Whether a user or a token was given.
     pub const fn is_given(&self) -> bool {
         self.username.is_some() || self.token_id.is_some()
     }
 
-    /// Takes the token of the environment, unless it was said who the command is from.
+    /// Falls back to the token in the environment.
     pub fn or_from_environment(self) -> anyhow::Result<Self> {
         if self.is_given() {
             return Ok(self);
@@ -71,7 +71,7 @@ impl Login {
         })
     }
 
-    /// Logs in, unless there is nothing to do that with.
+    /// Logs in, if there are credentials.
     pub async fn apply<C: AsyncStorageConnection<Authenticated = C>>(
         &self,
         connection: C,
@@ -87,7 +87,7 @@ impl Login {
         Ok(connection.authenticate_with_token(id, &secret).await?)
     }
 
-    /// The token to log in by, if it is done by one.
+    /// Returns the token with its secret, if one was given.
     fn token(&self) -> anyhow::Result<Option<Token>> {
         let Some(id) = self.token_id else {
             return Ok(None);
@@ -100,7 +100,7 @@ impl Login {
     }
 }
 
-/// Where a server is, and how it is known.
+/// The URL and pinned certificate of a server.
 #[derive(Clone, Debug)]
 pub(crate) struct Address {
     pub url: Url,
@@ -146,7 +146,7 @@ pub(crate) enum Target {
     Remote {
         client: AsyncClient,
         address: Address,
-        /// What the command has logged in by, if not by a password.
+        /// The token of the login, if it used one.
         token: Option<Token>,
     },
 }
@@ -160,7 +160,7 @@ impl Target {
         })
     }
 
-    /// Sends a request that has to succeed.
+    /// Sends a request. An error status becomes an error.
     #[boxed]
     pub async fn request(&self, request: Request) -> anyhow::Result<Response> {
         let response = match self {
@@ -188,7 +188,7 @@ impl Target {
         Err(problem.map_or_else(|_| unknown().into(), |problem| Refused(problem).into()))
     }
 
-    /// Sends a request, and reads all of its answer.
+    /// Sends a request, and parses the response.
     pub async fn request_json(&self, request: Request) -> anyhow::Result<serde_json::Value> {
         let body = collect_body(self.request(request).await?.body).await?;
         match body.as_slice() {
@@ -212,7 +212,7 @@ impl Target {
         matches!(self, Self::Local(_))
     }
 
-    /// Makes what was done durable.
+    /// Closes a local storage, which makes all writes durable.
     pub async fn close(self) -> anyhow::Result<()> {
         match self {
             Self::Local(storage) => Ok(storage.close().await?),
@@ -238,7 +238,7 @@ async fn send_remote(client: &AsyncClient, request: Request) -> Result<Response,
     })
 }
 
-/// Says of an error of a connection that it is one.
+/// Maps a transport error to the exit status for an unreachable server.
 fn unreachable(error: Error, url: &Url) -> anyhow::Error {
     use networking::Error::{Connect, ConnectTimeout};
     // The API of 0.5 reports QUIC and WebSocket failures as `Other`. A server refuses logins and gateway requests with typed errors.
@@ -260,12 +260,12 @@ impl BodyStream for RemoteBody {
     }
 }
 
-/// A question, by the names in its path.
+/// Builds a `GET` request from path segments.
 pub(crate) fn get<'a>(names: impl IntoIterator<Item = &'a str>) -> Request {
     Request::new(Method::Get, names)
 }
 
-/// Reads a body that has an end.
+/// Collects a finite body.
 pub(crate) async fn collect_body(body: Body) -> Result<Vec<u8>, Error> {
     match body {
         Body::Whole(body) => Ok(body),

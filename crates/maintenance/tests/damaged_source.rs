@@ -1,4 +1,4 @@
-//! Series of backups of a storage in which something is damaged: what is lost is that alone, and it is told.
+//! Incremental backups of a damaged storage: only the damaged data is lost, and it is reported.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use tempfile::TempDir;
 #[collection(name = "notes", primary_key = String)]
 struct Note(String);
 
-/// A storage with one database, and a place for its backups.
+/// A storage with one database, and its backup location.
 struct Fixture {
     folder: TempDir,
     keeps_history: bool,
@@ -104,7 +104,7 @@ fn texts(notes: &[(&str, &str)]) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Returns what is told of the first thing that is damaged.
+/// Returns the message about the first damaged item.
 fn first(incomplete: Result<impl std::fmt::Debug, Error>) -> String {
     match incomplete.unwrap_err() {
         Error::IncompleteBackup { first, .. } => first,
@@ -228,7 +228,7 @@ fn the_state_before_the_first_transaction_with_history_can_be_restored() {
     assert_eq!(take(&storage, "before"), texts(&[("a", "first")]));
 }
 
-/// When everything was copied, documents that are damaged now were left out, and went with the backups before.
+/// Regression: a full copy skipped damaged documents, which were then lost when older backups were pruned.
 #[test]
 fn the_last_copy_of_a_damaged_document_stays_in_the_backups() {
     let fixture = Fixture::new(false);
@@ -270,7 +270,7 @@ fn the_last_copy_of_a_damaged_document_stays_in_the_backups() {
         texts(&[("a", "what is there of a"), ("b", "second")])
     );
 
-    // Each is told of until it is written anew.
+    // Each is reported until it is rewritten.
     write(&storage, "c", "third");
     let is_incomplete = |expected| {
         let added = repository.add();

@@ -1,4 +1,4 @@
-//! A database describes itself: readers that know none of its types read it, and changed keys are noticed.
+//! Stored schema metadata: inspection without types, and detection of changed key types.
 
 use std::ops::Bound;
 use std::path::Path;

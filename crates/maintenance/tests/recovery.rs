@@ -1,4 +1,4 @@
-//! A damaged database is made anew of what can be read, whatever is damaged: it opens, is whole, and nothing in it is wrong.
+//! Recovery from each kind of file damage: the database opens, verifies, and has no wrong data.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -317,7 +317,7 @@ fn new_documents_get_free_ids_also_if_the_greatest_is_not_known() {
     recover(folder.path(), &expected);
 }
 
-/// The rows of a new view are written to the file at once, and the log alone says to which tables they belong.
+/// A new view is bulk-loaded into the file, and only the WAL names its tables.
 #[test]
 fn after_a_crash_new_tables_are_recovered() {
     let folder = tempfile::tempdir().unwrap();
@@ -368,7 +368,7 @@ fn those_who_follow_the_transactions_are_told_that_documents_are_lost() {
     assert!(first_executed_in(&db) > last + 1);
 }
 
-/// What was written last is in the log, and not in the damaged file.
+/// The last writes are in the WAL, and not in the damaged file.
 #[test]
 fn after_a_crash_the_log_goes_on_top_of_what_was_saved() {
     let (folder, mut expected) = filled();
@@ -390,7 +390,7 @@ fn after_a_crash_the_log_goes_on_top_of_what_was_saved() {
     assert_eq!(collection.lost.len(), 1);
     assert_eq!(collection.lost[0].deserialize::<u64>().unwrap(), 600);
     assert!(collection.gaps.is_empty());
-    // Those who follow the transactions have to see that the document is gone, which none of them says.
+    // Change-feed readers must notice the lost document, which no transaction deleted.
     assert!(first_executed(crashed.path()) > last);
 }
 

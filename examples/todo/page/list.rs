@@ -23,7 +23,7 @@ const ID: &str = "data-id";
 pub struct List {
     document: Document,
     tasks: Element,
-    /// What an item is made from.
+    /// The template of an item.
     item: HtmlTemplateElement,
     text: HtmlInputElement,
     summary: Element,
@@ -52,7 +52,7 @@ impl List {
         page.replacen("http", "ws", 1) + "database"
     }
 
-    /// Calls `ask` with everything that is asked for from now on.
+    /// Registers the handler of user actions.
     pub fn listen(&self, ask: impl Fn(Command) + Clone + 'static) {
         let (text, add) = (self.text.clone(), ask.clone());
         on(&part(&self.document, "new"), "submit", move |event| {
@@ -144,12 +144,12 @@ impl List {
         item.remove();
     }
 
-    /// Says how things are.
+    /// Sets the status line.
     pub fn tell(&self, status: &str) {
         self.status.set_text_content(Some(status));
     }
 
-    /// What was asked for is done.
+    /// Shows that an action succeeded.
     pub fn has_done(&self, asked: &Command) {
         self.tell("");
         if let Command::Add(text) = asked
@@ -159,7 +159,7 @@ impl List {
         }
     }
 
-    /// What was asked for is not done. A text stays in its field, to be sent again.
+    /// Shows that an action failed. The input keeps its text for a retry.
     pub fn has_not_done(&self, asked: &Command, why: &dyn Display) {
         self.tell(&format!("This is not saved: {why}."));
         if let Command::Tick(id, done) = asked
@@ -185,7 +185,7 @@ fn child<T: JsCast>(item: &Element, tag: &str) -> T {
     element.unwrap_or_else(|| panic!("an item has no `{tag}`"))
 }
 
-/// Returns what an event has happened to.
+/// Returns the target of an event.
 fn target<T: JsCast>(event: &Event) -> Option<T> {
     event.target()?.dyn_into().ok()
 }

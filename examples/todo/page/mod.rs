@@ -18,7 +18,7 @@ use js_sys::futures::{JsFuture, spawn_local};
 use crate::{DATABASE, Task};
 use list::{Command, List};
 
-/// Begins.
+/// Starts the page.
 pub fn start() {
     let list = Rc::new(List::find());
     spawn_local(async move {
@@ -41,7 +41,7 @@ pub fn start() {
     });
 }
 
-/// Returns the database, which is where the page is from.
+/// Returns the database at the page's origin.
 async fn connect(list: &List) -> Result<AsyncRemoteDatabase, Error> {
     let url = Url::parse(&list.database_url()).map_err(|error| Error::other("page", error))?;
     let client = AsyncClient::new(url)?;
@@ -59,7 +59,7 @@ async fn keep_up(database: &AsyncRemoteDatabase, list: &List) {
 
 /// Shows every change until the connection is lost.
 async fn follow(database: &AsyncRemoteDatabase, list: &List) -> Result<Infallible, Error> {
-    // Nothing is published. A subscriber hears at once when its connection has ended.
+    // Nothing is published. The subscriber only detects a lost connection.
     let subscriber = database.create_subscriber().await?;
     let mut changes = database.changes().await?.of::<Task>();
     list.show(&Task::all_async(database).await?);
@@ -75,7 +75,7 @@ async fn follow(database: &AsyncRemoteDatabase, list: &List) -> Result<Infallibl
     }
 }
 
-/// Does what was asked for with a key or a click. What another page has deleted meanwhile stays deleted.
+/// Applies a user action. A task that another page has deleted stays deleted.
 async fn carry_out(asked: &Command, database: &AsyncRemoteDatabase) -> Result<(), Error> {
     match asked {
         Command::Add(text) => {

@@ -1,4 +1,4 @@
-//! The arguments of a program: which commands there are, and where they go.
+//! The typed arguments of a [`CommandLine`]. Built-in commands are passed to `bonsaidb-cli` without type parameters.
 
 use std::path::PathBuf;
 
@@ -15,7 +15,7 @@ use clap::{ArgMatches, CommandFactory, Error, FromArgMatches, Parser, Subcommand
 use super::CommandLine;
 use crate::AnyServerConnection;
 
-/// The commands of a server, those for documents, and those of a program. Where two have one name, it is that of the program.
+/// A built-in command, or one of the application. The application's commands override built-in ones of the same name.
 #[derive(Debug)]
 pub enum Command<Cli: CommandLine> {
     /// A command for the server and its storage.

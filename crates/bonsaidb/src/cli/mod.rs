@@ -1,4 +1,4 @@
-//! A command line for a program with a server: commands for that, and the program's own, which work here and over a network.
+//! The command line of an application: the built-in commands and its own, on a local storage or a remote server.
 //!
 //! ```no_run
 //! use bonsaidb::AnyServerConnection;
@@ -71,12 +71,12 @@ pub trait CommandLine: Sized + Send + Sync {
     /// The commands of the program.
     type Subcommand: Subcommand + Send + Sync + Debug;
 
-    /// Runs what the arguments of the process say.
+    /// Parses the arguments of the process, and runs the command.
     async fn run(self) -> anyhow::Result<()> {
         Args::<Self>::parse().execute(self).await
     }
 
-    /// Runs what these arguments say. The first one is the name of the program.
+    /// Parses `arguments`, and runs the command. The first one is the name of the program.
     async fn run_from<I, T>(self, arguments: I) -> anyhow::Result<()>
     where
         I: IntoIterator<Item = T> + Send,
@@ -94,8 +94,7 @@ pub trait CommandLine: Sized + Send + Sync {
             .map_err(unwrap_backend)
     }
 
-    /// Opens the storage for a command that reads or writes documents, which may be one that `only_reads`. It is that of the server
-    /// unless the program says otherwise.
+    /// Opens the storage for a data or storage command, which may be read-only. The default opens the server.
     async fn open_storage(&mut self, _only_reads: bool) -> anyhow::Result<AsyncStorage> {
         Ok((*self.open_server().await?).clone())
     }
@@ -133,7 +132,7 @@ impl CommandLine for NoBackend {
     }
 }
 
-/// Runs what the arguments of the process say, for a program without commands of its own.
+/// Runs the command line with only the built-in commands.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! Commands for servers that take over from each other. The process that has the folder open carries them out.
+//! The `cluster` commands: membership, status and failover. They reach the running node through its control socket.
 
 mod placement;
 mod progress;
@@ -22,32 +22,32 @@ use tokio::time::timeout;
 pub use self::placement::PlacementCommand;
 pub use self::progress::WaitOption;
 
-/// Commands for servers that take over from each other.
+/// Commands for a cluster.
 #[derive(Subcommand, Debug)]
 pub enum Command {
     /// Turn the running server into a one-node cluster
     Init {
-        /// Where other nodes reach this one; the address of this machine unless set, and port 5646
+        /// The address for other nodes; defaults to this machine and port 5646
         #[arg(value_name = "HOST[:PORT]")]
         address: Option<String>,
     },
-    /// Print the command by which one more machine joins. It holds for an hour
+    /// Print the join command for one more machine, valid for an hour
     Add,
-    /// Join a cluster with a new storage. `serve` starts it then
+    /// Join a cluster with a new storage, then start it with `serve`
     Join {
         /// A node of the cluster
         #[arg(value_name = "HOST:PORT")]
         address: String,
-        /// What `cluster add` has printed
+        /// The invitation that `cluster add` printed
         #[arg(allow_hyphen_values = true)]
         token: Invitation,
-        /// Where other nodes reach this one; the address of this machine unless set, and port 5646
+        /// The address for other nodes; defaults to this machine and port 5646
         #[arg(long, value_name = "HOST[:PORT]")]
         reached_at: Option<String>,
     },
-    /// Show the nodes and how far they are; fails if one is missing or a change is under way
+    /// Show the nodes and their replication lag; fails if one is missing or a change is in progress
     Status,
-    /// Move the databases of a node to others, and then remove it for good
+    /// Move a node's databases to other nodes, then remove it permanently
     Remove {
         /// Its id, as `status` shows it
         #[arg(value_parser = parse_node)]
@@ -59,12 +59,12 @@ pub enum Command {
         #[command(flatten)]
         waiting: WaitOption,
     },
-    /// Have another node take over, without losing a write
+    /// Transfer leadership to another node, without losing writes
     Promote {
         /// Its id, as `status` shows it
         #[arg(value_parser = parse_node)]
         node: NodeId,
-        /// The leader or the quorum is gone: go on with what this node has. Writes that it lacks are lost
+        /// Force a failover to this node, because the leader or the quorum is gone. Writes that it lacks are lost
         #[arg(long)]
         leader_is_off: bool,
         /// Do not ask before a forced failover. Required without a terminal
@@ -74,16 +74,16 @@ pub enum Command {
     /// Choose between one leader with replicas and a quorum
     #[command(allow_missing_positional = true)]
     Mode {
-        /// A database; otherwise all that have no mode of their own
+        /// A database; defaults to all that have no mode of their own
         database: Option<String>,
-        /// `leader`: one disk commits, and failover is by hand. `quorum`: most disks commit, and failover is automatic
+        /// `leader`: commits on one node, manual failover. `quorum`: commits on a majority, automatic failover
         #[arg(value_name = "leader|quorum", value_parser = parse_mode)]
         mode: Mode,
         /// Leave a quorum, although the loss of the leader can then lose writes
         #[arg(long)]
         force: bool,
     },
-    /// Where databases are
+    /// Commands for replica placement
     #[command(flatten)]
     Placement(PlacementCommand),
 }
@@ -216,7 +216,7 @@ fn refuse<T>(text: impl Into<String>) -> Result<T, Error> {
     Err(NodeError::Refused(text.into()).into())
 }
 
-/// Prints a line, unless the reader has had enough.
+/// Prints a line, and ignores a broken pipe.
 fn print(text: &str) -> Result<(), Error> {
     match writeln!(io::stdout(), "{text}") {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
@@ -224,7 +224,7 @@ fn print(text: &str) -> Result<(), Error> {
     }
 }
 
-/// Tells what may be lost. A person is asked whether to go on.
+/// Prints the possible data loss, and prompts for confirmation.
 async fn confirm_failover(folder: &Path, node: NodeId, is_confirmed: bool) -> Result<(), Error> {
     if !is_confirmed && !io::stdin().is_terminal() {
         return refuse(

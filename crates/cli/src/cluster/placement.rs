@@ -1,4 +1,4 @@
-//! Commands that say where databases are.
+//! The `cluster` commands for replica placement: policies, moves, labels, balancing and settings.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,15 +17,15 @@ use super::{WaitOption, parse_node, print, refuse, report, status};
 /// With fewer replicas, the loss of one node stops a database.
 const SAFE_REPLICAS: usize = 3;
 
-/// Commands that say where databases are.
+/// Commands for replica placement.
 #[derive(Subcommand, Debug)]
 #[allow(missing_docs)] // the help is that of the options
 pub enum PlacementCommand {
-    /// Say how many nodes have a database, and of what kind. The cluster chooses them
-    DocumentRef {
+    /// Set a database's replica count and label constraints. The cluster chooses the nodes
+    Place {
         /// Its name
         database: String,
-        /// How many nodes have it
+        /// The number of replicas
         #[arg(long, value_name = "NUMBER|all")]
         replicas: Option<Replicas>,
         /// Only nodes with this label; `NAME=` drops the condition
@@ -34,26 +34,26 @@ pub enum PlacementCommand {
         /// Reset the placement to the cluster defaults
         #[arg(long)]
         reset: bool,
-        /// Go down to fewer than three replicas
+        /// Allow fewer than three replicas
         #[arg(long)]
         force: bool,
         #[command(flatten)]
         waiting: WaitOption,
     },
-    /// Move a database to these nodes, and keep it there until `place`
+    /// Move a database to these nodes, and pin it there until `place`
     Move {
         /// Its name
         database: String,
-        /// All nodes that are to have it; the first one leads
+        /// All nodes that get a replica; the first one leads
         #[arg(long, required = true, value_name = "NODE,NODE,...", value_delimiter = ',', value_parser = parse_node)]
         to: Vec<NodeId>,
-        /// Go down to fewer than three replicas
+        /// Allow fewer than three replicas
         #[arg(long)]
         force: bool,
         #[command(flatten)]
         waiting: WaitOption,
     },
-    /// Say where a node is, for example `region=eu zone=eu-1`
+    /// Set a node's labels, such as `region=eu zone=eu-1`
     Label {
         /// Its id, as `status` shows it
         #[arg(value_parser = parse_node)]
@@ -64,7 +64,7 @@ pub enum PlacementCommand {
     },
     /// Print the moves that even out bytes and leaders
     Balance {
-        /// Make them
+        /// Apply the moves
         #[arg(long)]
         apply: bool,
         #[command(flatten)]
@@ -79,22 +79,22 @@ type OrNever<T> = Option<T>;
 
 #[derive(Args, Debug)]
 pub struct Set {
-    /// How many nodes have each database, unless `place` says otherwise
+    /// The default number of replicas
     #[arg(long, value_name = "NUMBER|all")]
     replicas: Option<Replicas>,
-    /// The label of nodes that fail together
+    /// The label that defines failure domains
     #[arg(long, value_name = "NAME")]
     spread_by: Option<String>,
-    /// When the cluster balances itself, in UTC, as in 02:00-04:00
+    /// The window for automatic balancing, in UTC, such as 02:00-04:00
     #[arg(long, value_name = "FROM-TO|never", value_parser = |text: &str| or_never(text, str::parse::<Hours>))]
     maintenance: Option<OrNever<Hours>>,
-    /// When a missing node is replaced, as in 15m
+    /// The delay before a missing node is replaced, such as 15m
     #[arg(long, value_name = "TIME|never", value_parser = |text: &str| or_never(text, parse_time))]
     replace_after: Option<OrNever<Duration>>,
-    /// How many megabytes of copies each node sends in a second, and receives
+    /// The limit on snapshot transfers per node and direction, in megabytes per second
     #[arg(long, value_name = "MB")]
     copy_rate: Option<u32>,
-    /// Go down to fewer than three replicas
+    /// Allow fewer than three replicas
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -126,7 +126,7 @@ fn change_labels(labels: &mut Labels, changes: &[(String, String)]) {
 impl PlacementCommand {
     pub(super) async fn execute(self, folder: &Path) -> Result<(), Error> {
         match self {
-            Self::DocumentRef {
+            Self::Place {
                 database,
                 replicas,
                 labels,
@@ -200,7 +200,7 @@ pub(super) async fn change_policy(
     let mut policy = present.policy.clone();
     change(&mut policy);
     check_replicas(replicas(&status, &policy), present.goal.nodes.len(), force)?;
-    let request = AdminRequest::DocumentRef(database.to_owned(), policy.clone());
+    let request = AdminRequest::Place(database.to_owned(), policy.clone());
     let done = waiting
         .submit(folder, request, |name| is_part_of(name, database))
         .await?;
@@ -213,7 +213,7 @@ pub(super) async fn change_policy(
     })
 }
 
-/// How many replicas a policy comes to.
+/// Returns the number of replicas that a policy results in.
 fn replicas(status: &Status, policy: &PlacementPolicy) -> usize {
     let fitting = status
         .nodes
@@ -298,7 +298,7 @@ impl Set {
     }
 }
 
-/// The default may be more than there are nodes, for a cluster that is to grow. It may be a slip as well.
+/// Returns a warning if the default exceeds the node count. It is allowed, because the cluster may grow.
 fn too_few_nodes(replicas: Replicas, nodes: usize) -> Option<String> {
     matches!(replicas, Replicas::Count(count) if count > nodes).then(|| {
         format!(

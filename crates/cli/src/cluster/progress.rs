@@ -1,4 +1,5 @@
-//! Commands that move databases only store a decision. Then they watch the cluster carry it out.
+//! Progress reports for placement changes: the command submits a change, then polls the status until the cluster
+//! converges.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -19,13 +20,13 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Whether a command waits until databases have moved.
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub struct WaitOption {
-    /// Do not wait for it. Databases move whether this command runs or not
+    /// Return at once. The databases move in the background
     #[arg(long)]
     no_wait: bool,
 }
 
 impl WaitOption {
-    /// Prints the progress of the databases that are meant, and returns the status at the end.
+    /// Submits a change, prints the progress of the selected databases, and returns the final status.
     pub(super) async fn submit(
         self,
         folder: &Path,

@@ -1,4 +1,4 @@
-//! The state of a cluster, for people.
+//! Text reports of the `cluster` commands: status tables, balance plans and failover warnings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -244,7 +244,7 @@ pub(super) fn status(status: &Status) -> String {
     parts.join("\n\n")
 }
 
-/// Labels that are set later move no replica.
+/// Warns of quorums that depend on one zone, since setting labels moves no replica.
 fn zone_warning(status: &Status) -> Option<String> {
     let label = &status.settings.spread_by;
     let nodes = status.nodes.iter();
@@ -277,7 +277,7 @@ fn needs_one_zone(voters: &BTreeSet<NodeId>, zones: &BTreeMap<NodeId, &str>) -> 
             .any(|zone| 2 * voters_in(zone) >= voters.len())
 }
 
-/// What a forced failover to the node that was asked may lose.
+/// Formats the possible data loss of a forced failover to this node.
 pub(super) fn loss(status: &Status) -> String {
     let sources = status
         .databases()

@@ -1,4 +1,4 @@
-//! The command `export`: collections as files, with a document in each line.
+//! The `export` command: writes collections as JSON lines.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -15,7 +15,7 @@ use crate::target::{Target, get};
 /// Writes collections to files.
 #[derive(Args, Clone, Debug)]
 pub(super) struct Export {
-    /// The collections, all without. A single one is printed unless there is a folder
+    /// The collections; defaults to all. Without `--to`, a single one is printed
     collections: Vec<String>,
     /// The folder, in which each collection gets a file
     #[arg(long, value_name = "FOLDER")]
@@ -109,7 +109,7 @@ async fn write(
             .split(|byte| *byte == b'\n')
             .filter(|line| !line.is_empty())
         {
-            // Those that can be read have a revision. In texts, quotation marks are escaped.
+            // Only readable documents have a revision. Quotes within strings are escaped.
             if str::from_utf8(line).is_ok_and(|line| line.contains(r#","rev":""#)) {
                 counts.documents += 1;
             } else {

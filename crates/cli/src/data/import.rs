@@ -1,4 +1,4 @@
-//! The command `import`: the documents of a file, in batches.
+//! The `import` command: stores the documents of a file in batches.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -17,9 +17,9 @@ use super::import_input::{self, Batch};
 use crate::failure::Refused;
 use crate::target::Target;
 
-/// How many batches are read ahead.
+/// The number of batches that are read ahead.
 const READ_AHEAD: usize = 2;
-/// How often progress is told where there is no terminal.
+/// The interval of progress lines without a terminal.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Adds a document for each line.
@@ -27,13 +27,13 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 pub(super) struct Import {
     /// The collection
     collection: String,
-    /// The file; without it, the input has the lines. Each is {"id": 42, "doc": {...}}, as `list` and `export` print, or a document,
-    /// whose field "id" or "_id" becomes its id. A JSON array of documents is read as well
+    /// The file; defaults to standard input. Each line is {"id": 42, "doc": {...}}, as `list` and `export` print, or a
+    /// document whose field "id" or "_id" becomes its id. A JSON array of documents also works
     file: Option<PathBuf>,
-    /// What happens to documents that are there
+    /// The action for documents that already exist
     #[arg(long, value_enum, default_value_t)]
     existing: Existing,
-    /// Give the documents new ids, whatever they had. References to the old ones break
+    /// Assign new ids. This breaks references to the old ones
     #[arg(long)]
     renumber: bool,
     /// Begin with this line
@@ -43,12 +43,12 @@ pub(super) struct Import {
 
 #[derive(ValueEnum, Clone, Copy, Debug, Default)]
 enum Existing {
-    /// The import ends with an error
+    /// Stop with an error
     #[default]
     Fail,
-    /// They stay as they are
+    /// Keep the existing document
     Skip,
-    /// They are replaced
+    /// Overwrite it
     Replace,
 }
 
@@ -132,7 +132,7 @@ impl Import {
     }
 }
 
-/// Names the line of the file, and says how to go on.
+/// Adds the line number to an error, and the way to resume.
 fn at_line(
     error: anyhow::Error,
     first: usize,
@@ -166,7 +166,7 @@ fn at_line(
     }
 }
 
-/// A bar on a terminal, and else a line now and then.
+/// A progress bar on a terminal, and periodic lines otherwise.
 struct Progress {
     bar: Option<ProgressBar>,
     name: String,

@@ -8,10 +8,10 @@ use serde::de::{SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use tokio::sync::mpsc;
 
-/// How many lines are stored in one transaction, unless they are long.
+/// The limits of one transaction.
 const BATCH_LINES: usize = 1_000;
 const BATCH_BYTES: usize = 4 << 20;
-/// How many bytes are looked at to tell an array from lines.
+/// The number of bytes that are examined to detect an array.
 const HEAD: u64 = 256;
 
 /// Lines that are stored together.
@@ -21,7 +21,7 @@ pub(super) struct Batch {
     pub first: usize,
     pub lines: usize,
     pub text: Vec<u8>,
-    /// How many bytes of the input there are up to here; in an array, without those between elements.
+    /// The input offset after this batch. In an array, it excludes separators.
     pub end: u64,
 }
 

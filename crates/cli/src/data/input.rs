@@ -1,10 +1,10 @@
-//! What commands are given: by an argument, or by the input.
+//! Command input, from an argument or standard input.
 
 use std::io::Read;
 
 use serde_json::{Value, json};
 
-/// What was given, or else what comes by the input.
+/// Returns the argument, or else reads standard input.
 pub(super) fn text(given: Option<String>) -> anyhow::Result<String> {
     if let Some(text) = given {
         return Ok(text);
@@ -14,7 +14,7 @@ pub(super) fn text(given: Option<String>) -> anyhow::Result<String> {
     Ok(text)
 }
 
-/// JSON as it is; other text as a value of JSON.
+/// Returns JSON unchanged, and any other text as a JSON string.
 pub(super) fn json_or_text(text: &str) -> String {
     match serde_json::from_str::<Value>(text) {
         Ok(_) => text.to_owned(),

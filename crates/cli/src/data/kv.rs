@@ -18,18 +18,18 @@ pub(super) enum KvCommand {
     Set {
         /// The key
         key: String,
-        /// The value in JSON; what is none is text
+        /// The value in JSON; anything else is stored as a string
         #[arg(allow_negative_numbers = true)]
         value: String,
-        /// For how many seconds
+        /// The time to live
         #[arg(long, value_name = "SECONDS")]
         ttl: Option<u64>,
     },
-    /// Add to the number of a key
+    /// Increment a numeric value
     Incr {
         /// The key
         key: String,
-        /// How much
+        /// The amount
         #[arg(default_value = "1", allow_negative_numbers = true)]
         by: String,
     },
@@ -40,7 +40,7 @@ pub(super) enum KvCommand {
     },
     /// List keys
     List {
-        /// What they begin with
+        /// Only keys with this prefix
         prefix: Option<String>,
     },
 }

@@ -1,4 +1,4 @@
-//! Commands for what is in databases. Each is a request, or a few, to the gateway of the storage.
+//! The data commands: documents, views, the key-value store and pub/sub. Each sends requests to the JSON API.
 
 mod export;
 mod import;
@@ -30,20 +30,20 @@ use crate::logins;
 use crate::output::Output;
 use crate::target::{Target, get};
 
-/// A command for what is in databases.
+/// A data command.
 #[derive(Clone, Debug)]
 pub struct DataCommand {
     pub(crate) settings: Settings,
     action: Action,
 }
 
-// What all of these commands take. The text of a documentation would take the place of theirs.
+// The options of all data commands. A doc comment here would replace their help.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct Settings {
     /// The database, if there are several
     #[arg(short, long, global = true, value_name = "NAME")]
     pub database: Option<String>,
-    /// Print a value of JSON in each line, also on a terminal
+    /// Print one JSON value per line, even on a terminal
     #[arg(long, global = true)]
     pub json: bool,
 }
@@ -58,7 +58,7 @@ enum Action {
         name: String,
         /// Its schema, such as private.notes
         schema: String,
-        /// Over how many shards its documents are spread. The number never changes
+        /// The number of shards, which cannot change later
         #[arg(long, default_value_t = 1, value_name = "COUNT")]
         shards: u16,
     },
@@ -81,7 +81,7 @@ enum Action {
         collection: String,
         #[command(flatten)]
         range: Range,
-        /// Only those that this is true of, such as 'total > 10 && paid'. All documents are read for it
+        /// A filter, such as 'total > 10 && paid'. It scans all documents
         #[arg(long = "where", value_name = "EXPRESSION")]
         expression: Option<String>,
         /// Print them again when they change
@@ -95,19 +95,19 @@ enum Action {
         view: ViewPath,
         #[command(flatten)]
         range: Range,
-        /// With the documents
+        /// Include the documents
         #[arg(long)]
         docs: bool,
-        /// What all values are reduced to
+        /// Reduce all values
         #[arg(long, conflicts_with = "docs")]
         reduce: bool,
-        /// What the values of each key are reduced to
+        /// Reduce the values of each key
         #[arg(long, conflicts_with_all = ["docs", "reduce"])]
         group: bool,
-        /// Answer although the view lacks documents that could not be read
+        /// Succeed even if the view skips unreadable documents
         #[arg(long)]
         skip_unreadable: bool,
-        /// Answer from the view as it is, although it may lack the latest changes
+        /// Read the index without updating it first
         #[arg(long, conflicts_with = "watch")]
         stale: bool,
         /// Print it again when it changes
@@ -118,21 +118,21 @@ enum Action {
     Add {
         /// The collection
         collection: String,
-        /// The document in JSON; without it, the input has it
+        /// The document in JSON; defaults to standard input
         document: Option<String>,
     },
     /// Store a document under an id
     Put {
         #[command(flatten)]
         reference: DocumentRef,
-        /// The document in JSON; without it, the input has it
+        /// The document in JSON; defaults to standard input
         document: Option<String>,
     },
     /// Change fields of a document
     Patch {
         #[command(flatten)]
         reference: DocumentRef,
-        /// The fields in JSON, null for those that are to go; without it, the input has them
+        /// The fields in JSON, with null to remove one; defaults to standard input
         fields: Option<String>,
     },
     /// Delete a document
@@ -140,14 +140,14 @@ enum Action {
         #[command(flatten)]
         reference: DocumentRef,
     },
-    /// Read and change keys of the key-value store
+    /// Read and write the key-value store
     #[command(subcommand)]
     Kv(KvCommand),
     /// Publish a message
     Publish {
         /// Its topic
         topic: String,
-        /// The message in JSON; without it, the input has it
+        /// The message in JSON; defaults to standard input
         message: Option<String>,
     },
     /// Print messages as they are published
@@ -156,34 +156,34 @@ enum Action {
         #[arg(required = true)]
         topics: Vec<String>,
     },
-    /// Have a custom API of the program answer, by a server
+    /// Call a custom API of a running server
     Call {
         /// The name of the API
         api: String,
-        /// The request in JSON; without it, the input has it
+        /// The request in JSON; defaults to standard input
         request: Option<String>,
     },
-    /// Add the documents of a file: one in each line, or a JSON array
+    /// Import documents from JSON lines or a JSON array
     Import(Import),
-    /// Write collections to files, with a document in each line
+    /// Export collections as JSON lines
     Export(Export),
-    /// Read everything, and list what is damaged
+    /// Check the integrity of all data
     Verify,
-    /// Give space back that is not used any more
+    /// Reclaim unused disk space
     Compact,
     /// Bring all indexes up to date, such as ahead of a deploy
     Reindex,
-    /// Ask whether the storage answers
+    /// Check that the storage responds
     Ping {
-        /// How many seconds to wait until it does
+        /// Retry for this many seconds
         #[arg(long, default_value_t = 0, value_name = "SECONDS")]
         wait: u64,
     },
-    /// Keep a login for commands, under a name
+    /// Save a login under a name
     Login(logins::LoginCommand),
-    /// Enter commands one by one
+    /// Start an interactive shell
     Shell,
-    /// Print what a shell needs to complete the commands of this program
+    /// Print a shell completion script
     Completions {
         /// The shell
         shell: clap_complete::Shell,
@@ -231,7 +231,7 @@ impl DataCommand {
                 ))
     }
 
-    /// Whether nothing is written, so that a storage can be read whose types the program does not have.
+    /// Whether the command is read-only, and so works without the schema.
     pub(crate) const fn only_reads(&self) -> bool {
         match &self.action {
             Action::Kv(keys) => keys.only_reads(),
@@ -249,7 +249,7 @@ impl DataCommand {
         }
     }
 
-    /// The shell that is to complete commands, if that is asked.
+    /// Returns the shell of a `completions` command.
     pub(crate) const fn completions(&self) -> Option<&clap_complete::Shell> {
         match &self.action {
             Action::Completions { shell } => Some(shell),
@@ -290,7 +290,7 @@ impl DataCommand {
                 return Ok(());
             }
             Action::Login(keep) => return keep.execute(target).await,
-            // Before there is a target.
+            // The dispatcher handles these.
             Action::Shell | Action::Completions { .. } => return Ok(()),
             _ => {}
         }

@@ -10,14 +10,14 @@ use crate::failure::{DAMAGED, FORBIDDEN, Failure, NOT_FOUND, Refused};
 use crate::output::Output;
 use crate::target::{Target, get};
 
-/// The names of databases, but for that of users and roles, which has commands of its own.
+/// Returns the database names, except for the admin database.
 fn names(databases: &Value) -> impl Iterator<Item = &str> {
     let databases = databases.as_array().into_iter().flatten();
     let names = databases.filter_map(|database| database["name"].as_str());
     names.filter(|name| *name != ADMIN_DATABASE_NAME)
 }
 
-/// The database that is meant: the one that was named, or the only one there is.
+/// Returns the selected database, or else the only one.
 pub(crate) async fn database(target: &Target, chosen: Option<String>) -> anyhow::Result<String> {
     if let Some(name) = chosen {
         return Ok(name);
@@ -40,12 +40,12 @@ pub(crate) async fn database(target: &Target, chosen: Option<String>) -> anyhow:
     }
 }
 
-/// Asks until there is an answer, whatever that is.
+/// Retries until the server sends any response.
 pub(super) async fn ping(target: &Target, wait: Duration) -> anyhow::Result<()> {
     let begun = Instant::now();
     loop {
         match target.request(get(["db"])).await {
-            // It may not be allowed.
+            // A refusal counts as a response.
             Err(error) if error.downcast_ref::<Refused>().is_none() && begun.elapsed() < wait => {
                 tokio::time::sleep(Duration::from_millis(200)).await;
             }

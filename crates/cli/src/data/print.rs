@@ -1,4 +1,4 @@
-//! Printing answers: once, as they come, or again whenever they change.
+//! Response printing: streamed once, or repeated on each change with `--watch`.
 
 use bonsaidb_http::gateway::{Body, Request};
 
@@ -6,13 +6,13 @@ use crate::failure::Failure;
 use crate::output::Output;
 use crate::target::{Target, collect_body, get};
 
-/// Why it makes no sense to wait for changes in a folder that is open.
+/// The error for watching a storage that this process has locked.
 pub(super) fn cannot_watch() -> anyhow::Error {
     let text = "while this command has the folder open, nothing else can change it: run `serve` before, and then this";
     Failure::new(1, text).into()
 }
 
-/// Prints an answer once, or again when the collection `watched` changes.
+/// Prints a response, and again whenever the collection `watched` changes.
 pub(super) async fn show(
     target: &Target,
     database: &str,
@@ -27,7 +27,7 @@ pub(super) async fn show(
     }
 }
 
-/// Prints an answer as it comes.
+/// Streams a response to the output.
 pub(super) async fn lines(
     target: &Target,
     request: Request,
@@ -41,7 +41,7 @@ pub(super) async fn lines(
         }
         Body::Stream(parts) => parts,
     };
-    // A part may end within a line.
+    // A chunk may end within a line.
     let mut rest = Vec::new();
     while let Some(part) = parts.next().await? {
         rest.extend_from_slice(&part);
@@ -58,7 +58,7 @@ pub(super) async fn lines(
     Ok(())
 }
 
-/// Prints the answer to `request` now, and each time that a change of the collection has changed it.
+/// Repeats `request` after each change of the collection, and prints the responses that differ.
 async fn watch(
     target: &Target,
     database: &str,
@@ -66,7 +66,7 @@ async fn watch(
     request: &Request,
     output: &Output,
 ) -> anyhow::Result<()> {
-    // What changes from here on is seen.
+    // Subscribe first, so that no change is missed.
     let follow = get(["db", database, "events"]).with_query("changes", collection);
     let Body::Stream(mut changes) = target.request(follow).await?.body else {
         return Ok(());

@@ -1,9 +1,9 @@
-//! What commands are about: a document, some keys, a view.
+//! Arguments that select a document, a key range or a view.
 
 use bonsaidb_http::gateway::{Method, Request};
 use clap::Args;
 
-// One document. The text of a documentation would take the place of that of commands.
+// One document. A doc comment here would replace the help of the commands.
 #[derive(Args, Clone, Debug)]
 pub(super) struct DocumentRef {
     /// Its collection
@@ -25,25 +25,25 @@ impl DocumentRef {
     }
 }
 
-/// Which keys are listed.
+/// A key range.
 #[derive(Args, Clone, Debug, Default)]
 pub(super) struct Range {
-    /// This key alone
+    /// Only this key
     #[arg(long, conflicts_with_all = ["prefix", "from", "to"])]
     key: Option<String>,
-    /// Keys that begin with this
+    /// Only keys with this prefix
     #[arg(long, conflicts_with_all = ["from", "to"])]
     prefix: Option<String>,
-    /// Keys from this one on
+    /// The start of the key range
     #[arg(long, value_name = "KEY")]
     from: Option<String>,
-    /// Keys up to this one
+    /// The end of the key range
     #[arg(long, value_name = "KEY")]
     to: Option<String>,
-    /// The greatest keys first
+    /// Descending order
     #[arg(long)]
     desc: bool,
-    /// At most so many
+    /// The maximum number of results
     #[arg(long, value_name = "NUMBER")]
     limit: Option<u32>,
 }

@@ -1,4 +1,4 @@
-//! Backups that a server makes while it goes on.
+//! Scheduled incremental backups of a running server.
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -14,19 +14,19 @@ use clap::Args;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
-/// How long it takes at most until it is looked whether one is due: a clock may be set, and a machine sleep.
+/// The longest sleep between checks, since the clock may jump or the machine suspend. Also the retry delay.
 const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
-/// Which backups a server makes.
+/// The backup schedule.
 #[derive(Args, Clone, Debug)]
 pub struct Backups {
-    /// The folder or `s3://BUCKET/PREFIX` for backups, which are made while the server goes on; `backups restore` brings them back
+    /// The folder or `s3://BUCKET/PREFIX` for scheduled backups; `backups restore` restores them
     #[arg(long = "backups", env = "BONSAIDB_BACKUPS", value_name = "FOLDER")]
     folder: Option<PathBuf>,
-    /// How often there is a backup, such as 1d, 6h or 30m
+    /// The interval between backups, such as 1d, 6h or 30m
     #[arg(long = "backup-every", value_name = "TIME", default_value = "1d", value_parser = parse_time, requires = "folder")]
     every: Duration,
-    /// How many backups are kept
+    /// The number of backups to retain
     #[arg(
         long = "backup-keep",
         value_name = "NUMBER",
@@ -37,7 +37,7 @@ pub struct Backups {
 }
 
 impl Backups {
-    /// Makes backups until the server ends.
+    /// Makes backups until shutdown.
     pub(super) async fn run(&self, server: &Server) -> Result<(), Error> {
         let Some(folder) = &self.folder else {
             return Ok(());
@@ -45,7 +45,7 @@ impl Backups {
         let location = local::DynLocation::open(folder)?;
         server.http().add_backups_to(folder.clone());
         loop {
-            // One node of a cluster makes them, as long as each has all databases.
+            // With full replication, only the leader makes backups.
             #[cfg(feature = "cluster")]
             while server
                 .state()
@@ -62,7 +62,7 @@ impl Backups {
             let repository = IncrementalBackups::new(&storage, location.clone());
             let (sender, done) = oneshot::channel();
             let (every, keep) = (self.every, self.keep.get());
-            // Not one of the runtime's threads, which would keep the process until it is done.
+            // A dedicated thread, because a blocking task would delay the exit of the process.
             let thread = thread::Builder::new().name("backup".to_owned());
             thread
                 .spawn(move || sender.send(back_up_if_due(&storage, &repository, every, keep)))?;
@@ -86,20 +86,20 @@ impl Backups {
     }
 }
 
-/// Makes a backup if the last one is old enough. Returns when the next one is due.
+/// Makes a backup if one is due. Returns the time until the next one.
 fn back_up_if_due(
     storage: &Storage,
     repository: &IncrementalBackups<local::DynLocation>,
     every: Duration,
     keep: usize,
 ) -> Result<Duration, local::Error> {
-    // The backups of another storage are no reason to wait, nor a success to report.
+    // Another storage's backups must not postpone ours, or count as a success.
     repository.check_lineage()?;
     let last = repository.list()?.into_iter().rev().find_map(Result::ok);
     if let Some(last) = &last {
         storage.note_backup(last.made_at);
     }
-    // One of the future was made before the clock was set.
+    // A backup from the future predates a clock change.
     let age = last.and_then(|last| last.made_at.elapsed().ok());
     if let Some(left) = age.and_then(|age| every.checked_sub(age))
         && !left.is_zero()

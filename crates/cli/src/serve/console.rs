@@ -14,14 +14,14 @@ use bonsaidb_server::{Error, Server};
 /// The file with the link for the first administrator, in the folder of the storage. No database can have this name.
 const LINK_FILE: &str = "first_administrator.txt";
 
-/// Where the console is.
+/// The value of `--console`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Console {
-    /// Nowhere.
+    /// Disabled.
     Off,
-    /// Where the server listens by HTTP and HTTPS.
+    /// On the server's HTTP and HTTPS listeners.
     On,
-    /// At an address of its own, by HTTP.
+    /// On a separate HTTP listener.
     At(SocketAddr),
 }
 
@@ -38,7 +38,7 @@ impl FromStr for Console {
 }
 
 impl Console {
-    /// Tells where the console is, and has a new storage await its first administrator.
+    /// Prints the console's URL, or for a new storage the setup link for the first administrator.
     pub(super) async fn announce(self, serve: &Serve, server: &Server) -> Result<(), Error> {
         let file = (!server.as_blocking().is_memory_only()).then(|| server.path().join(LINK_FILE));
         if let Some(file) = &file {
@@ -66,7 +66,7 @@ impl Console {
             return Ok(());
         };
         let link = format!("{host}/admin/#first={secret}");
-        // Standard error that is no terminal is a log, which others may read.
+        // Without a terminal, standard error is a log that others may read.
         match file.filter(|_| !io::stderr().is_terminal()) {
             Some(file) => {
                 write_private(&file, &link)?;

@@ -8,7 +8,7 @@ use crate::AsyncStorage;
 use crate::DynLocation;
 use crate::{Error, Storage};
 
-/// Where a backup is.
+/// The location of a full backup.
 #[derive(Subcommand, Debug)]
 pub enum Location {
     /// In a folder or a bucket

@@ -1,4 +1,4 @@
-//! Commands for a program's own command line, as subcommands of [`clap`]: backups, users, schemas.
+//! Storage subcommands for [`clap`]: full backups, accounts and schemas. `bonsaidb::cli` includes them.
 //!
 //! ```no_run
 //! use bonsaidb_core::schema::Collection;
@@ -44,13 +44,13 @@ use crate::{Error, Storage};
 /// Commands for a storage.
 #[derive(Subcommand, Debug)]
 pub enum StorageCommand {
-    /// Copy all databases to another place. In a cluster, only those of this node
+    /// Make a full backup. In a cluster, it has only this node's databases
     #[command(subcommand)]
     Backup(Location),
-    /// Bring back the databases of a backup
+    /// Restore a full backup
     #[command(subcommand)]
     Restore(Location),
-    /// Manage who may do what
+    /// Manage accounts and permissions
     #[command(subcommand)]
     Admin(admin::Command),
     /// Show schemas, their collections and views
@@ -58,7 +58,7 @@ pub enum StorageCommand {
 }
 
 impl StorageCommand {
-    /// Returns whether the command leaves the storage as it is.
+    /// Returns whether the command is read-only.
     #[must_use]
     pub const fn only_reads(&self) -> bool {
         match self {
@@ -104,7 +104,7 @@ impl StorageCommand {
     ///
     /// Those of the command.
     pub async fn execute_on_async(self, storage: &AsyncStorage) -> Result<(), Error> {
-        // Which may also wait for a password to be typed.
+        // A password prompt blocks too.
         storage.block(move |storage| self.execute_on(storage)).await
     }
 }

@@ -1,4 +1,4 @@
-//! Asking for a password.
+//! The password prompt.
 
 use std::io::{self, BufRead, IsTerminal};
 
@@ -6,10 +6,10 @@ use bonsaidb_core::connection::SensitiveString;
 pub use bonsaidb_engine::ReadPasswordError;
 use console::{Key, Term};
 
-/// Asks for a password, of which the terminal shows stars alone. Enter ends it; Escape and Ctrl+C give it up. With `confirm`, it has to be
+/// Prompts for a password, and echoes stars. Enter submits it; Escape and Ctrl+C cancel. With `confirm`, it must be
 /// typed twice.
 ///
-/// If the input of the program is no terminal, its next line is the password.
+/// If standard input is not a terminal, its next line is the password.
 ///
 /// # Errors
 ///

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-/// Reads a time such as `30m`.
+/// Parses a duration such as `30m`.
 ///
 /// # Errors
 ///
-/// The right form, for people to read.
+/// A message that explains the format.
 pub fn parse_time(text: &str) -> Result<Duration, String> {
     let wrong = || "write a number and s, m, h or d, as in 30m".to_owned();
     let unit = text.chars().last().ok_or_else(wrong)?;

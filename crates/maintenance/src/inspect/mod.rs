@@ -56,7 +56,7 @@ pub use bonsaidb_engine::json::{from_id as id_json, from_key as key_json};
 use bonsaidb_engine::tables::{collection_of, table_name};
 use bonsaidb_engine::views::{StoredView, stored_views};
 use bonsaidb_engine::{json, stored_indexes, stored_schema};
-use bonsaidb_local::internal::{self};
+use bonsaidb_local::internal;
 use bonsaidb_local::{Error, Storage, UnreadableDocument};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 use serde_json::Value;

@@ -16,7 +16,7 @@ use bonsaidb_engine::tables::META_TABLE;
 use bonsaidb_engine::unrepaired::UNFINISHED_RECOVERY_KEY;
 use bonsaidb_local::Error;
 use bonsaidb_local::config::StorageConfiguration;
-use bonsaidb_local::internal::{self};
+use bonsaidb_local::internal;
 use bonsaidb_store::{self as store, Mark, Store};
 
 /// The marker row of a database that is salvaged and not repaired yet.

@@ -9,7 +9,7 @@ use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, KeyValue, Output,
 use bonsaidb_core::schema::{Qualified, Schema, SchemaName};
 use bonsaidb_local::{Database, Storage};
 
-use super::office::{Office, Tag};
+use super::fixtures::{Office, Tag};
 
 /// Documents by collection, and keys by namespace.
 #[derive(Debug, PartialEq)]

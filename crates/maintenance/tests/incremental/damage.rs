@@ -1,4 +1,4 @@
-//! Damaged backups are found and named, and the series goes on.
+//! Damaged backups: they are reported, and later backups still succeed.
 
 use std::collections::BTreeSet;
 use std::{fs, io, slice};
@@ -7,8 +7,8 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::{SchemaName, SerializedCollection};
 use bonsaidb_maintenance::IncrementalBackups;
 
-use super::office::{Office, note, open};
-use super::places::path_of;
+use super::fixtures::{Office, note, open};
+use super::locations::path_of;
 use crate::backups::Memory;
 
 #[test]
@@ -86,7 +86,7 @@ fn a_backup_that_is_damaged_is_named_and_the_others_go_on() {
     assert!(damaged.detail.contains(&name), "{damaged}");
     assert_eq!(listed, [Ok(1), Ok(2), Err(damaged.clone()), Ok(4)]);
 
-    // What it needs is not known, so that stays with it.
+    // Its objects are unknown, so all objects are retained.
     let objects = || {
         fs::read_dir(path_of(&backups, "objects", ""))
             .unwrap()

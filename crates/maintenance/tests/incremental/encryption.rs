@@ -14,8 +14,8 @@ use bonsaidb_store::DiskFolder;
 use bonsaidb_testkit::files::files_with;
 
 use super::contents::{contents, everything};
-use super::office::{Office, configuration, note};
-use super::places::path_of;
+use super::fixtures::{Office, configuration, note};
+use super::locations::path_of;
 use crate::backups::Memory;
 
 #[test]
@@ -132,7 +132,7 @@ fn a_key_that_cannot_be_read_hides_what_it_is_for_alone() {
     assert_eq!(everything(&restored), everything(&storage));
 }
 
-/// What was plain does not stay in use, also of a database that cannot be copied any more.
+/// Unencrypted objects are not reused, even for a database that has become unreadable.
 #[test]
 fn a_lost_database_of_a_plain_backup_is_encrypted_in_the_next_one() {
     let folder = tempfile::tempdir().unwrap();

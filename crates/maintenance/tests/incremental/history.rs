@@ -13,7 +13,7 @@ use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::seeds::fault_points;
 
 use super::contents::contents;
-use super::office::{Note, Office, Tag, configuration, note};
+use super::fixtures::{Note, Office, Tag, configuration, note};
 
 /// Changes something in a transaction of its own.
 fn change_once(db: &Database, random: &mut Random) {
@@ -52,7 +52,7 @@ fn change_once(db: &Database, random: &mut Random) {
                 .unwrap(),
         ),
     }
-    // Keys are written after the answer.
+    // Key-value changes are committed after they are acknowledged.
     while db.last_transaction_id().unwrap() == before {
         std::thread::yield_now();
     }

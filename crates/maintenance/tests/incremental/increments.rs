@@ -1,4 +1,4 @@
-//! A backup stores what has changed since the last one of its series: no more, and no less.
+//! The size of increments: a backup stores exactly the changes since the last one.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::disk::copy_folder;
 
 use super::contents::everything;
-use super::office::{Note, Office, note, open, push_long};
+use super::fixtures::{Note, Office, note, open, push_long};
 use crate::backups::Memory;
 
 /// Returns how many bytes are stored while `act` does something.
@@ -94,7 +94,7 @@ fn an_older_copy_does_not_continue_the_repository() {
     assert_eq!(everything(&restored), expected);
 }
 
-/// Other series pushed out what this one knows its last backup by, and it copied everything.
+/// Regression: other repositories evicted this one's mark, which forced a full copy.
 #[test]
 fn other_repository_do_not_make_one_begin_anew() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! A backup that fails or crashes halfway harms no other, and the next one is whole.
+//! Interrupted backups: earlier ones are unharmed, and the next one is complete.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -16,7 +16,7 @@ use bonsaidb_testkit::disk::copy_folder;
 use bonsaidb_testkit::seeds::effort;
 
 use super::contents::everything;
-use super::office::{Office, configuration, note, open, push_long};
+use super::fixtures::{Office, configuration, note, open, push_long};
 use crate::backups::Memory;
 
 #[test]

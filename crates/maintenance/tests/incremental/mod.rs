@@ -1,14 +1,14 @@
-//! Series of backups: each one brings back the moment that it was made at, and adds what has changed alone.
+//! Tests of incremental backups.
 
 mod contents;
 mod damage;
 #[cfg(feature = "encryption")]
 mod encryption;
+mod fixtures;
 mod history;
 mod increments;
 mod interruptions;
-mod office;
-mod places;
+mod locations;
 mod random_changes;
 mod restoring;
 mod warnings;

@@ -1,4 +1,4 @@
-//! Between random changes, each backup brings back the moment that it was made at.
+//! A randomized test: each backup restores the state at its creation.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::seeds::with_seeds;
 
 use super::contents::{NAMESPACES, everything};
-use super::office::{Note, Office, Tag, configuration, note, open};
+use super::fixtures::{Note, Office, Tag, configuration, note, open};
 
 /// Writes, deletes, and leaves alone.
 fn change(storage: &Storage, random: &mut Random) {

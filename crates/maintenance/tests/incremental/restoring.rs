@@ -1,4 +1,4 @@
-//! What restoring brings back, and what it refuses.
+//! Restores from incremental backups, and the cases that are refused.
 
 use bonsaidb_core::admin::{PermissionGroup, User};
 use bonsaidb_core::connection::StorageConnection;
@@ -8,7 +8,7 @@ use bonsaidb_local::{Error, RestoreOptions, Storage};
 use bonsaidb_maintenance::IncrementalBackups;
 use serde::{Deserialize, Serialize};
 
-use super::office::{Note, Office, Tag, open};
+use super::fixtures::{Note, Office, Tag, open};
 
 #[test]
 fn a_backup_that_is_not_there_is_an_error() {

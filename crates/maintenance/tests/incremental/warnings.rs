@@ -8,7 +8,7 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{RestoreOptions, Storage};
 use bonsaidb_maintenance::IncrementalBackups;
 
-use super::office::{Note, Office, Tag, note, open};
+use super::fixtures::{Note, Office, Tag, note, open};
 
 /// Collects the fields of warnings.
 #[derive(Clone, Default)]
@@ -42,7 +42,7 @@ impl tracing::Subscriber for Warnings {
     fn exit(&self, _: &tracing::Id) {}
 }
 
-/// How many warnings of this thread have all these words while it does something.
+/// Counts this thread's warnings that contain all these words.
 fn count_warnings(words: &[&str], work: impl FnOnce()) -> usize {
     // With one subscriber alone, a thread without any can turn a warning off for all.
     let _second = tracing::Dispatch::new(Warnings::default());
@@ -53,7 +53,7 @@ fn count_warnings(words: &[&str], work: impl FnOnce()) -> usize {
     warnings.iter().filter(has_words).count()
 }
 
-/// Its documents were left out of backups, and of what was restored, without a word.
+/// Regression: backups and restores skipped its documents silently.
 #[test]
 fn a_collection_that_the_schema_lacks_is_warned_of_once() {
     #[derive(Debug, Schema)]
@@ -87,7 +87,7 @@ fn a_collection_that_the_schema_lacks_is_warned_of_once() {
     assert_eq!(count_warnings(&["backup lacks", "work", "tags"], add), 1);
 }
 
-/// The other shards were left empty without a word.
+/// Regression: the other shards stayed empty without a warning.
 #[test]
 fn restoring_one_shard_is_warned_of() {
     let folder = tempfile::tempdir().unwrap();
@@ -105,7 +105,7 @@ fn restoring_one_shard_is_warned_of() {
     assert_eq!(count_warnings(&["other shards", "tags"], restore), 1);
 }
 
-/// The newest backup was taken without a word, also of a node that was behind.
+/// Regression: the newest backup was chosen silently, even from a lagging node.
 #[test]
 fn a_later_transaction_in_an_older_backup_is_warned_of() {
     let folder = tempfile::tempdir().unwrap();

@@ -9,9 +9,9 @@ use crate::{Backend, BackendError, CustomServer, Error};
 /// Commands for the certificate of a server.
 #[derive(Subcommand, Debug)]
 pub enum Command {
-    /// Make a certificate that clients have to know
+    /// Create a self-signed certificate, which clients must pin
     InstallSelfSigned {
-        /// Replace the one that is there
+        /// Replace the existing certificate
         #[arg(short, long)]
         overwrite: bool,
     },
@@ -19,7 +19,7 @@ pub enum Command {
     Install {
         /// The private key, in PEM or DER
         private_key: PathBuf,
-        /// The certificate, and those of the authorities behind it, in PEM
+        /// The certificate chain in PEM, starting with the server's
         certificate_chain: PathBuf,
     },
     /// Remove the certificate, so that the next `serve` orders or makes one

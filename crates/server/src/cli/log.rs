@@ -1,4 +1,4 @@
-//! Where a server writes what happens: to the standard error output, as text or as JSON.
+//! The logger of `serve`: text or JSON on standard error.
 
 use std::io::{self, IsTerminal};
 
@@ -9,22 +9,22 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, fmt};
 
-/// What the log is written as.
+/// The log format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Log {
-    /// For people.
+    /// Human-readable text.
     Text,
     /// A line of JSON for each event.
     Json,
 }
 
 impl Log {
-    /// Begins the log, unless the program has one of its own. The environment variable `RUST_LOG` sets the levels.
+    /// Installs the logger, unless the program has one. `RUST_LOG` sets the levels.
     pub fn install(self) {
         let wanted = wanted_levels();
         let targets = Targets::new()
             .with_default(wanted.default_level().unwrap_or(LevelFilter::INFO))
-            // What nodes of a cluster find out about each other is said by this crate.
+            // `bonsaidb-cluster` logs the relevant Raft events itself.
             .with_target("openraft", LevelFilter::OFF)
             .with_targets(wanted);
         let log = fmt::layer().with_writer(io::stderr);

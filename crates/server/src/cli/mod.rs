@@ -1,5 +1,7 @@
-//! Commands for a program's own command line, as subcommands of [`clap`]: serving, certificates, and those for a
-//! [storage](bonsaidb_local::cli).
+//! Server subcommands for [`clap`]: serving, certificates, and those of the [storage](bonsaidb_local::cli).
+//!
+//! `bonsaidb::cli` includes them. It adds commands for data and clusters, and gives `serve` the JSON API, the console
+//! and scheduled backups.
 
 pub mod certificate;
 mod log;
@@ -19,7 +21,7 @@ pub enum Command<B: Backend = NoBackend> {
     /// Manage the server's certificate
     #[command(subcommand)]
     Certificate(certificate::Command),
-    /// Serve clients until the process is told to end
+    /// Serve clients until the process is stopped
     Serve(serve::Serve<B>),
     /// Commands for the storage
     #[command(flatten)]

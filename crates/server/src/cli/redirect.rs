@@ -1,4 +1,4 @@
-//! What a server of a domain answers by HTTP: that it is to be asked by HTTPS.
+//! The HTTP-to-HTTPS redirect of a server with a domain.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,11 +9,11 @@ use tokio::time::timeout;
 
 use crate::{HttpService, Peer};
 
-/// How long the head of a request may be, and how long it may take to come.
+/// The size limit of a request head.
 const HEAD_MAX: usize = 8 << 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Sends clients to the same path by HTTPS.
+/// Redirects to the same path over HTTPS.
 #[derive(Clone, Debug)]
 pub(super) struct Redirect {
     /// The host, with its port if it is not 443.
@@ -38,7 +38,7 @@ impl Redirect {
     }
 }
 
-/// The path that a request is for.
+/// Returns the path of a request.
 fn path(head: &[u8]) -> Option<&str> {
     let line = head.split(|byte| *byte == b'\r').next()?;
     let path = str::from_utf8(line).ok()?.split(' ').nth(1)?;
@@ -69,7 +69,7 @@ impl HttpService for Redirect {
             connection.write_all(response.as_bytes()).await?;
             connection.shutdown().await
         });
-        let _ = result.await; // Who does not listen misses it.
+        let _ = result.await; // A slow or closed client needs no handling.
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! The command that serves clients.
+//! The `serve` command: certificate setup, the QUIC, HTTP and HTTPS listeners, and the control socket.
 
 use std::io;
 use std::marker::PhantomData;
@@ -24,26 +24,27 @@ use crate::{
     Backend, BackendError, BonsaiListenConfig, CustomServer, Error, NoBackend, Server, TcpService,
 };
 
-/// Where to listen to clients unless told.
+/// The default client port.
 const PORT: u16 = 5645;
 
-/// Serves clients until the process is told to end.
+/// Serves clients until the process is stopped.
 #[derive(Args, Debug)]
 pub struct Serve<B: Backend = NoBackend> {
-    /// The domain of this machine, such as db.example.com. Then there is HTTPS on port 443, with a certificate by ACME, and port 80 redirects to it
+    /// The domain of this machine, such as db.example.com. Enables HTTPS on port 443 with an ACME certificate, and a
+    /// redirect on port 80
     #[cfg(feature = "acme")]
     #[arg(value_parser = parse_domain)]
     pub domain: Option<String>,
-    /// Where to listen by QUIC; port 5645 of every address unless set
+    /// The QUIC address; defaults to port 5645 on all interfaces
     #[arg(short, long, env = "BONSAIDB_LISTEN_ON", value_name = "HOST:PORT", value_parser = parse_address)]
     pub listen_on: Option<SocketAddr>,
-    /// Whether other processes may listen there as well [default: false]
+    /// Let other processes bind the same address [default: false]
     #[arg(long, value_name = "BOOL")]
     pub reuse_address: Option<bool>,
-    /// Where to listen by HTTP, for the JSON API, the console and WebSockets; port 5645 of this machine alone unless set. With a domain, port 80, which redirects to HTTPS
+    /// The HTTP and WebSocket address; defaults to localhost:5645. With a domain, port 80, which redirects to HTTPS
     #[arg(long = "http", env = "BONSAIDB_HTTP", value_name = "HOST:PORT", value_parser = parse_address)]
     pub http_port: Option<SocketAddr>,
-    /// Where to listen by HTTPS, for the JSON API, the console and WebSockets; with a domain, port 443 unless set
+    /// The HTTPS and secure WebSocket address; with a domain, defaults to port 443
     #[arg(long = "https", env = "BONSAIDB_HTTPS", value_name = "HOST:PORT", value_parser = parse_address)]
     pub https_port: Option<SocketAddr>,
     /// Log format
@@ -111,7 +112,7 @@ fn parse_domain(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// Reads an address whose host may have a name.
+/// Parses `HOST:PORT`, and resolves the host.
 #[doc(hidden)]
 pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
     let has_port = text
@@ -121,7 +122,7 @@ pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
         return Err("write a host and its port, as in localhost:5645".to_owned());
     }
     let found = text.to_socket_addrs().map_err(|error| error.to_string())?;
-    // A name may have several. Clients try both kinds, and older ones this one alone.
+    // Prefer IPv4: older clients try nothing else.
     let found = found.collect::<Vec<_>>();
     let address = found.iter().find(|address| address.is_ipv4());
     let address = address.or(found.first()).copied();
@@ -129,16 +130,17 @@ pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
 }
 
 impl<B: Backend> Serve<B> {
-    /// Serves clients until the process is told to end.
+    /// Serves clients until a signal or a shutdown.
     ///
     /// # Errors
     ///
-    /// Those of the listeners: a port that is taken ends all. So does the removal of this server from its cluster.
+    /// Fails if any listener does, or if this node is removed from its cluster.
     pub async fn execute(&self, server: &CustomServer<B>) -> Result<(), BackendError<B::Error>> {
         self.execute_with(server, ()).await
     }
 
-    /// The same, with a service of the program's own that takes connections by HTTP first, or by HTTPS if there is a domain.
+    /// Like [`execute`](Self::execute), but `service` gets each HTTP and HTTPS connection first. With a domain, HTTP
+    /// only redirects.
     ///
     /// # Errors
     ///
@@ -186,7 +188,7 @@ impl Serve {
         #[cfg(unix)]
         open_control_socket(server);
         if self.domain().is_none() {
-            // Before anything is said of this address, which may be that of another server.
+            // Check the port before announcing it, since another server may have it.
             let address = self.http_address(server);
             let bound = TcpListener::bind(&*address).await;
             bound.map_err(|error| with_address(error.into(), &address))?;
@@ -219,7 +221,7 @@ impl Serve {
         Ok(serving.await.map(drop)?)
     }
 
-    /// Chooses the certificate, and makes one if there is none and none is ordered.
+    /// Selects the certificate. Creates a self-signed one if there is none and ACME is not used.
     async fn prepare_certificate(&self, server: &Server) -> Result<(), Error> {
         let certificates = &server.state().certificates;
         if let Some(domain) = self.domain() {
@@ -249,21 +251,21 @@ impl Serve {
         None
     }
 
-    /// Where to listen by HTTP without a domain.
+    /// Returns the HTTP address of a server without a domain.
     fn http_address(&self, server: &Server) -> String {
         let usual = || format!("localhost:{}", default_port(server));
         self.http_port
             .map_or_else(usual, |address| address.to_string())
     }
 
-    /// Where to listen by HTTPS, if at all.
+    /// Returns the HTTPS address, if there is one.
     #[doc(hidden)]
     pub fn https(&self) -> Option<SocketAddr> {
         let of_domain = || self.domain().map(|_| (Ipv6Addr::UNSPECIFIED, 443).into());
         self.https_port.or_else(of_domain)
     }
 
-    /// Whether listening by HTTPS has an authority make the certificate: for a domain that was named, or a name that others can look up.
+    /// Whether the HTTPS listener orders an ACME certificate: for an explicit domain, or a server name with a dot.
     fn orders_certificate(&self, server: &Server) -> bool {
         let is_known = self.domain().is_some() || server.primary_domain().contains('.');
         cfg!(feature = "acme") && self.https().is_some() && is_known
@@ -319,7 +321,7 @@ impl Serve {
     }
 }
 
-/// Where to listen to clients unless told. Nodes on one machine have a port each.
+/// Returns the default client port, which differs between nodes on one machine.
 #[cfg_attr(not(all(feature = "cluster", unix)), allow(unused_variables))]
 #[doc(hidden)]
 pub fn default_port(server: &Server) -> u16 {
@@ -330,7 +332,7 @@ pub fn default_port(server: &Server) -> u16 {
     PORT
 }
 
-/// Raises the number of files that the process may have open, as far as the system lets it: each connection takes one.
+/// Raises the open-file limit to its maximum, since each connection takes a descriptor.
 fn raise_open_file_limit() {
     #[cfg(target_os = "linux")]
     {
@@ -386,7 +388,7 @@ fn open_control_socket(server: &Server) {
     );
 }
 
-/// Says of a port that cannot be had which one it is.
+/// Adds the address to a bind error.
 #[doc(hidden)]
 pub fn with_address(error: Error, address: &str) -> Error {
     match error {

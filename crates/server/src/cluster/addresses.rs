@@ -1,11 +1,11 @@
-//! The addresses of a node that was given none.
+//! Default addresses and ports of cluster nodes.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::ops::Range;
 
 use crate::cluster::NodeError;
 
-/// Where nodes listen to each other: at the first of these that is free.
+/// The peer ports. A node takes the first free one.
 const PORTS: Range<u16> = 5646..5656;
 
 fn port(address: &str) -> Option<u16> {
@@ -21,7 +21,7 @@ pub fn is_own(address: &str) -> bool {
     UdpSocket::bind(format!("{}:0", host(address))).is_ok()
 }
 
-/// The address of this machine as another one sees it.
+/// Returns the local address of the route to `towards`.
 pub fn own_host(towards: &str) -> String {
     let from = |any: IpAddr| {
         let socket = UdpSocket::bind((any, 0))?;
@@ -35,7 +35,7 @@ pub fn own_host(towards: &str) -> String {
     }
 }
 
-/// The address itself if it has a port, and otherwise the host with each port that is free.
+/// Returns the address if it has a port, and otherwise the host with each free peer port.
 pub fn candidates(address: &str) -> Vec<String> {
     if port(address).is_some() {
         return vec![address.to_owned()];
@@ -51,7 +51,7 @@ pub fn none_free() -> NodeError {
     ))
 }
 
-/// Where the node at an address listens to clients: the first one of a machine at 5645, the next ones at 5745, 5845 and so on.
+/// Returns a node's default client port: 5645 for the first node of a machine, then 5745, 5845 and so on.
 pub fn client_port(address: &str) -> u16 {
     let place = port(address).filter(|port| PORTS.contains(port));
     PORTS.start - 1 + 100 * place.map_or(0, |port| port - PORTS.start)

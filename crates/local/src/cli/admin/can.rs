@@ -1,4 +1,4 @@
-//! The command that says who may do what, and why.
+//! The `admin can` command: checks a user's permission, and lists the statements that grant it.
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::User;
@@ -11,7 +11,7 @@ use clap::Args;
 
 use crate::Error;
 
-/// Says whether a user may do something, and what allows it.
+/// Checks a user's permission.
 #[derive(Args, Debug)]
 pub struct Can {
     /// The name of the user
@@ -19,7 +19,7 @@ pub struct Can {
     /// The action, such as Database.Document.Get
     #[arg(value_parser = parse_action_name)]
     action: ActionName,
-    /// What it is done to, such as bonsaidb.shop.orders.document.42
+    /// The resource, such as bonsaidb.shop.orders.document.42
     #[arg(value_parser = parse_resource_name)]
     resource: ResourceName<'static>,
 }
@@ -42,7 +42,7 @@ impl Can {
         let admin = storage.admin().await;
         let user = User::load_async(&self.username, &admin).await?;
         let user = user.ok_or(core::Error::UserNotFound)?.contents;
-        // First what counts, then why.
+        // A real session decides. The statements only explain.
         let session = User::assume_identity_async(&self.username, storage).await?;
         session.check_permission(resource, action)?;
         println!("yes");

@@ -1,4 +1,4 @@
-//! Commands for groups.
+//! The `admin group` commands, for permission groups.
 
 use bonsaidb_core::admin::PermissionGroup;
 use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};
@@ -14,7 +14,7 @@ use crate::Error;
 /// Commands for groups.
 #[derive(Subcommand, Debug)]
 pub enum GroupCommand {
-    /// List groups, with what they allow
+    /// List groups and their permissions
     List,
     /// Create a group, with the permissions of its members
     #[command(group(ArgGroup::new("allowed").required(true).args(["actions", "allow_all"])))]
@@ -24,25 +24,25 @@ pub enum GroupCommand {
         /// An action, such as Database.Document.Get, or Database.Document for all on documents
         #[arg(long = "allow", value_name = "ACTION", value_parser = parse_action_name)]
         actions: Vec<ActionName>,
-        /// What the actions are allowed on, such as bonsaidb.shop.orders; everything without
+        /// A resource, such as bonsaidb.shop.orders; defaults to all
         #[arg(long = "on", value_name = "RESOURCE", value_parser = parse_resource_name)]
         resources: Vec<ResourceName<'static>>,
         /// Allow every action
         #[arg(long, conflicts_with = "actions")]
         allow_all: bool,
     },
-    /// Allow the members of a group something more
+    /// Add a permission to a group
     Allow {
         /// The name of the group
         name: String,
         /// The action, such as Database.Document.Get, or Database.Document for all on documents
         #[arg(value_parser = parse_action_name)]
         action: ActionName,
-        /// What it is allowed on, such as bonsaidb.shop.orders, or * for everything
+        /// The resource, such as bonsaidb.shop.orders, or * for all
         #[arg(value_parser = parse_resource_name)]
         resource: ResourceName<'static>,
     },
-    /// Delete a group. Its members may not do any more what it allows
+    /// Delete a group. Its members lose its permissions
     Delete {
         /// The name of the group
         name: String,

@@ -1,4 +1,4 @@
-//! Commands for those who may use a storage, here or on a server.
+//! The `admin` commands: users, groups, roles and tokens, over any storage connection.
 
 mod can;
 mod group;
@@ -20,23 +20,23 @@ pub use self::token::TokenCommand;
 pub use self::user::UserCommand;
 use crate::Error;
 
-/// Commands for those who may use a storage.
+/// Commands for accounts and permissions.
 #[derive(Subcommand, Debug)]
 pub enum Command {
     /// Manage users
     #[command(subcommand)]
     User(UserCommand),
-    /// Manage groups, which say what their members may do
+    /// Manage permission groups
     #[command(subcommand)]
     Group(GroupCommand),
-    /// Manage roles, each of which is a member of groups, for the users that have it
+    /// Manage roles, which give their users the permissions of groups
     #[command(subcommand)]
     Role(RoleCommand),
-    /// Manage tokens, by which programs log in
+    /// Manage authentication tokens
     #[cfg(feature = "token-authentication")]
     #[command(subcommand)]
     Token(TokenCommand),
-    /// Say whether a user may do something, and what allows it
+    /// Check a user's permission, and show the statements that grant it
     Can(Can),
 }
 
@@ -60,7 +60,7 @@ impl Command {
     ///
     /// # Errors
     ///
-    /// Those of the method of the connection that does it, and [`core::Error::Password`] if none was given.
+    /// Those of the connection, and of reading a password.
     pub async fn execute_async<SC: AsyncStorageConnection>(
         self,
         storage: &SC,
@@ -76,7 +76,7 @@ impl Command {
     }
 }
 
-/// Says of a name that is taken which one it is.
+/// Turns a unique-key violation into [`Error::NameTaken`].
 fn taken(error: core::Error, kind: &'static str, name: &str) -> Error {
     match error {
         core::Error::UniqueKeyViolation { .. } => Error::NameTaken {
@@ -87,7 +87,6 @@ fn taken(error: core::Error, kind: &'static str, name: &str) -> Error {
     }
 }
 
-/// There is nothing of this name.
 fn missing(kind: &'static str, name: &str) -> Error {
     Error::NameNotFound {
         kind,

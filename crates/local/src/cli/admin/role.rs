@@ -1,4 +1,4 @@
-//! Commands for roles.
+//! The `admin role` commands.
 
 use bonsaidb_core::admin::{PermissionGroup, Role};
 use bonsaidb_core::connection::{
@@ -28,14 +28,14 @@ pub enum RoleCommand {
         /// The name of the group
         group: String,
     },
-    /// End a role's membership of a group
+    /// Remove a role from a group
     RemoveGroup {
         /// The name of the role
         role: String,
         /// The name of the group
         group: String,
     },
-    /// Delete a role. Users do not have it any more
+    /// Delete a role, and remove it from its users
     Delete {
         /// The name of the role
         name: String,

@@ -1,4 +1,4 @@
-//! Commands for tokens.
+//! The `admin token` commands, for authentication tokens.
 
 use std::time::SystemTime;
 
@@ -24,21 +24,21 @@ fn parse_id(text: &str) -> Result<u64, String> {
 /// Commands for tokens.
 #[derive(Subcommand, Debug)]
 pub enum TokenCommand {
-    /// List tokens: their ids, for whom they are, and how old they are
+    /// List tokens with their id, owner and age
     List,
     /// Create a token, and print it. It is not shown again
     Create {
-        /// The user that programs with the token act for
+        /// The user that the token authenticates
         #[arg(required_unless_present = "role")]
         username: Option<String>,
-        /// A role that they act for instead
+        /// Authenticate a role instead
         #[arg(long, conflicts_with = "username")]
         role: Option<String>,
-        /// How long the token is valid, such as 90d or 12h; until it is deleted without
+        /// The lifetime, such as 90d or 12h; unlimited by default
         #[arg(long, value_name = "TIME", value_parser = crate::cli::parse_time)]
         expires_in: Option<std::time::Duration>,
     },
-    /// Delete a token, which nothing can log in with any more
+    /// Revoke a token
     Delete {
         /// The id of the token, or the whole token
         #[arg(value_parser = parse_id)]
@@ -105,7 +105,7 @@ impl TokenCommand {
                         IdentityReference::user(username.as_deref().unwrap_or_default())?
                     }
                 };
-                // Its error would be one of a login.
+                // Creating the token would report this as a failed login.
                 if identity.resolve_async(&admin).await?.is_none() {
                     let (kind, name) = match (&username, &role) {
                         (_, Some(role)) => ("role", role.as_str()),

@@ -1,4 +1,4 @@
-//! Commands for users.
+//! The `admin user` commands.
 
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};
@@ -20,12 +20,12 @@ pub enum UserCommand {
     Create {
         /// The name of the new user
         username: String,
-        /// Ask for a password
+        /// Prompt for a password
         #[cfg(feature = "password-hashing")]
         #[arg(long)]
         password: bool,
     },
-    /// Give a user another password, which is asked for
+    /// Prompt for a user's new password
     #[cfg(feature = "password-hashing")]
     SetPassword {
         /// The name of the user
@@ -38,7 +38,7 @@ pub enum UserCommand {
         /// The name of the role
         role: String,
     },
-    /// Take a role from a user
+    /// Remove a role from a user
     RemoveRole {
         /// The name of the user
         username: String,
@@ -52,7 +52,7 @@ pub enum UserCommand {
         /// The name of the group
         group: String,
     },
-    /// End a user's membership of a group
+    /// Remove a user from a group
     RemoveGroup {
         /// The name of the user
         username: String,
@@ -72,7 +72,7 @@ impl UserCommand {
     ///
     /// # Errors
     ///
-    /// Those of the method of the connection that does it, and [`bonsaidb_core::Error::Password`] if none was given.
+    /// Those of the connection, and of reading a password.
     pub async fn execute_async<SC: AsyncStorageConnection>(
         self,
         storage: &SC,
@@ -101,7 +101,7 @@ impl UserCommand {
                 username,
                 password: true,
             } => {
-                // Without one nothing is done.
+                // Prompt first, so that cancelling creates no user.
                 let password = new_password()?;
                 let id = storage.create_user(&username).await;
                 let id = id.map_err(|error| taken(error, "user", &username))?;

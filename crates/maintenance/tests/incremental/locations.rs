@@ -1,20 +1,20 @@
-//! The places that backups are stored in: one does not wait for another, and a folder is private.
+//! Backup locations: independent locks, and private file modes.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use bonsaidb_maintenance::IncrementalBackups;
 
-use super::office::open;
+use super::fixtures::open;
 use crate::backups::Memory;
 
-/// The path of an object of a series in a folder.
+/// Returns the path of a repository object in a folder.
 pub fn path_of(backups: &Path, container: &str, name: &str) -> PathBuf {
     let repository = backups.join("bonsaidb.backups/series");
     repository.join(container).join(name)
 }
 
-/// A slow place, such as one far away, had the others wait.
+/// Regression: a slow location blocked backups to the others.
 #[test]
 fn a_backup_to_another_place_does_not_wait() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! The schema that the tests of series share, and storages that have it.
+//! The schema and storage fixtures of the incremental backup tests.
 
 use std::path::Path;
 
