@@ -234,7 +234,7 @@ fn a_report_without_id_is_refused() {
 }
 
 #[test]
-fn what_is_no_feed_is_refused() {
+fn an_invalid_feed_is_refused() {
     let folder = Folder::new();
     let file = folder.0.path().join("other.json");
     folder.refuses(&file, &["other.json", "cannot read"]);

@@ -551,7 +551,7 @@ fn users_may_do_what_their_groups_allow() {
 }
 
 #[test]
-fn an_incremental_backup_brings_back_what_was_deleted() {
+fn an_incremental_backup_restores_deleted_documents() {
     let folder = Folder::new();
     folder.text(&["add", "notes", WATER]);
     assert_eq!(

@@ -57,7 +57,7 @@ async fn round(scheme: &'static str, delay: u64) {
 
 /// It is a race, hence the rounds.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_client_is_told() {
+async fn a_request_after_shutdown_fails_at_once() {
     let rounds = [("bonsaidb", 0), ("bonsaidb", 50), ("ws", 0), ("ws", 50)].repeat(3);
     let rounds = rounds
         .into_iter()

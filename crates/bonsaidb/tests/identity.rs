@@ -114,7 +114,7 @@ fn only_a_descendant_continues_or_prunes_a_repository() {
 }
 
 #[test]
-fn a_plain_backup_does_not_replace_that_of_another_storage() {
+fn a_full_backup_does_not_replace_that_of_another_storage() {
     let folder = tempdir().unwrap();
     let (original, place) = (used(&folder), folder.path().join("plain"));
     original.backup(&place).unwrap();
@@ -128,7 +128,7 @@ fn a_plain_backup_does_not_replace_that_of_another_storage() {
 }
 
 #[test]
-fn a_plain_backup_does_not_replace_a_later_one_or_one_of_the_published_version() {
+fn a_full_backup_does_not_replace_a_later_one_or_one_of_v05() {
     let folder = tempdir().unwrap();
     let (original, place) = (used(&folder), folder.path().join("plain"));
     original.backup(&place).unwrap();

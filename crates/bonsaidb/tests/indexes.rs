@@ -144,7 +144,7 @@ mod changed {
 }
 
 #[test]
-fn an_index_over_another_field_is_built_anew() -> Result<(), Error> {
+fn an_index_over_another_field_is_rebuilt() -> Result<(), Error> {
     let folder = tempfile::tempdir().unwrap();
     let configuration = || StorageConfiguration::new(folder.path());
     let db = Database::open::<changed::Before>(configuration())?;

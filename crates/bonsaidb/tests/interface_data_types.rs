@@ -62,7 +62,7 @@ fn debugs_alike<T: Serialize + DeserializeOwned + Debug>(value: &T) {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
 #[collection(name = "data")]
-struct Data {
+struct Memo {
     text: String,
 }
 
@@ -91,12 +91,12 @@ fn data_survives_serialization() {
             .contents[..],
         [0, 1, 255]
     );
-    let stored = CollectionDocument::<Data> {
+    let stored = CollectionDocument::<Memo> {
         header: CollectionHeader {
             id: 1,
             revision: Revision::new(b""),
         },
-        contents: Data { text: "t".into() },
+        contents: Memo { text: "t".into() },
     };
     assert_eq!(pot(&stored), stored);
     debugs_alike(&Sort::Descending);
@@ -107,17 +107,17 @@ fn data_survives_serialization() {
         name: "d".into(),
         schema: SchemaName::private("s"),
     });
-    debugs_alike(&SchemaSummary::from(&Data::schematic().unwrap()));
+    debugs_alike(&SchemaSummary::from(&Memo::schematic().unwrap()));
     debugs_alike(&ViewUpdatePolicy::Unique);
-    debugs_alike(&Transaction::insert(Data::collection_name(), None, vec![1]));
+    debugs_alike(&Transaction::insert(Memo::collection_name(), None, vec![1]));
     debugs_alike(&OperationResult::DocumentDeleted {
-        collection: Data::collection_name(),
+        collection: Memo::collection_name(),
         id: DocumentId::default(),
     });
     debugs_alike(&Executed {
         id: 1,
         changes: Changes::Documents(DocumentChanges {
-            collections: vec![Data::collection_name()],
+            collections: vec![Memo::collection_name()],
             documents: vec![ChangedDocument {
                 collection: 0,
                 id: DocumentId::from_u64(1),
@@ -126,7 +126,7 @@ fn data_survives_serialization() {
         }),
     });
     debugs_alike(&Error::DocumentConflict(
-        Data::collection_name(),
+        Memo::collection_name(),
         Box::new(header()),
     ));
     debugs_alike(&Error::other("a", "b"));
@@ -244,7 +244,7 @@ fn texts_name_what_they_are() {
 
 #[test]
 fn every_error_says_what_it_is_about() {
-    let collection = Data::collection_name();
+    let collection = Memo::collection_name();
     let view = ViewName {
         collection: collection.clone(),
         name: Name::new("by-text"),
@@ -351,11 +351,11 @@ fn ids_and_headers_convert() {
     assert_eq!(set.len(), 1);
 
     let mut document =
-        BorrowedDocument::with_contents::<Data, _>(&3, &Data { text: "a".into() }).unwrap();
-    assert_eq!(Document::<Data>::contents(&document).unwrap().text, "a");
-    Document::<Data>::set_contents(&mut document, Data { text: "b".into() }).unwrap();
-    Document::<Data>::set_collection_header(&mut document, typed).unwrap();
-    let typed_document = CollectionDocument::<Data>::try_from(&document).unwrap();
+        BorrowedDocument::with_contents::<Memo, _>(&3, &Memo { text: "a".into() }).unwrap();
+    assert_eq!(Document::<Memo>::contents(&document).unwrap().text, "a");
+    Document::<Memo>::set_contents(&mut document, Memo { text: "b".into() }).unwrap();
+    Document::<Memo>::set_collection_header(&mut document, typed).unwrap();
+    let typed_document = CollectionDocument::<Memo>::try_from(&document).unwrap();
     assert_eq!(
         (
             typed_document.header.id,
@@ -367,7 +367,7 @@ fn ids_and_headers_convert() {
     assert_eq!(back.header, document.header);
     let owned = [back.into_owned()];
     assert_eq!(
-        owned.collection_documents::<Data>().unwrap(),
+        owned.collection_documents::<Memo>().unwrap(),
         [typed_document]
     );
     let _: &Header = owned[0].as_ref();
@@ -393,12 +393,12 @@ fn everything_that_names_a_document_is_nameable() {
     assert_eq!(name::<u64>(id.clone()), NamedReference::Id(id.clone()));
     let document = BorrowedDocument::new(id.clone(), CowBytes::from(&b""[..]));
     assert_eq!(name::<u64>(&document), NamedReference::Id(id.clone()));
-    let typed = CollectionDocument::<Data> {
+    let typed = CollectionDocument::<Memo> {
         header: CollectionHeader {
             id: 7,
             revision: Revision::new(b""),
         },
-        contents: Data { text },
+        contents: Memo { text },
     };
     assert_eq!(name(&typed), NamedReference::Id(id));
     let from: NamedReference<'_, u64> = "n".into();
@@ -453,7 +453,7 @@ fn permissions_speak_of_names() {
     assert_eq!(get.name().to_string(), "Database.Document.Get");
     let authenticate = ServerAction::Authenticate(AuthenticationMethod::Token);
     assert_eq!(authenticate.name().to_string(), "Authenticate.Token");
-    let collection = Data::collection_name();
+    let collection = Memo::collection_name();
     let id = DocumentId::from_u64(1);
     let document = document_resource_name("db", &collection, &id);
     assert_eq!(
@@ -600,20 +600,20 @@ const fn deletion(collection: CollectionName, header: Header) -> Operation {
 
 #[test]
 fn operations_are_plain_data() {
-    let collection = Data::collection_name();
-    let operation = Operation::push_serialized::<Data>(&Data { text: "a".into() }).unwrap();
+    let collection = Memo::collection_name();
+    let operation = Operation::push_serialized::<Memo>(&Memo { text: "a".into() }).unwrap();
     assert!(matches!(
         &operation.command,
         Command::Insert { id: None, .. }
     ));
     let operation =
-        Operation::overwrite_serialized::<Data, u64>(&1, &Data { text: "a".into() }).unwrap();
+        Operation::overwrite_serialized::<Memo, u64>(&1, &Memo { text: "a".into() }).unwrap();
     let Command::Overwrite { id, contents } = operation.command else {
         panic!("{operation:?}");
     };
     assert_eq!(id, DocumentId::from_u64(1));
     assert_eq!(
-        <Data as SerializedCollection>::deserialize(&contents)
+        <Memo as SerializedCollection>::deserialize(&contents)
             .unwrap()
             .text,
         "a"
@@ -623,9 +623,9 @@ fn operations_are_plain_data() {
         revision: Revision::new(b""),
     };
     let operation =
-        Operation::update_serialized::<Data>(typed, &Data { text: "b".into() }).unwrap();
+        Operation::update_serialized::<Memo>(typed, &Memo { text: "b".into() }).unwrap();
     assert!(matches!(operation.command, Command::Update { .. }));
-    let operation = Operation::check_document_is_current::<Data, _>(&typed).unwrap();
+    let operation = Operation::check_document_is_current::<Memo, _>(&typed).unwrap();
     assert!(matches!(
         operation.command,
         Command::Check {
@@ -642,7 +642,7 @@ fn operations_are_plain_data() {
         .with(Operation::insert(collection.clone(), None, &b"bytes"[..]))
         .with(Operation::update(collection.clone(), header(), [1, 2]));
     assert_eq!(transaction.operations.len(), 4);
-    let schematic: Schematic = Data::schematic().unwrap();
+    let schematic: Schematic = Memo::schematic().unwrap();
     assert_eq!(
         schematic.next_id_for_collection(&collection, None).unwrap(),
         DocumentId::from_u64(1)

@@ -93,7 +93,7 @@ fn report(error: &dyn StdError) -> Vec<String> {
 }
 
 #[test]
-fn no_message_is_told_twice() {
+fn error_chains_repeat_no_message() {
     let denied = PermissionDenied {
         resource: ResourceName::named("r"),
         action: ActionName::default(),

@@ -29,12 +29,12 @@ use serde::{Deserialize, Serialize};
 
 /// A key of two parts that sorts by the second one first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct Site {
     row: u16,
     seat: u16,
 }
 
-impl KeyEncoding for Place {
+impl KeyEncoding for Site {
     type Error = IncorrectByteLength;
 
     const LENGTH: Option<usize> = Some(4);
@@ -43,7 +43,7 @@ impl KeyEncoding for Place {
     where
         Visitor: KeyVisitor,
     {
-        visitor.visit_composite(CompositeKind::Struct(Cow::Borrowed("Place")), 2);
+        visitor.visit_composite(CompositeKind::Struct(Cow::Borrowed("Site")), 2);
         visitor.visit_composite_attribute("rows", 7_u64);
         visitor.visit_type(KeyKind::U16);
         visitor.visit_type(KeyKind::U16);
@@ -56,7 +56,7 @@ impl KeyEncoding for Place {
     }
 }
 
-impl<'k> Key<'k> for Place {
+impl<'k> Key<'k> for Site {
     const CAN_OWN_BYTES: bool = false;
 
     fn from_ord_bytes<'e>(bytes: ByteSource<'k, 'e>) -> Result<Self, Self::Error> {
@@ -188,7 +188,7 @@ impl OwnedDeserializer<Vec<String>> for Lines {
 struct Songs;
 
 impl Collection for Songs {
-    type PrimaryKey = Place;
+    type PrimaryKey = Site;
 
     fn collection_name() -> CollectionName {
         CollectionName::new("hand", "songs")
@@ -210,9 +210,9 @@ impl SerializedCollection for Songs {
     type Contents = Vec<String>;
     type Format = Lines;
 
-    fn natural_id(contents: &Self::Contents) -> Option<Place> {
+    fn natural_id(contents: &Self::Contents) -> Option<Site> {
         let row = contents.first()?.strip_prefix("row ")?.parse().ok()?;
-        Some(Place { row, seat: 0 })
+        Some(Site { row, seat: 0 })
     }
 
     fn format() -> Self::Format {
@@ -438,9 +438,9 @@ fn contents_of_another_type_go_through_their_own_format() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(&folder);
     let pushed = Songs::push(song(&["row 9", "b"]), &db).unwrap();
-    assert_eq!(pushed.header.id, Place { row: 9, seat: 0 });
+    assert_eq!(pushed.header.id, Site { row: 9, seat: 0 });
     let next = Songs::push(song(&["first"]), &db).unwrap();
-    assert_eq!(next.header.id, Place { row: 9, seat: 1 });
+    assert_eq!(next.header.id, Site { row: 9, seat: 1 });
     let stored = db
         .collection::<Songs>()
         .get(&next.header.id)

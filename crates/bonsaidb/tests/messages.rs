@@ -154,7 +154,7 @@ impl Page {
     }
 
     /// Notes an error that `result` should have.
-    fn told<T>(&mut self, what: &str, result: Result<T, impl Into<Error>>) {
+    fn record<T>(&mut self, what: &str, result: Result<T, impl Into<Error>>) {
         let error = result.err().unwrap_or_else(|| panic!("no error: {what}"));
         self.say(what, &error.into());
     }
@@ -208,39 +208,39 @@ fn documents(page: &mut Page, path: &Path) {
     let mut same = rose.clone();
     rose.contents.height = 2;
     rose.update(&db).unwrap();
-    page.told(
+    page.record(
         "A document is updated that another writer has changed since it was read.",
         same.update(&db),
     );
-    page.told(
+    page.record(
         "A new document gets an id that is taken.",
         plant("lily").insert_into(&1, &db),
     );
     let gone = plant("moss").push_into(&db).unwrap();
     gone.delete(&db).unwrap();
-    page.told("A document is deleted that is gone.", gone.delete(&db));
-    page.told(
+    page.record("A document is deleted that is gone.", gone.delete(&db));
+    page.record(
         "Two documents have the same key in a unique index.",
         plant("rose").push_into(&db),
     );
     let tool = Tool { price: 3 };
-    page.told(
+    page.record(
         "A new document of a collection with text as ids is given none.",
         tool.clone().push_into(&db),
     );
-    page.told(
+    page.record(
         "An id is too long.",
         tool.insert_into(&"x".repeat(70_000), &db),
     );
-    page.told(
+    page.record(
         "A collection is asked for that the schema does not have.",
         Animal::get(&1, &db),
     );
-    page.told(
+    page.record(
         "A view is asked for that its collection does not list.",
         db.view::<Forgotten>().query(),
     );
-    page.told(
+    page.record(
         "A view without a `reduce` function is reduced.",
         db.view::<ByHeight>().reduce(),
     );
@@ -248,32 +248,32 @@ fn documents(page: &mut Page, path: &Path) {
         .collection::<Tool>()
         .insert_bytes("saw", b"no tool".to_vec())
         .unwrap();
-    page.told(
+    page.record(
         "A document holds something else than the program expects.",
         Tool::get(&broken.id, &db),
     );
-    page.told("A document was written by a later program.", {
+    page.record("A document was written by a later program.", {
         ToolV2 { cents: 300 }.insert_into("rake", &db).unwrap();
         Tool::get("rake", &db)
     });
-    page.told(
+    page.record(
         "A list is to go on where another one has ended, by a token that is none.",
         Plant::all(&db).after("page 2").query(),
     );
-    page.told(
+    page.record(
         "A name is not written as names are.",
         "a.b_".parse::<SchemaName>(),
     );
-    page.told(
+    page.record(
         "A key is to hold a number that is none.",
         db.set_numeric_key("rain", f64::NAN).execute(),
     );
     db.set_key("rain", &"none").execute().unwrap();
-    page.told(
+    page.record(
         "A key is to be counted up, and holds something else.",
         db.increment_key_by("rain", 1_u64).execute(),
     );
-    page.told(
+    page.record(
         "A key is too long.",
         db.set_key("x".repeat(600_000), &1).execute(),
     );
@@ -282,13 +282,13 @@ fn documents(page: &mut Page, path: &Path) {
 fn functions(page: &mut Page, path: &Path) {
     let db = Database::open::<Harvest>(StorageConfiguration::new(path)).unwrap();
     Harvest(-1.0).push_into(&db).unwrap();
-    page.told(
+    page.record(
         "The `map` function of a view fails.",
         db.view::<Mean>().query(),
     );
     Harvest::get(&1, &db).unwrap().unwrap().delete(&db).unwrap();
     Harvest::push_all([1.0, 2.0, 6.0].map(Harvest), &db).unwrap();
-    page.told(
+    page.record(
         "The result of a `reduce` function depends on how mappings are grouped.",
         db.view::<Mean>().reduce(),
     );
@@ -301,27 +301,27 @@ fn storages(page: &mut Page, folder: &Path) {
     storage
         .create_database::<Garden>("back-yard", false)
         .unwrap();
-    page.told(
+    page.record(
         "A database is opened that is not there.",
         storage.database::<Garden>("front-yard"),
     );
-    page.told(
+    page.record(
         "A database is created twice.",
         storage.create_database::<Garden>("Back-Yard", false),
     );
-    page.told(
+    page.record(
         "A database is given a name that no folder can have.",
         storage.create_database::<Garden>("a/b", false),
     );
-    page.told(
+    page.record(
         "A database is created for a schema that was not registered.",
         storage.create_database::<Animal>("zoo", false),
     );
-    page.told("A database is opened as another schema.", {
+    page.record("A database is opened as another schema.", {
         storage.register_schema::<Animal>().unwrap();
         storage.database::<Animal>("back-yard")
     });
-    page.told(
+    page.record(
         "A schema is registered twice.",
         storage.register_schema::<Animal>(),
     );
@@ -329,25 +329,25 @@ fn storages(page: &mut Page, folder: &Path) {
     storage
         .set_user_password("ana", "a long secret".into())
         .unwrap();
-    page.told(
+    page.record(
         "A wrong password is given.",
         storage.authenticate_with_password("ana", "a guess".into()),
     );
-    page.told(
+    page.record(
         "A user is deleted who is not there.",
         storage.delete_user("ben"),
     );
     let ana = storage
         .authenticate_with_password("ana", "a long secret".into())
         .unwrap();
-    page.told("A user does what she may not.", ana.create_user("ben"));
+    page.record("A user does what she may not.", ana.create_user("ben"));
     let impatient = configuration().lock_wait(Duration::ZERO);
-    page.told(
+    page.record(
         "A folder is opened that is in use.",
         Storage::open(impatient),
     );
     storage.clone().close().unwrap();
-    page.told(
+    page.record(
         "A storage is used that was closed.",
         storage.list_databases(),
     );
@@ -355,7 +355,7 @@ fn storages(page: &mut Page, folder: &Path) {
     let storage = Storage::open(configuration().with_schema::<Garden>().unwrap().read_only());
     let storage = storage.unwrap();
     let db = storage.database::<Garden>("back-yard").unwrap();
-    page.told(
+    page.record(
         "Something is written to a storage that is open read-only.",
         plant("rose").push_into(&db),
     );
@@ -373,27 +373,27 @@ fn encryption(page: &mut Page, folder: &Path) {
     let storage = open("keys").unwrap();
     let id = storage.unique_id();
     storage.close().unwrap();
-    page.told(
+    page.record(
         "The vault key is not where it is looked for.",
         open("other"),
     );
     let elsewhere = StorageConfiguration::new(folder.join("elsewhere")).unique_id(id.as_u64());
     drop(Storage::open(elsewhere.vault_key_storage(keys("wrong"))).unwrap());
-    page.told("The vault key is that of another storage.", open("wrong"));
+    page.record("The vault key is that of another storage.", open("wrong"));
     fs::write(folder.join("wrong").join(id.to_string()), "").unwrap();
-    page.told("The file of the vault key is damaged.", open("wrong"));
+    page.record("The file of the vault key is damaged.", open("wrong"));
     let master_keys = path.join("master-keys");
     let content = fs::read(&master_keys).unwrap();
     fs::write(&master_keys, &content[1..]).unwrap();
-    page.told("The file of the master keys is damaged.", open("keys"));
+    page.record("The file of the master keys is damaged.", open("keys"));
     fs::remove_file(&master_keys).unwrap();
-    page.told("The file of the master keys is lost.", open("keys"));
+    page.record("The file of the master keys is lost.", open("keys"));
     let other = folder.join("elsewhere").join("master-keys");
     fs::copy(other, &master_keys).unwrap();
-    page.told("It comes from another storage.", open("keys"));
+    page.record("It comes from another storage.", open("keys"));
     let own = KeyId::Id("own".into());
     let configuration = StorageConfiguration::new(folder.join("own"));
-    page.told(
+    page.record(
         "Another key is asked for than the master key.",
         Storage::open(configuration.default_encryption_key(own)),
     );
@@ -425,7 +425,7 @@ fn files(page: &mut Page, folder: &Path) {
         fs::create_dir_all(copy.parent().unwrap()).unwrap();
         fs::copy(storage.join(file), copy).unwrap();
     }
-    page.told(
+    page.record(
         "The log of a storage that was not closed was removed.",
         open(&crashed),
     );
@@ -436,14 +436,14 @@ fn files(page: &mut Page, folder: &Path) {
         bytes[..16].fill(b'?');
         fs::write(crashed.join("_log").join(file.file_name()), bytes).unwrap();
     }
-    page.told("It was damaged.", open(&crashed));
+    page.record("It was damaged.", open(&crashed));
     in_use.close().unwrap();
     let garden = storage.join("garden");
     let away = folder.join("away");
     fs::rename(&garden, &away).unwrap();
-    page.told("The folder of a database was removed.", open(&storage));
+    page.record("The folder of a database was removed.", open(&storage));
     fs::rename(&away, storage.join("orchard")).unwrap();
-    page.told("It was given another name.", {
+    page.record("It was given another name.", {
         let orchard = open_orchard(&storage);
         fs::rename(storage.join("orchard"), &garden).unwrap();
         orchard
@@ -451,21 +451,21 @@ fn files(page: &mut Page, folder: &Path) {
     let mut bytes = fs::read(garden.join("data.redb")).unwrap();
     bytes[..200].fill(b'?');
     fs::write(garden.join("data.redb"), &bytes).unwrap();
-    page.told("The file of a database was overwritten.", open(&storage));
+    page.record("The file of a database was overwritten.", open(&storage));
     bytes.fill(b'?');
     fs::write(garden.join("data.redb"), bytes).unwrap();
-    page.told(
+    page.record(
         "It was to be recovered, and nothing was left of it.",
         bonsaidb::maintenance::recover_database(StorageConfiguration::new(&storage), "garden"),
     );
     fs::rename(storage.join("_admin"), &away).unwrap();
-    page.told("The list of databases was removed.", open(&storage));
+    page.record("The list of databases was removed.", open(&storage));
 
     let zoo = || StorageConfiguration::new(folder.join("zoo"));
     let animals = Database::open::<Animal>(zoo()).unwrap();
     Animal.push_into(&animals).unwrap();
     drop(animals);
-    page.told(
+    page.record(
         "The type of the ids of a collection was changed.",
         Database::open::<NamedAnimal>(zoo()),
     );
@@ -477,15 +477,15 @@ fn stored_files(page: &mut Page, path: &Path) {
     page.section("Files in a database");
     let photo = BonsaiFiles::build("/photos/sea.jpg").contents(b"..");
     let mut file = photo.clone().create(&db).unwrap();
-    page.told(
+    page.record(
         "A file is created, or moved, where there is one.",
         photo.create(&db),
     );
-    page.told(
+    page.record(
         "A file gets a name that is none.",
         file.rename("old/sea.jpg".to_owned()),
     );
-    page.told(
+    page.record(
         "A file is moved to a path that is none.",
         file.move_to("old/sea.jpg"),
     );
@@ -507,37 +507,37 @@ fn backups(page: &mut Page, folder: &Path) {
     let backup = folder.join("copy");
     storage.backup(&backup).unwrap();
     let told = |result: Result<(), bonsaidb::local::Error>| result.map_err(Error::from);
-    page.told(
+    page.record(
         "A backup is made where it cannot be.",
-        told(storage.backup(&folder.join("storage/storage-id"))),
+        record(storage.backup(&folder.join("storage/storage-id"))),
     );
-    page.told(
+    page.record(
         "A backup is restored that is not there.",
-        told(storage.restore(&folder.join("copies"))),
+        record(storage.restore(&folder.join("copies"))),
     );
-    page.told(
+    page.record(
         "One is restored twice, or over documents with the same ids.",
-        told(storage.restore(&backup)),
+        record(storage.restore(&backup)),
     );
     let options = RestoreOptions::default().only("gardn");
-    page.told(
+    page.record(
         "The name of a database is misspelled.",
-        told(storage.restore_with(&backup, &options)),
+        record(storage.restore_with(&backup, &options)),
     );
     let list = backup.join("khonsulabs.bonsaidb-admin/_admin/_backup/databases");
     let whole = fs::read(&list).unwrap();
     fs::write(&list, "").unwrap();
-    page.told(
+    page.record(
         "The program was stopped while it made one.",
-        told(storage.restore(&backup)),
+        record(storage.restore(&backup)),
     );
     fs::write(&list, whole).unwrap();
     let file = backup.join("private.garden/garden/_kv/._key._rain");
     fs::create_dir_all(file.parent().unwrap()).unwrap();
     fs::write(&file, "none").unwrap();
-    page.told(
+    page.record(
         "A file of a backup was overwritten.",
-        told(open("other").restore(&backup)),
+        record(open("other").restore(&backup)),
     );
 }
 
@@ -548,7 +548,7 @@ fn open_orchard(folder: &Path) -> Result<Database, Error> {
 
 fn networks(page: &mut Page) {
     page.section("Clients");
-    page.told("The address is not one of a server.", {
+    page.record("The address is not one of a server.", {
         BlockingClient::new(Url::parse("https://example.com").unwrap())
     });
     for (what, error) in [

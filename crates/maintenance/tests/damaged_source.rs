@@ -191,7 +191,7 @@ fn history_goes_on_behind_a_transaction_of_which_nothing_is_known() {
 
 /// The state before showed what it was overwritten by.
 #[test]
-fn a_document_that_was_damaged_when_it_was_overwritten_is_told_to_be_missing() {
+fn a_damaged_before_image_is_reported_as_missing() {
     let fixture = Fixture::new(true);
     let storage = fixture.open();
     write(&storage, "a", "to be damaged");

@@ -36,7 +36,7 @@ mod program {
     use super::*;
 
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Key, Serialize, Deserialize)]
-    pub struct Place {
+    pub struct Site {
         pub country: String,
         pub number: u16,
     }
@@ -48,7 +48,7 @@ mod program {
     }
 
     #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
-    #[collection(name = "places", primary_key = Place, views = [ByKind, ByDay])]
+    #[collection(name = "places", primary_key = Site, views = [ByKind, ByDay])]
     pub struct Settlement {
         pub kind: Kind,
         pub founded: i64,
@@ -100,7 +100,7 @@ mod program {
         ] {
             let country = "Iceland".to_owned();
             let founded = i64::from(number);
-            let place = Place { country, number };
+            let place = Site { country, number };
             let settlement = Settlement { kind, founded };
             settlement.insert_into(&place, &db).unwrap();
         }
@@ -202,7 +202,7 @@ fn the_database_for_administration_is_read_as_well() {
 }
 
 #[test]
-fn what_is_not_there_is_not_made() {
+fn inspection_creates_no_database() {
     let folder = tempfile::tempdir().unwrap();
     program::write(folder.path());
     let storage = Storage::open(configuration(folder.path())).unwrap();
@@ -225,7 +225,7 @@ fn what_is_not_there_is_not_made() {
 }
 
 #[test]
-fn a_handle_reads_what_it_may() {
+fn inspection_checks_permissions() {
     let folder = tempfile::tempdir().unwrap();
     program::write(folder.path());
     let storage = Storage::open(configuration(folder.path())).unwrap();
@@ -282,7 +282,7 @@ notes!(other_views, u64, String, |number: u8| number.to_string());
 notes!(other_ids, String, u32, u32::from);
 
 #[test]
-fn a_view_with_other_keys_is_built_anew() {
+fn a_view_with_another_key_type_is_rebuilt() {
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<first::Note>(configuration(folder.path())).unwrap();
     first::Note(10).push_into(&db).unwrap();

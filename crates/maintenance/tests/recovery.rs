@@ -353,7 +353,7 @@ fn a_database_whose_recovery_was_interrupted_is_refused_until_it_is_recovered() 
 
 /// Also those who have seen the last transaction.
 #[test]
-fn those_who_follow_the_transactions_are_told_that_documents_are_lost() {
+fn change_feeds_see_a_gap_if_documents_are_lost() {
     let (folder, expected) = filled();
     let storage = Storage::open(configuration(folder.path())).unwrap();
     let db = storage.database::<Note>("diary").unwrap();
@@ -370,7 +370,7 @@ fn those_who_follow_the_transactions_are_told_that_documents_are_lost() {
 
 /// The last writes are in the WAL, and not in the damaged file.
 #[test]
-fn after_a_crash_the_log_goes_on_top_of_what_was_saved() {
+fn the_wal_is_replayed_after_a_recovery() {
     let (folder, mut expected) = filled();
     let storage = Storage::open(configuration(folder.path())).unwrap();
     let db = storage.database::<Note>("diary").unwrap();

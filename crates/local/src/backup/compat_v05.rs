@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn every_id_comes_back_from_its_name() {
+    fn document_names_round_trip() {
         let text = String::layout();
         let names = [
             "", "a", "a b", "$1", "$100", "a$5", "0$1", "Ünï", "\u{7f}", "\0", "\0\u{1}", "\u{1}",
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_come_back_from_their_names() {
+    fn key_names_round_trip() {
         for (namespace, key, name) in [
             ("", "key", "._key._key"),
             ("a.b", "._key._", "a.b._key._._key._"),

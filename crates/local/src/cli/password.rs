@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn it_can_be_given_up() {
+    fn the_prompt_can_be_cancelled() {
         for key in [Key::Escape, Key::CtrlC] {
             let (password, _) = typed(&[Key::Char('a'), key]);
             assert!(matches!(password, Err(ReadPasswordError::Cancelled)));

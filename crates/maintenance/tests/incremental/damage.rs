@@ -106,7 +106,7 @@ fn a_backup_that_is_damaged_is_named_and_the_others_go_on() {
 
 /// Their objects were to be removed.
 #[test]
-fn backups_are_not_damaged_because_their_place_fails_for_a_moment() {
+fn a_transient_location_failure_is_not_damage() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     storage.create_database::<Office>("work", false).unwrap();

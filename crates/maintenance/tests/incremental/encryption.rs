@@ -98,7 +98,7 @@ fn backups_of_encrypted_storages_are_encrypted_unless_they_are_to_be_plain() {
 /// No backup could be read while one key could not.
 #[cfg(unix)]
 #[test]
-fn a_key_that_cannot_be_read_hides_what_it_is_for_alone() {
+fn an_unreadable_key_affects_only_its_backups() {
     let folder = tempfile::tempdir().unwrap();
     let open = |name: &str| {
         let keys = LocalVaultKeyStorage::new(folder.path().join("keys")).unwrap();

@@ -96,7 +96,7 @@ fn an_older_copy_does_not_continue_the_repository() {
 
 /// Regression: other repositories evicted this one's mark, which forced a full copy.
 #[test]
-fn other_repository_do_not_make_one_begin_anew() {
+fn other_repositories_force_no_full_copy() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();

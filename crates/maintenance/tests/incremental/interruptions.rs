@@ -208,7 +208,7 @@ impl BackupLocation for Failing {
 }
 
 #[test]
-fn whatever_call_fails_all_backups_that_are_listed_are_whole() {
+fn listed_backups_are_complete_after_any_failure() {
     let folder = tempfile::tempdir().unwrap();
     let storage = Storage::open(configuration(&folder.path().join("one")).keep_history(true));
     let storage = storage.unwrap();

@@ -16,7 +16,7 @@ pub fn path_of(backups: &Path, container: &str, name: &str) -> PathBuf {
 
 /// Regression: a slow location blocked backups to the others.
 #[test]
-fn a_backup_to_another_place_does_not_wait() {
+fn a_backup_to_another_location_does_not_wait() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let slow = Memory::default();

@@ -150,6 +150,6 @@ fn check_random_changes(seed: u64) {
 }
 
 #[test]
-fn every_backup_brings_back_its_moment() {
+fn every_backup_restores_its_snapshot() {
     with_seeds(1, check_random_changes);
 }
