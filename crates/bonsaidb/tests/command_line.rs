@@ -468,3 +468,25 @@ fn deleting_a_missing_database_does_not_advise_to_create_it() {
     let error = error(folder.path(), &["delete-database", "ntoes"], "");
     assert_eq!(error, "error: there is no database `ntoes`");
 }
+
+/// Programs for 0.5 match this variant to call `execute_with`. It must carry the options that `bonsaidb-cli` adds.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_serve_command_of_the_server_crate_obeys_all_options() {
+    use bonsaidb::{cli, server};
+    use clap::Parser;
+
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let taken = taken.local_addr().unwrap().to_string();
+    let line = format!("program serve -l 127.0.0.1:0 --http 127.0.0.1:0 --metrics {taken}");
+    let command = cli::Args::<NoBackend>::parse_from(line.split(' ')).command;
+    let cli::Command::Server(server::cli::Command::Serve(serve)) = command else {
+        panic!("{command:?}")
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::open(ServerConfiguration::new(folder.path()))
+        .await
+        .unwrap();
+    let error = serve.execute_with(&server, ()).await.unwrap_err();
+    assert!(error.to_string().contains(&taken), "{error}");
+    server.close().await.unwrap();
+}

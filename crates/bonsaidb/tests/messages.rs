@@ -506,30 +506,30 @@ fn backups(page: &mut Page, folder: &Path) {
     plant("rose").push_into(&garden).unwrap();
     let backup = folder.join("copy");
     storage.backup(&backup).unwrap();
-    let told = |result: Result<(), bonsaidb::local::Error>| result.map_err(Error::from);
+    let convert = |result: Result<(), bonsaidb::local::Error>| result.map_err(Error::from);
     page.record(
         "A backup is made where it cannot be.",
-        record(storage.backup(&folder.join("storage/storage-id"))),
+        convert(storage.backup(&folder.join("storage/storage-id"))),
     );
     page.record(
         "A backup is restored that is not there.",
-        record(storage.restore(&folder.join("copies"))),
+        convert(storage.restore(&folder.join("copies"))),
     );
     page.record(
         "One is restored twice, or over documents with the same ids.",
-        record(storage.restore(&backup)),
+        convert(storage.restore(&backup)),
     );
     let options = RestoreOptions::default().only("gardn");
     page.record(
         "The name of a database is misspelled.",
-        record(storage.restore_with(&backup, &options)),
+        convert(storage.restore_with(&backup, &options)),
     );
     let list = backup.join("khonsulabs.bonsaidb-admin/_admin/_backup/databases");
     let whole = fs::read(&list).unwrap();
     fs::write(&list, "").unwrap();
     page.record(
         "The program was stopped while it made one.",
-        record(storage.restore(&backup)),
+        convert(storage.restore(&backup)),
     );
     fs::write(&list, whole).unwrap();
     let file = backup.join("private.garden/garden/_kv/._key._rain");
@@ -537,7 +537,7 @@ fn backups(page: &mut Page, folder: &Path) {
     fs::write(&file, "none").unwrap();
     page.record(
         "A file of a backup was overwritten.",
-        record(open("other").restore(&backup)),
+        convert(open("other").restore(&backup)),
     );
 }
 

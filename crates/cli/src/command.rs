@@ -1,5 +1,6 @@
 //! The built-in commands, and their execution on an open target.
 
+use anyhow::Result;
 use bonsaidb_http::gateway::{Method, Request};
 use bonsaidb_local::cli::{Location, StorageCommand};
 use bonsaidb_local::{DynLocation, run_blocking};
@@ -8,7 +9,7 @@ use clap::Subcommand;
 
 use crate::backups::{BackupsCommand, warn_of_skipped};
 use crate::data::DataCommand;
-use crate::failure::{Failure, UNREACHABLE};
+use crate::failure::{UNREACHABLE, failure};
 use crate::serve::ServeCommand;
 use crate::target::Target;
 
@@ -47,7 +48,7 @@ impl Command {
         }
     }
 
-    pub(crate) async fn execute(self, target: &Target) -> anyhow::Result<()> {
+    pub(crate) async fn execute(self, target: &Target) -> Result<()> {
         let refusal = match (self, target) {
             (Self::Documents(command), _) => return command.execute(target).await,
             (Self::Storage(command), _) => return execute_storage_command(command, target).await,
@@ -67,11 +68,11 @@ impl Command {
                 "the server is running: stop it, then run `certificate` on its folder"
             }
         };
-        Err(Failure::new(UNREACHABLE, refusal).into())
+        Err(failure(UNREACHABLE, refusal))
     }
 }
 
-async fn execute_storage_command(command: StorageCommand, target: &Target) -> anyhow::Result<()> {
+async fn execute_storage_command(command: StorageCommand, target: &Target) -> Result<()> {
     let request = |name, Location::Path { mut path }| {
         if !DynLocation::is_url(&path) {
             path = std::path::absolute(path)?;

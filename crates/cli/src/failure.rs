@@ -1,6 +1,5 @@
 //! Failures of commands: an error line and an exit status.
 
-use std::fmt::{self, Display};
 use std::process::ExitCode;
 
 use bonsaidb_core as core;
@@ -9,10 +8,11 @@ use bonsaidb_local as local;
 use bonsaidb_server::BackendError;
 
 /// An error message with its exit status.
-#[derive(Debug)]
-pub(crate) struct Failure {
-    pub status: u8,
-    pub text: String,
+#[derive(Debug, thiserror::Error)]
+#[error("{text}")]
+struct Failure {
+    status: u8,
+    text: String,
 }
 
 pub(crate) const USAGE: u8 = 2;
@@ -23,23 +23,14 @@ pub(crate) const FORBIDDEN: u8 = 5;
 pub(crate) const UNREACHABLE: u8 = 6;
 pub(crate) const DAMAGED: u8 = 7;
 
-impl Failure {
-    pub fn new(status: u8, text: impl Into<String>) -> Self {
-        let text = text.into();
-        Self { status, text }
-    }
+pub(crate) fn failure(status: u8, text: impl Into<String>) -> anyhow::Error {
+    let text = text.into();
+    Failure { status, text }.into()
 }
-
-impl Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
-    }
-}
-
-impl std::error::Error for Failure {}
 
 /// An error response of the JSON API.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.detail)]
 pub(crate) struct Refused(pub Problem);
 
 impl Refused {
@@ -47,14 +38,6 @@ impl Refused {
         self.0.status == 403
     }
 }
-
-impl Display for Refused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.detail)
-    }
-}
-
-impl std::error::Error for Refused {}
 
 /// Maps an HTTP status to an exit status.
 const fn of_status(status: u16) -> u8 {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, Result};
 use bonsaidb_client::AsyncClient;
 use bonsaidb_client::fabruic::Certificate;
 use bonsaidb_client::url::Url;
@@ -13,7 +13,7 @@ use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_server::Server;
 
 use crate::command::Command;
-use crate::failure::{Failure, USAGE, unwrap_backend};
+use crate::failure::{USAGE, failure, unwrap_backend};
 use crate::output::Output;
 use crate::serve::ServeCommand;
 use crate::shell;
@@ -23,11 +23,11 @@ use crate::target::{Address, Login, Target};
 #[async_trait]
 pub trait Application: Send {
     /// Opens the server.
-    async fn open_server(&mut self) -> anyhow::Result<Server>;
+    async fn open_server(&mut self) -> Result<Server>;
     /// Opens the storage, which may be read-only for a command that `only_reads`.
-    async fn open_storage(&mut self, only_reads: bool) -> anyhow::Result<AsyncStorage>;
+    async fn open_storage(&mut self, only_reads: bool) -> Result<AsyncStorage>;
     /// Returns the configuration without opening anything.
-    async fn storage_configuration(&mut self) -> anyhow::Result<StorageConfiguration>;
+    async fn storage_configuration(&mut self) -> Result<StorageConfiguration>;
     /// Returns all arguments and commands, for shell completions.
     fn parser(&self) -> clap::Command;
 }
@@ -50,7 +50,7 @@ impl Invocation {
         certificate: Option<Certificate>,
         username: Option<String>,
         token_id: Option<u64>,
-    ) -> anyhow::Result<Self> {
+    ) -> Result<Self> {
         #[cfg(feature = "keystorage-s3")]
         bonsaidb_local::DynLocation::support_s3(|bucket, prefix| {
             bonsaidb_local::DynLocation::new(
@@ -65,7 +65,7 @@ impl Invocation {
         if url.is_some() {
             login = login.or_from_environment()?;
         } else if certificate.is_some() {
-            return Err(no_certificate_needed().into());
+            return Err(no_certificate_needed());
         }
         let address = url.map(|url| Address { url, certificate });
         Ok(Self { address, login })
@@ -77,7 +77,7 @@ impl Invocation {
     ///
     /// Fails if the server is unreachable or refuses the login.
     #[boxed]
-    pub async fn connect(&self) -> anyhow::Result<Option<AsyncClient>> {
+    pub async fn connect(&self) -> Result<Option<AsyncClient>> {
         let Some(address) = &self.address else {
             return Ok(None);
         };
@@ -90,11 +90,7 @@ impl Invocation {
     ///
     /// Those of opening, connecting, logging in and the command.
     #[boxed]
-    pub async fn run(
-        self,
-        command: Command,
-        application: &mut dyn Application,
-    ) -> anyhow::Result<()> {
+    pub async fn run(self, command: Command, application: &mut dyn Application) -> Result<()> {
         if let Command::Documents(command) = &command
             && let Some(shell) = command.completions()
         {
@@ -115,7 +111,7 @@ impl Invocation {
             }
             _ if self.login.is_given() => {
                 let text = "this command runs as the owner of the folder, and takes no `--username` or `--token`";
-                return Err(Failure::new(USAGE, text).into());
+                return Err(failure(USAGE, text));
             }
             #[cfg(all(feature = "cluster", unix))]
             Command::Cluster(command) => {
@@ -143,7 +139,7 @@ impl Invocation {
     }
 }
 
-async fn run_on(target: Target, command: Command) -> anyhow::Result<()> {
+async fn run_on(target: Target, command: Command) -> Result<()> {
     let result = match command {
         Command::Documents(command) if command.is_shell() => {
             shell::run(&target, command.settings).await
@@ -154,7 +150,7 @@ async fn run_on(target: Target, command: Command) -> anyhow::Result<()> {
     result
 }
 
-async fn run_on_server(server: Server, command: Command) -> anyhow::Result<()> {
+async fn run_on_server(server: Server, command: Command) -> Result<()> {
     // The application may go on using its server after another command.
     let must_close = matches!(command, Command::Serve(_)) || server.state().node_id().is_some();
     let result = match command {
@@ -169,7 +165,7 @@ async fn run_on_server(server: Server, command: Command) -> anyhow::Result<()> {
     result.and(server.close().await.map_err(Into::into))
 }
 
-fn print_completions(shell: clap_complete::Shell, mut parser: clap::Command) -> anyhow::Result<()> {
+fn print_completions(shell: clap_complete::Shell, mut parser: clap::Command) -> Result<()> {
     let program = PathBuf::from(std::env::args_os().next().unwrap_or_default());
     let name = program.file_stem().unwrap_or_default().to_string_lossy();
     let mut text = Vec::new();
@@ -184,15 +180,15 @@ fn print_completions(shell: clap_complete::Shell, mut parser: clap::Command) -> 
 /// # Errors
 ///
 /// Fails if the file is unreadable or is not a certificate.
-pub fn read_certificate(path: Option<&Path>) -> anyhow::Result<Option<Certificate>> {
+pub fn read_certificate(path: Option<&Path>) -> Result<Option<Certificate>> {
     let Some(path) = path else { return Ok(None) };
     let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
     let certificate = Certificate::from_der(bytes).map(Some);
     certificate.with_context(|| format!("{} is no certificate", path.display()))
 }
 
-pub(crate) fn no_certificate_needed() -> Failure {
-    Failure::new(
+pub(crate) fn no_certificate_needed() -> anyhow::Error {
+    failure(
         USAGE,
         "`--pinned-certificate` is for a server that is named by its address",
     )

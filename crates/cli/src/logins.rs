@@ -5,7 +5,7 @@ use std::fs;
 use std::io::Write;
 use std::path::PathBuf;
 
-use anyhow::Context;
+use anyhow::{Context, Result};
 use bonsaidb_client::AsyncClient;
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::AuthenticationToken;
@@ -13,7 +13,7 @@ use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, Identity, Id
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
-use crate::failure::{FORBIDDEN, Failure, NOT_FOUND, USAGE};
+use crate::failure::{FORBIDDEN, NOT_FOUND, USAGE, failure};
 use crate::target::{TOKEN, Target, Token};
 
 /// Saves the login of `--url` and `--username`.
@@ -35,7 +35,7 @@ pub(crate) struct SavedLogin {
 }
 
 /// The file, which only its owner may read.
-fn path() -> anyhow::Result<PathBuf> {
+fn path() -> Result<PathBuf> {
     let home = || Some(PathBuf::from(std::env::var_os("HOME")?).join(".config"));
     let configuration = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from);
     let configuration = configuration.or_else(home);
@@ -44,7 +44,7 @@ fn path() -> anyhow::Result<PathBuf> {
     Ok(folder.join("bonsaidb").join("logins.json"))
 }
 
-fn read() -> anyhow::Result<BTreeMap<String, SavedLogin>> {
+fn read() -> Result<BTreeMap<String, SavedLogin>> {
     let path = path()?;
     match fs::read(&path) {
         Ok(logins) => {
@@ -57,12 +57,12 @@ fn read() -> anyhow::Result<BTreeMap<String, SavedLogin>> {
 }
 
 /// Returns the login of this name, if there is one.
-pub(crate) fn find(name: &str) -> anyhow::Result<Option<SavedLogin>> {
+pub(crate) fn find(name: &str) -> Result<Option<SavedLogin>> {
     Ok(read()?.remove(name))
 }
 
 impl LoginCommand {
-    pub async fn execute(self, target: &Target) -> anyhow::Result<()> {
+    pub async fn execute(self, target: &Target) -> Result<()> {
         let Target::Remote {
             client,
             address,
@@ -70,7 +70,7 @@ impl LoginCommand {
         } = target
         else {
             let text = "a login is for a server elsewhere: say which one by `--url`, and who by `--username`";
-            return Err(Failure::new(USAGE, text).into());
+            return Err(failure(USAGE, text));
         };
         let token = match token {
             Some(token) => token.clone(),
@@ -94,12 +94,12 @@ impl LoginCommand {
 }
 
 /// Creates a token for the user of a connection.
-async fn create_token(client: &AsyncClient) -> anyhow::Result<Token> {
+async fn create_token(client: &AsyncClient) -> Result<Token> {
     let identity = client
         .session()
         .and_then(|session| session.identity().cloned());
     let Some(identity) = identity else {
-        return Err(Failure::new(USAGE, "say who logs in by `--username`").into());
+        return Err(failure(USAGE, "say who logs in by `--username`"));
     };
     let (reference, create) = match &identity {
         Identity::User { id, username } => (IdentityReference::user(*id)?, username.clone()),
@@ -116,13 +116,13 @@ async fn create_token(client: &AsyncClient) -> anyhow::Result<Token> {
                 "a login is kept as a token, which this user may not create: ask an administrator for one, made by \
                  `admin token create {create}`, and run this again with it in {TOKEN} and without `--username`"
             );
-            Err(Failure::new(FORBIDDEN, text).into())
+            Err(failure(FORBIDDEN, text))
         }
         Err(error) => Err(error.into()),
     }
 }
 
-fn write(logins: &BTreeMap<String, SavedLogin>) -> anyhow::Result<()> {
+fn write(logins: &BTreeMap<String, SavedLogin>) -> Result<()> {
     let path = path()?;
     let folder = path.parent().unwrap_or(&path);
     fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
@@ -132,10 +132,10 @@ fn write(logins: &BTreeMap<String, SavedLogin>) -> anyhow::Result<()> {
 }
 
 /// The login that a name stands for, or an error.
-pub(crate) fn expect(name: &str) -> anyhow::Result<SavedLogin> {
+pub(crate) fn expect(name: &str) -> Result<SavedLogin> {
     let found = find(name)?;
     found.ok_or_else(|| {
         let text = format!("`{name}` is no folder, no address and no login that `login` has kept. For a new storage, create its folder first");
-        Failure::new(NOT_FOUND, text).into()
+        failure(NOT_FOUND, text)
     })
 }

@@ -3,6 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 
+use anyhow::Result;
 use serde_json::Value;
 
 /// Prints JSON: indented on a terminal, and otherwise one value per line.
@@ -30,7 +31,7 @@ impl Output {
     }
 
     /// Returns the first write error, except for a broken pipe.
-    pub fn finish(self) -> anyhow::Result<()> {
+    pub fn finish(self) -> Result<()> {
         match self.failure.into_inner() {
             Some(error) if error.kind() != io::ErrorKind::BrokenPipe => {
                 Err(anyhow::Error::from(error).context("the output cannot be written"))

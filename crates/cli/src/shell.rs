@@ -2,6 +2,7 @@
 
 use std::io::IsTerminal;
 
+use anyhow::Result;
 use clap::{FromArgMatches, Subcommand};
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
@@ -13,7 +14,7 @@ use rustyline::{Context, Editor, Helper};
 
 use crate::command::Command;
 use crate::data::{Settings, database};
-use crate::failure::{Failure, USAGE, format_error};
+use crate::failure::{USAGE, failure, format_error};
 use crate::target::{Target, get};
 
 /// The candidates for tab completion.
@@ -66,7 +67,7 @@ fn commands() -> clap::Command {
 }
 
 /// Runs commands until the input ends. A script fails with the status of its first failed command.
-pub(crate) async fn run(target: &Target, settings: Settings) -> anyhow::Result<()> {
+pub(crate) async fn run(target: &Target, settings: Settings) -> Result<()> {
     let database = database(target, settings.database).await?;
     let words = words(target, &database).await?;
     let mut editor = Editor::<Completions, DefaultHistory>::new()?;
@@ -106,13 +107,13 @@ pub(crate) async fn run(target: &Target, settings: Settings) -> anyhow::Result<(
     }
 }
 
-async fn execute(target: &Target, database: &str, words: Vec<String>) -> anyhow::Result<()> {
+async fn execute(target: &Target, database: &str, words: Vec<String>) -> Result<()> {
     let matches = match commands().try_get_matches_from(words) {
         Ok(matches) => matches,
         Err(error) if error.use_stderr() => {
             let text = error.to_string();
             let text = text.trim_start_matches("error: ").trim_end();
-            return Err(Failure::new(USAGE, text).into());
+            return Err(failure(USAGE, text));
         }
         Err(error) => return Ok(error.print()?), // The help text.
     };
@@ -123,7 +124,7 @@ async fn execute(target: &Target, database: &str, words: Vec<String>) -> anyhow:
     command.execute(target).await
 }
 
-async fn words(target: &Target, database: &str) -> anyhow::Result<Completions> {
+async fn words(target: &Target, database: &str) -> Result<Completions> {
     let commands = commands();
     let commands = commands
         .get_subcommands()

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, Result};
 use bonsaidb_client::fabruic::Certificate;
 use bonsaidb_client::url::Url;
 use bonsaidb_client::{AsyncClient, GatewayBody};
@@ -18,7 +18,7 @@ use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::read_password_from_stdin;
 use bonsaidb_server::HOSTED;
 
-use crate::failure::{Failure, Refused, UNREACHABLE};
+use crate::failure::{Refused, UNREACHABLE, failure};
 
 /// The environment variable with the secret for `--token`.
 const TOKEN_SECRET: &str = "BONSAIDB_TOKEN_SECRET";
@@ -51,7 +51,7 @@ impl Login {
     }
 
     /// Falls back to the token in the environment.
-    pub fn or_from_environment(self) -> anyhow::Result<Self> {
+    pub fn or_from_environment(self) -> Result<Self> {
         if self.is_given() {
             return Ok(self);
         }
@@ -75,7 +75,7 @@ impl Login {
     pub async fn apply<C: AsyncStorageConnection<Authenticated = C>>(
         &self,
         connection: C,
-    ) -> anyhow::Result<C> {
+    ) -> Result<C> {
         if let Some(username) = self.username.clone() {
             let password = read_password_from_stdin(false)?;
             let authentication = Authentication::password(username, password)?;
@@ -88,7 +88,7 @@ impl Login {
     }
 
     /// Returns the token with its secret, if one was given.
-    fn token(&self) -> anyhow::Result<Option<Token>> {
+    fn token(&self) -> Result<Option<Token>> {
         let Some(id) = self.token_id else {
             return Ok(None);
         };
@@ -127,7 +127,7 @@ impl Address {
         None
     }
 
-    pub async fn connect(&self, login: &Login) -> anyhow::Result<AsyncClient> {
+    pub async fn connect(&self, login: &Login) -> Result<AsyncClient> {
         let mut client = AsyncClient::build(self.url.clone()).with_connect_timeout(CONNECT_TIMEOUT);
         if let Some(certificate) = &self.certificate {
             client = client.with_certificate(certificate.clone());
@@ -152,7 +152,7 @@ pub(crate) enum Target {
 }
 
 impl Target {
-    pub async fn connect(address: Address, login: &Login) -> anyhow::Result<Self> {
+    pub async fn connect(address: Address, login: &Login) -> Result<Self> {
         Ok(Self::Remote {
             token: login.token()?,
             client: address.connect(login).await?,
@@ -162,7 +162,7 @@ impl Target {
 
     /// Sends a request. An error status becomes an error.
     #[boxed]
-    pub async fn request(&self, request: Request) -> anyhow::Result<Response> {
+    pub async fn request(&self, request: Request) -> Result<Response> {
         let response = match self {
             Self::Local(storage) => {
                 let access = Access {
@@ -184,12 +184,12 @@ impl Target {
         }
         let body = collect_body(response.body).await?;
         let problem = serde_json::from_slice::<Problem>(&body);
-        let unknown = || Failure::new(1, String::from_utf8_lossy(&body));
-        Err(problem.map_or_else(|_| unknown().into(), |problem| Refused(problem).into()))
+        let unknown = || failure(1, String::from_utf8_lossy(&body));
+        Err(problem.map_or_else(|_| unknown(), |problem| Refused(problem).into()))
     }
 
     /// Sends a request, and parses the response.
-    pub async fn request_json(&self, request: Request) -> anyhow::Result<serde_json::Value> {
+    pub async fn request_json(&self, request: Request) -> Result<serde_json::Value> {
         let body = collect_body(self.request(request).await?.body).await?;
         match body.as_slice() {
             [] => Ok(serde_json::Value::Null),
@@ -197,7 +197,7 @@ impl Target {
         }
     }
 
-    pub async fn databases_elsewhere(&self) -> anyhow::Result<std::collections::BTreeSet<String>> {
+    pub async fn databases_elsewhere(&self) -> Result<std::collections::BTreeSet<String>> {
         if let Self::Local(storage) = self {
             return Ok(storage.as_blocking().databases_elsewhere()?);
         }
@@ -213,7 +213,7 @@ impl Target {
     }
 
     /// Closes a local storage, which makes all writes durable.
-    pub async fn close(self) -> anyhow::Result<()> {
+    pub async fn close(self) -> Result<()> {
         match self {
             Self::Local(storage) => Ok(storage.close().await?),
             Self::Remote { .. } => Ok(()),
@@ -246,7 +246,7 @@ fn unreachable(error: Error, url: &Url) -> anyhow::Error {
         error,
         Error::Other { .. } | Error::Networking(Connect(_) | ConnectTimeout)
     ) {
-        return Failure::new(UNREACHABLE, format!("no server answers at {url}: {error}")).into();
+        return failure(UNREACHABLE, format!("no server answers at {url}: {error}"));
     }
     error.into()
 }

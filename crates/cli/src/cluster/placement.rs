@@ -152,25 +152,15 @@ impl PlacementCommand {
                 force,
                 waiting,
             } => {
-                change_policy(
-                    folder,
-                    &database,
-                    |policy| policy.nodes.clone_from(&to),
-                    force,
-                    waiting,
-                )
-                .await
+                let pin = |policy: &mut PlacementPolicy| policy.nodes.clone_from(&to);
+                change_policy(folder, &database, pin, force, waiting).await
             }
             Self::Label {
                 node,
                 labels: changes,
             } => {
-                let mut labels = status(folder)
-                    .await?
-                    .nodes
-                    .remove(&node)
-                    .ok_or(NodeError::UnknownNode(node))?
-                    .labels;
+                let found = status(folder).await?.nodes.remove(&node);
+                let mut labels = found.ok_or(NodeError::UnknownNode(node))?.labels;
                 change_labels(&mut labels, &changes);
                 call::<()>(folder, &AdminRequest::Label(node, labels.clone())).await?;
                 print(&format!(

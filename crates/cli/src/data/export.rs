@@ -4,12 +4,12 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, Result};
 use bonsaidb_http::gateway::{Body, NDJSON};
 use clap::Args;
 use indicatif::HumanCount;
 
-use crate::failure::{DAMAGED, Failure, USAGE};
+use crate::failure::{DAMAGED, USAGE, failure};
 use crate::target::{Target, get};
 
 /// Writes collections to files.
@@ -29,7 +29,7 @@ struct Counts {
 }
 
 impl Export {
-    pub async fn execute(self, target: &Target, database: &str) -> anyhow::Result<()> {
+    pub async fn execute(self, target: &Target, database: &str) -> Result<()> {
         let collections = match self.collections.as_slice() {
             [] => {
                 let description = target
@@ -43,7 +43,7 @@ impl Export {
         };
         if self.to.is_none() && collections.len() != 1 {
             let text = "there are several collections: say where their files go by `--to`";
-            return Err(Failure::new(USAGE, text).into());
+            return Err(failure(USAGE, text));
         }
         // Damage in one collection does not keep the others from being saved.
         let mut damage = Vec::new();
@@ -63,7 +63,7 @@ impl Export {
             "{} cannot be read, and have the reason in their place: docs/operations/damage.md says what to do",
             damage.join(" and ")
         );
-        Err(Failure::new(DAMAGED, text).into())
+        Err(failure(DAMAGED, text))
     }
 }
 
@@ -73,7 +73,7 @@ async fn write_file(
     database: &str,
     collection: &str,
     folder: &Path,
-) -> anyhow::Result<Counts> {
+) -> Result<Counts> {
     fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
     let mut path = folder.join(format!("{collection}.jsonl.part"));
     let file = File::create(&path).with_context(|| format!("cannot write {}", path.display()))?;
@@ -98,7 +98,7 @@ async fn write(
     database: &str,
     collection: &str,
     file: &mut (impl Write + Send),
-) -> anyhow::Result<Counts> {
+) -> Result<Counts> {
     let request = get(["db", database, "docs", collection]).with_header("accept", NDJSON);
     let mut counts = Counts::default();
     let Body::Stream(mut parts) = target.request(request).await?.body else {

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
+use anyhow::{Context, Result};
 use bonsaidb_http::gateway::{Method, NDJSON, Request};
 use clap::{Args, ValueEnum};
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
@@ -53,7 +53,7 @@ enum Existing {
 }
 
 impl Import {
-    pub async fn execute(self, target: &Target, database: &str) -> anyhow::Result<()> {
+    pub async fn execute(self, target: &Target, database: &str) -> Result<()> {
         let (input, length) = self.open()?;
         let (sender, mut batches) = mpsc::channel(READ_AHEAD);
         let from_line = self.from_line.max(1);
@@ -122,7 +122,7 @@ impl Import {
         Ok(())
     }
 
-    fn open(&self) -> anyhow::Result<(Box<dyn Read + Send>, Option<u64>)> {
+    fn open(&self) -> Result<(Box<dyn Read + Send>, Option<u64>)> {
         let Some(path) = self.file.as_ref().filter(|path| path.as_os_str() != "-") else {
             return Ok((Box::new(io::stdin()), None));
         };

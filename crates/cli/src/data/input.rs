@@ -2,10 +2,11 @@
 
 use std::io::Read;
 
+use anyhow::Result;
 use serde_json::{Value, json};
 
 /// Returns the argument, or else reads standard input.
-pub(super) fn text(given: Option<String>) -> anyhow::Result<String> {
+pub(super) fn text(given: Option<String>) -> Result<String> {
     if let Some(text) = given {
         return Ok(text);
     }

@@ -1,5 +1,6 @@
 //! Commands for the key-value store.
 
+use anyhow::Result;
 use bonsaidb_http::gateway::{Method, Request};
 use clap::Subcommand;
 
@@ -51,12 +52,7 @@ impl KvCommand {
         matches!(self, Self::Get { .. } | Self::List { .. })
     }
 
-    pub async fn execute(
-        self,
-        target: &Target,
-        database: &str,
-        output: &Output,
-    ) -> anyhow::Result<()> {
+    pub async fn execute(self, target: &Target, database: &str, output: &Output) -> Result<()> {
         let of_key = |method, key: &str| Request::new(method, ["db", database, "kv", key]);
         match self {
             Self::Get { key } => {

@@ -7,13 +7,15 @@ mod input;
 mod kv;
 mod overview;
 mod print;
+mod query;
 mod reindex;
 mod selection;
 
 use std::time::Duration;
 
+use anyhow::Result;
 use bonsaidb_core::boxed;
-use bonsaidb_http::gateway::{Method, NDJSON, Request};
+use bonsaidb_http::gateway::{Method, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 
 use self::export::Export;
@@ -22,10 +24,11 @@ use self::input::{json_or_text, text};
 use self::kv::KvCommand;
 pub(crate) use self::overview::database;
 use self::overview::{info, ping, verify};
-use self::print::{cannot_watch, lines, show};
+use self::print::{cannot_watch, lines};
+use self::query::{List, Query};
 use self::reindex::reindex;
-use self::selection::{DocumentRef, Range, ViewPath};
-use crate::failure::{Failure, NOT_FOUND, Refused, USAGE};
+use self::selection::DocumentRef;
+use crate::failure::{NOT_FOUND, Refused, USAGE, failure};
 use crate::logins;
 use crate::output::Output;
 use crate::target::{Target, get};
@@ -76,44 +79,9 @@ enum Action {
         ids: Vec<String>,
     },
     /// List the documents of a collection
-    List {
-        /// The collection
-        collection: String,
-        #[command(flatten)]
-        range: Range,
-        /// A filter, such as 'total > 10 && paid'. It scans all documents
-        #[arg(long = "where", value_name = "EXPRESSION")]
-        expression: Option<String>,
-        /// Print them again when they change
-        #[arg(long)]
-        watch: bool,
-    },
+    List(List),
     /// Query a view
-    Query {
-        /// The view, such as notes/by-color
-        #[arg(value_parser = ViewPath::parse)]
-        view: ViewPath,
-        #[command(flatten)]
-        range: Range,
-        /// Include the documents
-        #[arg(long)]
-        docs: bool,
-        /// Reduce all values
-        #[arg(long, conflicts_with = "docs")]
-        reduce: bool,
-        /// Reduce the values of each key
-        #[arg(long, conflicts_with_all = ["docs", "reduce"])]
-        group: bool,
-        /// Succeed even if the view skips unreadable documents
-        #[arg(long)]
-        skip_unreadable: bool,
-        /// Read the index without updating it first
-        #[arg(long, conflicts_with = "watch")]
-        stale: bool,
-        /// Print it again when it changes
-        #[arg(long)]
-        watch: bool,
-    },
+    Query(Query),
     /// Add a document
     Add {
         /// The collection
@@ -124,21 +92,21 @@ enum Action {
     /// Store a document under an id
     Put {
         #[command(flatten)]
-        reference: DocumentRef,
+        id: DocumentRef,
         /// The document in JSON; defaults to standard input
         document: Option<String>,
     },
     /// Change fields of a document
     Patch {
         #[command(flatten)]
-        reference: DocumentRef,
+        id: DocumentRef,
         /// The fields in JSON, with null to remove one; defaults to standard input
         fields: Option<String>,
     },
     /// Delete a document
     Delete {
         #[command(flatten)]
-        reference: DocumentRef,
+        id: DocumentRef,
     },
     /// Read and write the key-value store
     #[command(subcommand)]
@@ -239,8 +207,8 @@ impl DataCommand {
                 action,
                 Action::Info
                     | Action::Get { .. }
-                    | Action::List { .. }
-                    | Action::Query { .. }
+                    | Action::List(_)
+                    | Action::Query(_)
                     | Action::Export(_)
                     | Action::Verify
                     | Action::Ping { .. }
@@ -258,18 +226,22 @@ impl DataCommand {
     }
 
     #[boxed]
-    pub(crate) async fn execute(self, target: &Target) -> anyhow::Result<()> {
+    pub(crate) async fn execute(self, target: &Target) -> Result<()> {
         let output = Output::new(self.settings.json);
         self.print(target, &output).await?;
         output.finish()
     }
 
-    #[allow(clippy::too_many_lines)] // a few for each command
-    async fn print(self, target: &Target, output: &Output) -> anyhow::Result<()> {
+    async fn print(self, target: &Target, output: &Output) -> Result<()> {
         let chosen = self.settings.database;
         if chosen.is_some() && !self.action.takes_database() {
-            return Err(Failure::new(USAGE, "this command takes no `--database`").into());
+            return Err(failure(USAGE, "this command takes no `--database`"));
         }
+        let send = |request| async move { target.request(request).await.map(drop) };
+        let write = |request: Request, body| async move {
+            output.print(&target.request_json(request.with_body(text(body)?)).await?);
+            Ok(())
+        };
         match self.action {
             Action::Info => return info(target, chosen, output).await,
             Action::CreateDatabase {
@@ -278,16 +250,13 @@ impl DataCommand {
                 shards,
             } => {
                 let new = serde_json::json!({ "name": name, "schema": schema, "shards": shards });
-                let request = Request::new(Method::Post, ["db"]).with_body(new.to_string());
-                return target.request(request).await.map(drop);
+                return send(Request::new(Method::Post, ["db"]).with_body(new.to_string())).await;
             }
             Action::DeleteDatabase { name } => return delete_database(target, &name).await,
             Action::Verify => return verify(target, chosen, output).await,
             Action::Ping { wait } => return ping(target, Duration::from_secs(wait)).await,
             Action::Call { api, request } => {
-                let call = Request::new(Method::Post, ["call", &api]);
-                output.print(&target.request_json(call.with_body(text(request)?)).await?);
-                return Ok(());
+                return write(Request::new(Method::Post, ["call", &api]), request).await;
             }
             Action::Login(keep) => return keep.execute(target).await,
             // The dispatcher handles these.
@@ -295,8 +264,7 @@ impl DataCommand {
             _ => {}
         }
         let database = database(target, chosen).await?;
-        let docs =
-            |method, collection: &str| Request::new(method, ["db", &database, "docs", collection]);
+        let post = |kind, name: &str| Request::new(Method::Post, ["db", &database, kind, name]);
         match self.action {
             Action::Get { collection, ids } => {
                 for id in ids {
@@ -305,86 +273,22 @@ impl DataCommand {
                 }
                 Ok(())
             }
-            Action::List {
-                collection,
-                range,
-                expression,
-                watch,
-            } => {
-                let mut request = range.of(docs(Method::Get, &collection));
-                if let Some(expression) = expression {
-                    request = request.with_query("where", &expression);
-                }
-                let request = request.with_header("accept", NDJSON);
-                let watched = watch.then_some(&*collection);
-                show(target, &database, watched, request, output).await
-            }
-            Action::Query {
-                view,
-                range,
-                docs,
-                reduce,
-                group,
-                skip_unreadable,
-                stale,
-                watch,
-            } => {
-                let ViewPath { collection, view } = &view;
-                let mut request = get(["db", &database, "views", collection, view]);
-                for (name, _) in [
-                    ("docs", docs),
-                    ("reduce", reduce),
-                    ("group", group),
-                    ("skip_unreadable", skip_unreadable),
-                    ("stale", stale),
-                ]
-                .iter()
-                .filter(|(_, is_set)| *is_set)
-                {
-                    request = request.with_query(name, "true");
-                }
-                let request = range.of(request).with_header("accept", NDJSON);
-                let watched = watch.then_some(&**collection);
-                show(target, &database, watched, request, output).await
-            }
+            Action::List(list) => list.execute(target, &database, output).await,
+            Action::Query(query) => query.execute(target, &database, output).await,
             Action::Add {
                 collection,
                 document,
-            } => {
-                let request = docs(Method::Post, &collection).with_body(text(document)?);
-                output.print(&target.request_json(request).await?);
-                Ok(())
+            } => write(post("docs", &collection), document).await,
+            Action::Put { id, document } => {
+                write(id.request(Method::Put, &database), document).await
             }
-            Action::Put {
-                reference,
-                document,
-            } => {
-                let request = reference
-                    .request(Method::Put, &database)
-                    .with_body(text(document)?);
-                output.print(&target.request_json(request).await?);
-                Ok(())
+            Action::Patch { id, fields } => {
+                write(id.request(Method::Patch, &database), fields).await
             }
-            Action::Patch { reference, fields } => {
-                let request = reference
-                    .request(Method::Patch, &database)
-                    .with_body(text(fields)?);
-                output.print(&target.request_json(request).await?);
-                Ok(())
-            }
-            Action::Delete { reference } => {
-                target
-                    .request(reference.request(Method::Delete, &database))
-                    .await?;
-                Ok(())
-            }
+            Action::Delete { id } => send(id.request(Method::Delete, &database)).await,
             Action::Kv(keys) => keys.execute(target, &database, output).await,
             Action::Publish { topic, message } => {
-                let request = Request::new(Method::Post, ["db", &database, "topics", &topic]);
-                target
-                    .request(request.with_body(json_or_text(&text(message)?)))
-                    .await?;
-                Ok(())
+                send(post("topics", &topic).with_body(json_or_text(&text(message)?))).await
             }
             Action::Subscribe { .. } if target.is_local() => Err(cannot_watch()),
             Action::Subscribe { topics } => {
@@ -397,10 +301,7 @@ impl DataCommand {
             Action::Import(import) => import.execute(target, &database).await,
             Action::Export(export) => export.execute(target, &database).await,
             Action::Reindex => reindex(target, &database, output).await,
-            Action::Compact => {
-                let request = Request::new(Method::Post, ["db", &database, "compact"]);
-                target.request(request).await.map(drop)
-            }
+            Action::Compact => send(Request::new(Method::Post, ["db", &database, "compact"])).await,
             _ => Ok(()),
         }
     }
@@ -439,14 +340,14 @@ impl FromArgMatches for DataCommand {
 }
 
 /// Deletes a database. If there is none, the error does not advise to create it.
-async fn delete_database(target: &Target, name: &str) -> anyhow::Result<()> {
+async fn delete_database(target: &Target, name: &str) -> Result<()> {
     let request = Request::new(Method::Delete, ["db", name]).with_query("confirm", name);
     let Err(error) = target.request(request).await else {
         return Ok(());
     };
     let refused = error.downcast_ref::<Refused>();
     if refused.is_some_and(|Refused(problem)| problem.kind == "urn:bonsaidb:database-not-found") {
-        return Err(Failure::new(NOT_FOUND, format!("there is no database `{name}`")).into());
+        return Err(failure(NOT_FOUND, format!("there is no database `{name}`")));
     }
     Err(error)
 }

@@ -2,11 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use anyhow::Result;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use indicatif::HumanBytes;
 use serde_json::Value;
 
-use crate::failure::{DAMAGED, FORBIDDEN, Failure, NOT_FOUND, Refused};
+use crate::failure::{DAMAGED, FORBIDDEN, NOT_FOUND, Refused, failure};
 use crate::output::Output;
 use crate::target::{Target, get};
 
@@ -18,21 +19,21 @@ fn names(databases: &Value) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the selected database, or else the only one.
-pub(crate) async fn database(target: &Target, chosen: Option<String>) -> anyhow::Result<String> {
+pub(crate) async fn database(target: &Target, chosen: Option<String>) -> Result<String> {
     if let Some(name) = chosen {
         return Ok(name);
     }
     let databases = match target.request_json(get(["db"])).await {
         Err(error) if error.downcast_ref().is_some_and(Refused::is_forbidden) => {
             let text = "this user may not list databases: name one by `--database`";
-            return Err(Failure::new(FORBIDDEN, text).into());
+            return Err(failure(FORBIDDEN, text));
         }
         databases => databases?,
     };
     let names = names(&databases).collect::<Vec<_>>();
     match names.as_slice() {
         [only] => Ok((*only).to_owned()),
-        [] => Err(Failure::new(NOT_FOUND, "there is no database yet").into()),
+        [] => Err(failure(NOT_FOUND, "there is no database yet")),
         names => anyhow::bail!(
             "there are several databases: choose one by `--database`: {}",
             names.join(", ")
@@ -41,7 +42,7 @@ pub(crate) async fn database(target: &Target, chosen: Option<String>) -> anyhow:
 }
 
 /// Retries until the server sends any response.
-pub(super) async fn ping(target: &Target, wait: Duration) -> anyhow::Result<()> {
+pub(super) async fn ping(target: &Target, wait: Duration) -> Result<()> {
     let begun = Instant::now();
     loop {
         match target.request(get(["db"])).await {
@@ -55,49 +56,34 @@ pub(super) async fn ping(target: &Target, wait: Duration) -> anyhow::Result<()> 
     }
 }
 
-pub(super) async fn verify(
-    target: &Target,
-    chosen: Option<String>,
-    output: &Output,
-) -> anyhow::Result<()> {
+pub(super) async fn verify(target: &Target, chosen: Option<String>, output: &Output) -> Result<()> {
     if let Some(chosen) = &chosen {
         target.request(get(["db", chosen])).await?; // Check that it exists.
     }
     let problems = target.request_json(get(["problems"])).await?;
     let mut problems = problems.as_array().cloned().unwrap_or_default();
-    problems.retain(|problem| match &chosen {
-        Some(chosen) => problem["database"] == **chosen,
-        None => true,
-    });
+    problems.retain(|problem| chosen.iter().all(|name| problem["database"] == **name));
     for problem in &problems {
         output.print(problem);
     }
-    match problems.len() {
-        0 => Ok(()),
-        1 => Err(Failure::new(
-            DAMAGED,
-            "there is damage: docs/operations/damage.md says what to do",
-        )
-        .into()),
-        count => {
-            let text = format!(
-                "there are {count} kinds of damage: docs/operations/damage.md says what to do"
-            );
-            Err(Failure::new(DAMAGED, text).into())
-        }
-    }
+    let damage = match problems.len() {
+        0 => return Ok(()),
+        1 => "there is damage".to_owned(),
+        count => format!("there are {count} kinds of damage"),
+    };
+    let text = format!("{damage}: docs/operations/damage.md says what to do");
+    Err(failure(DAMAGED, text))
 }
 
-pub(super) async fn info(
-    target: &Target,
-    chosen: Option<String>,
-    output: &Output,
-) -> anyhow::Result<()> {
+pub(super) async fn info(target: &Target, chosen: Option<String>, output: &Output) -> Result<()> {
     let databases = target.request_json(get(["db"])).await?;
     if let Some(chosen) = &chosen
         && names(&databases).all(|name| name != chosen)
     {
-        return Err(Failure::new(NOT_FOUND, format!("there is no database `{chosen}`")).into());
+        return Err(failure(
+            NOT_FOUND,
+            format!("there is no database `{chosen}`"),
+        ));
     }
     let chosen = chosen.as_deref();
     for name in names(&databases).filter(|name| chosen.is_none_or(|chosen| chosen == *name)) {

@@ -1,15 +1,16 @@
 //! Response printing: streamed once, or repeated on each change with `--watch`.
 
+use anyhow::Result;
 use bonsaidb_http::gateway::{Body, Request};
 
-use crate::failure::Failure;
+use crate::failure::failure;
 use crate::output::Output;
 use crate::target::{Target, collect_body, get};
 
 /// The error for watching a storage that this process has locked.
 pub(super) fn cannot_watch() -> anyhow::Error {
     let text = "while this command has the folder open, nothing else can change it: run `serve` before, and then this";
-    Failure::new(1, text).into()
+    failure(1, text)
 }
 
 /// Prints a response, and again whenever the collection `watched` changes.
@@ -19,7 +20,7 @@ pub(super) async fn show(
     watched: Option<&str>,
     request: Request,
     output: &Output,
-) -> anyhow::Result<()> {
+) -> Result<()> {
     match watched {
         Some(_) if target.is_local() => Err(cannot_watch()),
         Some(collection) => watch(target, database, collection, &request, output).await,
@@ -28,11 +29,7 @@ pub(super) async fn show(
 }
 
 /// Streams a response to the output.
-pub(super) async fn lines(
-    target: &Target,
-    request: Request,
-    output: &Output,
-) -> anyhow::Result<()> {
+pub(super) async fn lines(target: &Target, request: Request, output: &Output) -> Result<()> {
     let response = target.request(request).await?;
     let mut parts = match response.body {
         Body::Whole(body) => {
@@ -65,7 +62,7 @@ async fn watch(
     collection: &str,
     request: &Request,
     output: &Output,
-) -> anyhow::Result<()> {
+) -> Result<()> {
     // Subscribe first, so that no change is missed.
     let follow = get(["db", database, "events"]).with_query("changes", collection);
     let Body::Stream(mut changes) = target.request(follow).await?.body else {

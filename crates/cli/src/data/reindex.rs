@@ -3,6 +3,7 @@
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
+use anyhow::Result;
 use bonsaidb_core::{Error, networking};
 use indicatif::{HumanBytes, HumanCount};
 use serde_json::{Value, json};
@@ -16,7 +17,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// The names of a collection and of one of its views, and the description of that view.
 type Index = (String, String, Value);
 
-async fn indexes(target: &Target, database: &str) -> anyhow::Result<Vec<Index>> {
+async fn indexes(target: &Target, database: &str) -> Result<Vec<Index>> {
     let described = target
         .request_json(get(["db", database]).with_query("brief", "true"))
         .await?;
@@ -30,7 +31,7 @@ async fn indexes(target: &Target, database: &str) -> anyhow::Result<Vec<Index>> 
 }
 
 /// Waits until an index and its stored reductions are up to date.
-async fn update(target: &Target, path: [&str; 5]) -> anyhow::Result<()> {
+async fn update(target: &Target, path: [&str; 5]) -> Result<()> {
     let response = loop {
         match target.request(get(path).with_query("limit", "1")).await {
             // The server goes on building.
@@ -49,11 +50,7 @@ async fn update(target: &Target, path: [&str; 5]) -> anyhow::Result<()> {
 }
 
 /// An index that fails does not stop the others.
-pub(super) async fn reindex(
-    target: &Target,
-    database: &str,
-    output: &Output,
-) -> anyhow::Result<()> {
+pub(super) async fn reindex(target: &Target, database: &str, output: &Output) -> Result<()> {
     let mut failure = None;
     for (index, (collection, view, _)) in indexes(target, database).await?.into_iter().enumerate() {
         let figure = |indexes: Vec<Index>, name: &str| indexes.get(index)?.2[name].as_u64();
