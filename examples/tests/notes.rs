@@ -580,7 +580,7 @@ fn an_incremental_backup_restores_deleted_documents() {
     folder.fails(&["backups", "list", "copy"], 1, "there is no folder copy");
     folder.fails(
         &["backup", "path", "notes.bonsaidb"],
-        1,
+        2,
         "the folder of this storage",
     );
 }

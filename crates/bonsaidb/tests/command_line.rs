@@ -12,6 +12,7 @@ use bonsaidb::core::api::Api;
 use bonsaidb::core::async_trait::async_trait;
 use bonsaidb::core::connection::{AsyncStorageConnection, HasSession, StorageConnection};
 use bonsaidb::core::permissions::Permissions;
+use bonsaidb::http::HttpExt;
 use bonsaidb::local::Storage;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::server::api::{Handler, HandlerResult, HandlerSession};
@@ -200,6 +201,7 @@ async fn custom_apis_are_called() {
         .with_api::<Halving, Half>()
         .unwrap();
     let server = Server::open(configuration).await.unwrap();
+    server.enable_json_api();
     let port = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = port.local_addr().unwrap();
     drop(port);
@@ -334,6 +336,7 @@ async fn commands_and_clients_create_and_use_sharded_databases() {
         .unwrap();
     let socket = folder.path().join("socket");
     let path = socket.clone();
+    server.enable_json_api();
     let listening = tokio::spawn(async move { server.listen_on_socket(path, 0o600).await });
     while !socket.exists() && !listening.is_finished() {
         tokio::task::yield_now().await;
@@ -431,7 +434,9 @@ mod cluster {
         }
         // The socket serves cluster administration, and no data.
         assert!(lines(folder, &["cluster", "status"], "")[0].starts_with("Mode"));
-        assert!(error(folder, &["admin", "user", "create", "eve"], "").contains("pass `--url`"));
+        let refused = run(folder, &["admin", "user", "create", "eve"], "");
+        assert_eq!(refused.status.code(), Some(6));
+        assert!(String::from_utf8_lossy(&refused.stderr).contains("pass `--url`"));
         let socket = format!("bonsaidb+unix://{}/db.bonsaidb/_control", folder.display());
         assert!(!run(folder, &[&socket, "info"], "").status.success());
         server.close().await.unwrap();
@@ -470,8 +475,13 @@ fn deleting_a_missing_database_does_not_advise_to_create_it() {
 }
 
 /// Programs for 0.5 match this variant to call `execute_with`. It must carry the options that `bonsaidb-cli` adds.
-#[tokio::test(flavor = "multi_thread")]
-async fn the_serve_command_of_the_server_crate_obeys_all_options() {
+#[test]
+fn the_serve_command_of_the_server_crate_obeys_all_options() {
+    bonsaidb_testkit::process::isolated(serve_metrics_on_a_taken_port); // It installs a logger.
+}
+
+#[tokio::main]
+async fn serve_metrics_on_a_taken_port() {
     use bonsaidb::{cli, server};
     use clap::Parser;
 
