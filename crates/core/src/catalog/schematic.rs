@@ -61,8 +61,12 @@ impl Schematic {
     ///
     /// [`Error::CollectionAlreadyDefined`], [`Error::ViewAlreadyRegistered`].
     pub fn from_schema<S: Schema + ?Sized>() -> Result<Self, Error> {
-        let mut schematic = Self::empty(S::schema_name());
-        S::define_collections(&mut schematic)?;
+        Self::build(S::schema_name(), S::define_collections)
+    }
+
+    fn build(name: SchemaName, define: fn(&mut Self) -> Result<(), Error>) -> Result<Self, Error> {
+        let mut schematic = Self::empty(name);
+        define(&mut schematic)?;
         Ok(schematic)
     }
 
@@ -127,27 +131,34 @@ impl Schematic {
     ///
     /// [`Error::CollectionAlreadyDefined`] if the name is in use, [`Error::ViewAlreadyRegistered`].
     pub fn define_collection<C: Collection + 'static>(&mut self) -> Result<(), Error> {
-        let name = C::collection_name();
+        let definition = CollectionDefinition {
+            key: KeyDescription::for_key::<C::PrimaryKey>(),
+            layout: C::PrimaryKey::layout(),
+            format: C::format_name(),
+            version: C::version(),
+            encryption_key: C::encryption_key(),
+            next_id: next_id::<C>,
+            json: C::json_documents(),
+            decode: C::decoder(),
+            decode_id: |id| id.deserialize::<C::PrimaryKey>().map(drop),
+            has_natural_id: C::has_natural_id(),
+        };
+        self.add_collection(TypeId::of::<C>(), C::collection_name(), definition)?;
+        C::define_views(self)
+    }
+
+    fn add_collection(
+        &mut self,
+        type_id: TypeId,
+        name: CollectionName,
+        definition: CollectionDefinition,
+    ) -> Result<(), Error> {
         if self.collections.contains_key(&name) {
             return Err(Error::CollectionAlreadyDefined);
         }
-        self.collections.insert(
-            name,
-            CollectionDefinition {
-                key: KeyDescription::for_key::<C::PrimaryKey>(),
-                layout: C::PrimaryKey::layout(),
-                format: C::format_name(),
-                version: C::version(),
-                encryption_key: C::encryption_key(),
-                next_id: next_id::<C>,
-                json: C::json_documents(),
-                decode: C::decoder(),
-                decode_id: |id| id.deserialize::<C::PrimaryKey>().map(drop),
-                has_natural_id: C::has_natural_id(),
-            },
-        );
-        self.collection_types.insert(TypeId::of::<C>());
-        C::define_views(self)
+        self.collections.insert(name, definition);
+        self.collection_types.insert(type_id);
+        Ok(())
     }
 
     /// Adds the erased form of the view with the type `type_id`.
@@ -351,18 +362,19 @@ impl Debug for Schematic {
 fn next_id<C: Collection>(id: Option<DocumentId>) -> Result<DocumentId, Error> {
     let failed = |error: NextValueError| Error::DocumentPush(C::collection_name(), error);
     let last = match id {
-        Some(id) => id.deserialize::<C::PrimaryKey>().map_err(|error| {
-            error.context(|| {
-                format!(
-                    "the greatest id: {}",
-                    crate::shown::Document(&C::collection_name(), &id)
-                )
-            })
-        })?,
+        Some(id) => id
+            .deserialize::<C::PrimaryKey>()
+            .map_err(|error| invalid_greatest_id(error, C::collection_name, &id))?,
         None => C::PrimaryKey::first_value().map_err(failed)?,
     };
     let next = last.next_value().map_err(failed)?;
     DocumentId::new::<C::PrimaryKey, C::PrimaryKey>(&next)
+}
+
+#[cold]
+fn invalid_greatest_id(error: Error, collection: fn() -> CollectionName, id: &DocumentId) -> Error {
+    let document = crate::shown::Document(&collection(), id);
+    error.context(|| format!("the greatest id: {document}"))
 }
 
 /// A handle that knows the schema of its database.

@@ -15,6 +15,7 @@
 mod node;
 mod patch;
 mod read;
+mod slot;
 mod unknown_fields;
 
 /// A step of a path.
@@ -39,6 +40,7 @@ pub use self::node::Json;
 pub(crate) use self::node::Node;
 use self::patch::Absent;
 use self::read::{Mode, Reading};
+use self::slot::{Slot, Writable};
 use self::write::Writer;
 use crate::Error;
 use serde::Deserialize;
@@ -58,21 +60,27 @@ pub struct Read<T> {
 ///
 /// [`Error::InvalidJson`] if the value's `Serialize` fails.
 pub fn write<T: Serialize + DeserializeOwned>(value: &T, json: &mut Vec<u8>) -> Result<(), Error> {
+    write_erased(value, &mut None::<T>, json)
+}
+
+fn write_erased(
+    value: &dyn Writable,
+    scratch: &mut dyn Slot,
+    json: &mut Vec<u8>,
+) -> Result<(), Error> {
     let start = json.len();
     let mut writer = Writer::new(json);
-    value.serialize(&mut writer).map_err(invalid)?;
+    value.write(&mut writer).map_err(invalid)?;
     // Within an untagged enum or a flattened struct, serde does not read the key `"1"` as a number, nor a list as bytes.
     let ambiguous = writer.ambiguous;
-    let comes_back = |json| {
-        let read = Json::parse(json).and_then(|json| read_in::<T>(json, Mode::Forms));
-        read.is_ok_and(|(value, _)| {
-            rewrite(&value).is_some_and(|again| again.ambiguous == ambiguous)
-        })
+    let mut comes_back = |json| {
+        let read = Json::parse(json).and_then(|json| read_in(json, scratch));
+        read.is_ok() && rewrite(scratch).is_some_and(|again| again.ambiguous == ambiguous)
     };
     if ambiguous > 0 && !comes_back(&json[start..]) {
         json.truncate(start);
         let mut writer = Writer::new(json).exact();
-        value.serialize(&mut writer).map_err(invalid)?;
+        value.write(&mut writer).map_err(invalid)?;
     }
     Ok(())
 }
@@ -83,11 +91,17 @@ pub fn write<T: Serialize + DeserializeOwned>(value: &T, json: &mut Vec<u8>) -> 
 ///
 /// [`Error::InvalidJson`], which names the field at fault.
 pub fn read<T: Serialize + DeserializeOwned>(json: &[u8]) -> Result<Read<T>, Error> {
-    let json = Json::parse(json)?;
-    let (value, reading) = read_in(json, Mode::Forms)?;
-    reading.find_dropped(json, &value);
-    let ignored = reading.ignored(|_| true);
+    let mut slot = None;
+    let ignored = read_erased(json, &mut slot)?;
+    let value = slot.expect("a successful read fills the slot");
     Ok(Read { value, ignored })
+}
+
+fn read_erased(json: &[u8], slot: &mut dyn Slot) -> Result<Vec<String>, Error> {
+    let json = Json::parse(json)?;
+    let reading = read_in(json, slot)?;
+    reading.find_dropped(json, slot);
+    Ok(reading.ignored(|_| true))
 }
 
 /// Reads a value that has no forms, such as the body of a request.
@@ -106,32 +120,38 @@ pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
 ///
 /// The errors of [`read`], also if the patch sets a field that the type does not have.
 pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result<T, Error> {
+    let mut slot = None;
+    patch_erased(value, patch, &mut slot)?;
+    Ok(slot.expect("a successful patch fills the slot"))
+}
+
+fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Slot) -> Result<(), Error> {
     let (patch, mut before, mut literal) = (Json::parse(patch)?, Vec::new(), Vec::new());
-    write(value, &mut before)?;
-    let apply = |patch, absent| {
+    write_erased(value, slot, &mut before)?;
+    let apply = |patch, absent, slot: &mut dyn Slot| {
         let mut after = Vec::new();
         patch::merge(Some(Json::parse(&before)?), patch, absent, &mut after).map_err(invalid)?;
         let (after, reading) = (Json::parse(&after)?, Reading::new(Mode::Patched));
-        let value = reading.value::<T>(after)?;
-        reading.find_dropped(after, &value);
+        slot.read(&reading, after)?;
+        reading.find_dropped(after, slot);
         let unknown = reading.ignored(|steps| patch::names(patch, steps));
-        let holds = holds_forms(&value, &reading);
-        Ok::<_, Error>((value, unknown.into_iter().next(), holds))
+        let holds = holds_forms(slot, &reading);
+        Ok::<_, Error>((unknown.into_iter().next(), holds))
     };
-    let mut applied = apply(patch, Absent::Stays);
+    let mut applied = apply(patch, Absent::Stays, slot);
     if !matches!(applied, Ok((.., true))) {
         // The patch alone is taken literally: the forms of the document stay forms.
         patch::escape(patch, &mut literal).map_err(invalid)?;
-        applied = apply(Json::parse(&literal)?, Absent::Stays).or(applied);
+        applied = apply(Json::parse(&literal)?, Absent::Stays, slot).or(applied);
     }
-    let (value, mut unknown, _) = applied?;
+    let (mut unknown, _) = applied?;
     if unknown.is_none() && patch.as_str().contains("null") {
-        let probed = apply(patch, Absent::BecomesNull);
-        unknown = probed.ok().and_then(|(_, unknown, _)| unknown);
+        let probed = apply(patch, Absent::BecomesNull, &mut *slot.scratch());
+        unknown = probed.ok().and_then(|(unknown, _)| unknown);
     }
     match unknown {
         Some(field) => Err(invalid(format_args!("{field}: there is no such field"))),
-        None => Ok(value),
+        None => Ok(()),
     }
 }
 
@@ -141,6 +161,10 @@ pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result
 ///
 /// [`Error::InvalidRequest`], with the field that was probably meant.
 pub fn check_path<T: DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
+    probe_path(path, |reading, json| drop(reading.value::<T>(json)))
+}
+
+fn probe_path(path: &[Segment], read: for<'de> fn(&Reading<'de>, Json<'de>)) -> Result<(), Error> {
     // Deserialize a value that has only this path. The type passes its field names to the deserializer at each level.
     let probe = path
         .iter()
@@ -150,7 +174,7 @@ pub fn check_path<T: DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
             Segment::Index(_) => format!("[{inner}]"),
         });
     let reading = Reading::new(Mode::Probe);
-    let _ = reading.value::<T>(Json::parse(probe.as_bytes())?);
+    read(&reading, Json::parse(probe.as_bytes())?);
     let Some((name, known)) = reading.unknown() else {
         return Ok(());
     };
@@ -169,30 +193,23 @@ pub fn check_path<T: DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
     )))
 }
 
-/// Interprets the forms in `json` if `T` can hold their values, and otherwise reads them as plain objects.
-fn read_in<T: Serialize + DeserializeOwned>(
-    json: Json<'_>,
-    mode: Mode,
-) -> Result<(T, Reading<'_>), Error> {
-    let reading = Reading::new(mode);
-    let value = reading.value::<T>(json);
-    if reading.has_forms()
-        && !value
-            .as_ref()
-            .is_ok_and(|value| holds_forms(value, &reading))
-    {
+/// Interprets the forms in `json` if the type can hold their values, and otherwise reads them as plain objects.
+fn read_in<'de>(json: Json<'de>, slot: &mut dyn Slot) -> Result<Reading<'de>, Error> {
+    let reading = Reading::new(Mode::Forms);
+    let result = slot.read(&reading, json);
+    if reading.has_forms() && !(result.is_ok() && holds_forms(slot, &reading)) {
         let literal = Reading::new(Mode::Literal);
-        if let Ok(value) = literal.value(json) {
-            return Ok((value, literal));
+        if slot.read(&literal, json).is_ok() {
+            return Ok(literal);
         }
     }
-    Ok((value?, reading))
+    result.map(|()| reading)
 }
 
-/// Returns whether `value` has the non-finite numbers and `Some`s that it was read from.
-fn holds_forms(value: &impl Serialize, reading: &Reading<'_>) -> bool {
+/// Returns whether the value has the non-finite numbers and `Some`s that it was read from.
+fn holds_forms(slot: &dyn Slot, reading: &Reading<'_>) -> bool {
     !reading.has_forms()
-        || rewrite(value).is_some_and(|again| again.value_forms >= reading.value_forms())
+        || rewrite(slot).is_some_and(|again| again.value_forms >= reading.value_forms())
 }
 
 /// The JSON of a value that was read, and the counts of its [`Writer`].
@@ -202,10 +219,10 @@ struct Rewritten {
     value_forms: usize,
 }
 
-fn rewrite(value: &impl Serialize) -> Option<Rewritten> {
+fn rewrite(slot: &dyn Slot) -> Option<Rewritten> {
     let mut json = Vec::new();
     let mut writer = Writer::new(&mut json);
-    value.serialize(&mut writer).ok()?;
+    slot.value()?.write(&mut writer).ok()?;
     Some(Rewritten {
         ambiguous: writer.ambiguous,
         value_forms: writer.value_forms,

@@ -5,13 +5,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-
 use super::node::{Json, Node};
 use super::patch::identity;
 use super::read::{Reading, Step};
 use super::rewrite;
+use super::slot::Slot;
 
 /// The maximum number of fields probed per value. Each probe deserializes the whole value.
 const PROBES_MAX: usize = 16;
@@ -19,7 +17,7 @@ const GARBAGE: &str = r#"[[{"":[]}],0,""]"#;
 
 impl<'de> Reading<'de> {
     /// Adds the fields of `input` that serde has dropped from `value` to those that were ignored.
-    pub fn find_dropped<T: Serialize + DeserializeOwned>(&self, input: Json<'de>, value: &T) {
+    pub fn find_dropped(&self, input: Json<'de>, value: &dyn Slot) {
         let Some(output) = self.has_maps.get().then(|| rewrite(value)).flatten() else {
             return;
         };
@@ -41,9 +39,10 @@ impl<'de> Reading<'de> {
             let (text, field) = (input.as_str(), field.as_str());
             let start = field.as_ptr().addr() - text.as_ptr().addr();
             let probe = [&text[..start], GARBAGE, &text[start + field.len()..]].concat();
+            let mut scratch = value.scratch();
             let read = Json::parse(probe.as_bytes())
-                .and_then(|probe| Reading::new(self.mode).value::<T>(probe));
-            let again = read.ok().and_then(|value| rewrite(&value));
+                .and_then(|probe| scratch.read(&Reading::new(self.mode), probe));
+            let again = read.ok().and_then(|()| rewrite(&*scratch));
             // Lengths are compared, since sets and maps are written in any order.
             if again.is_some_and(|again| again.json.len() == output.json.len()) {
                 ignored.push(path);

@@ -259,7 +259,14 @@ impl StorageConfiguration {
     ///
     /// [`Error::Core`] if the schema defines a collection or view twice.
     pub fn register_schema<S: Schema>(&mut self) -> Result<(), Error> {
-        let schematic = S::schematic()?;
+        self.register(S::schematic)
+    }
+
+    fn register(
+        &mut self,
+        schematic: fn() -> Result<Schematic, bonsaidb_core::Error>,
+    ) -> Result<(), Error> {
+        let schematic = schematic()?;
         self.schemas
             .insert(schematic.name.clone(), Arc::new(schematic));
         Ok(())

@@ -1,0 +1,44 @@
+//! Type-erased values for the JSON algorithms. An application compiles only these few methods for each of its types.
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::node::Json;
+use super::read::Reading;
+use super::write::Writer;
+use crate::Error;
+
+/// A value that can be written as JSON.
+pub(super) trait Writable {
+    fn write(&self, writer: &mut Writer<'_>) -> serde_json::Result<()>;
+}
+
+impl<T: Serialize> Writable for T {
+    fn write(&self, writer: &mut Writer<'_>) -> serde_json::Result<()> {
+        self.serialize(writer)
+    }
+}
+
+/// An `Option<T>` that receives a deserialized value.
+pub(super) trait Slot {
+    /// Replaces the value. On an error, the previous one stays.
+    fn read<'de>(&mut self, reading: &Reading<'de>, json: Json<'de>) -> Result<(), Error>;
+    fn value(&self) -> Option<&dyn Writable>;
+    /// Returns an empty slot of the same type.
+    fn scratch(&self) -> Box<dyn Slot + '_>;
+}
+
+impl<T: Serialize + DeserializeOwned> Slot for Option<T> {
+    fn read<'de>(&mut self, reading: &Reading<'de>, json: Json<'de>) -> Result<(), Error> {
+        *self = Some(reading.value(json)?);
+        Ok(())
+    }
+
+    fn value(&self) -> Option<&dyn Writable> {
+        Some(self.as_ref()?)
+    }
+
+    fn scratch(&self) -> Box<dyn Slot + '_> {
+        Box::new(None::<T>)
+    }
+}
