@@ -92,6 +92,10 @@ impl Catalog {
         names.map(|(name, id)| (name.as_str(), *id))
     }
 
+    pub(crate) fn name(&self, table: TableId) -> Option<&str> {
+        Some(self.names().find(|(_, id)| *id == table)?.0)
+    }
+
     pub(crate) fn first_dropped(&self) -> Option<TableId> {
         self.dropped.first().copied()
     }
@@ -102,10 +106,8 @@ impl Catalog {
 
     /// Returns the table as it appears in messages.
     pub(crate) fn describe(&self, table: TableId) -> String {
-        match self.names().find(|(_, id)| *id == table) {
-            Some((name, id)) => format!("{name:?} ({id})"),
-            None => table.to_string(),
-        }
+        let name = self.name(table);
+        name.map_or_else(|| table.to_string(), |name| format!("{name:?} ({table})"))
     }
 
     /// Adds a table. Returns `None` if the scope has no numbers left.
@@ -137,12 +139,10 @@ impl Catalog {
 
     /// Removes a table and returns whether there was one. Its rows remain to be swept.
     pub(crate) fn drop_table(&mut self, id: TableId, writes: &mut Writes) -> bool {
-        let tables = &mut self.scopes[id.scope() as usize];
-        let mut names = tables.names.iter();
-        let Some(name) = names.find_map(|(name, found)| (*found == id).then(|| name.clone()))
-        else {
+        let Some(name) = self.name(id).map(str::to_owned) else {
             return false;
         };
+        let tables = &mut self.scopes[id.scope() as usize];
         tables.names.remove(&name);
         tables.live.retain(|live| *live != id);
         self.dropped.insert(id);

@@ -106,10 +106,8 @@ impl Checkpointer {
     fn mark_dirty(&self, btree: &BTreeFile) -> Result<(), Error> {
         // Create the WAL first: recovery takes a dirty file without one for data loss.
         if let Some((wal, _)) = self.pipeline.wal() {
-            wal.create().map_err(|cause| Error::CommitFailed {
-                database: self.files.database.clone(),
-                cause,
-            })?;
+            wal.create()
+                .map_err(|cause| Error::commit_failed(&self.files.database, &cause))?;
         }
         btree.mark_dirty()
     }

@@ -88,7 +88,7 @@ pub enum Error {
     },
     /// A WAL segment is corrupt beyond a torn last write.
     #[error(
-        "{} is damaged: {detail}. Restore a backup into a new folder, or move the folder of the log away and accept that what was written \
+        "{} is damaged: {detail}. Restore a backup into a new folder, or move the folder of the WAL away and accept that what was written \
          last is lost (`accept_missing_log`)",
         path.display()
     )]
@@ -316,6 +316,11 @@ impl Error {
             Self::CommitFailed { cause, .. } | Self::Poisoned { cause, .. } => cause.is_disk_full(),
             _ => false,
         }
+    }
+
+    pub(crate) fn commit_failed(database: &str, cause: &Arc<Self>) -> Self {
+        let (database, cause) = (database.to_owned(), Arc::clone(cause));
+        Self::CommitFailed { database, cause }
     }
 }
 

@@ -135,6 +135,16 @@ pub(crate) struct Progress {
     pub(crate) sequence: Sequence,
 }
 
+impl Progress {
+    pub(crate) const fn new(records: u64, index: u64, sequence: u64) -> Self {
+        Self {
+            records,
+            index: LogIndex(index),
+            sequence: Sequence(sequence),
+        }
+    }
+}
+
 /// The random id of one database's records in the WAL. It is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Stream(pub(crate) u64);

@@ -18,8 +18,9 @@ use std::sync::Arc;
 
 use crate::database::Database;
 use crate::error::Error;
-use crate::fs::{Backing, Folder, OpenMode};
+use crate::fs::{Backing, OpenMode};
 use crate::journal_files::journal_path;
+use crate::rows::seeded_crc;
 use crate::sync::lock;
 
 /// From this length on, appends go to the other file as soon as that may be overwritten.
@@ -75,8 +76,9 @@ impl Journal {
         if lock(&database.store.journals.databases).contains(database.name()) {
             for side in 0..2 {
                 let (folder, path) = (&*database.store.folder, journal_path(database.name(), side));
-                let bytes =
-                    read(folder, &path).map_err(|source| folder.error("read", &path, source))?;
+                let failed = |source| folder.error("read", &path, source);
+                let bytes = folder.read_start(&path, u64::MAX).map_err(failed)?;
+                let bytes = bytes.unwrap_or_default();
                 let rest = bytes.get(1 + database.name().len()..).unwrap_or_default();
                 let uncommitted = parse(rest, salt).filter(|(number, _)| *number > committed);
                 records.extend(uncommitted.map(|(number, content)| (number, content.to_vec())));
@@ -152,7 +154,7 @@ impl Journal {
             .map_err(|_| self.failed("write", io::ErrorKind::FileTooLarge.into()))?;
         self.buffer[4..8].copy_from_slice(&length.to_le_bytes());
         self.buffer[8..HEADER_BYTES].copy_from_slice(&number.to_le_bytes());
-        let checksum = checksum(self.salt, &self.buffer[4..]);
+        let checksum = seeded_crc(self.salt, &self.buffer[4..]);
         self.buffer[..4].copy_from_slice(&checksum.to_le_bytes());
         Ok(())
     }
@@ -212,23 +214,6 @@ impl Journal {
     }
 }
 
-fn checksum(salt: u32, bytes: &[u8]) -> u32 {
-    let mut hasher = crc32fast::Hasher::new_with_initial(salt);
-    hasher.update(bytes);
-    hasher.finalize()
-}
-
-/// Returns all of a file, or nothing if it is not there.
-fn read(folder: &dyn Folder, path: &str) -> io::Result<Vec<u8>> {
-    let file = match folder.open(path, OpenMode::Read) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        file => file?,
-    };
-    let mut bytes = vec![0; usize::try_from(file.length()?).map_err(io::Error::other)?];
-    file.read(0, &mut bytes)?;
-    Ok(bytes)
-}
-
 /// Returns the number and the content of each record, up to the first that is not whole.
 fn parse(mut bytes: &[u8], salt: u32) -> impl Iterator<Item = (u64, &[u8])> {
     std::iter::from_fn(move || {
@@ -238,7 +223,7 @@ fn parse(mut bytes: &[u8], salt: u32) -> impl Iterator<Item = (u64, &[u8])> {
         let (content, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
         bytes = rest;
         let is_whole =
-            checksum(salt, &checked[..checked.len() - rest.len()]) == u32::from_le_bytes(*stored);
+            seeded_crc(salt, &checked[..checked.len() - rest.len()]) == u32::from_le_bytes(*stored);
         is_whole.then_some((u64::from_le_bytes(*number), content))
     })
 }

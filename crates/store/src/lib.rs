@@ -70,7 +70,7 @@ mod salvage;
 mod statistics;
 mod store;
 mod sweep;
-mod sync;
+pub mod sync;
 mod txn;
 mod value;
 pub mod varint;
@@ -101,10 +101,11 @@ pub use self::raft_log::{
 pub use self::replica::{
     BlockHash, LocalEffects, RaftSnapshot, RaftSnapshotMeta, Replica, SnapshotReceiver,
 };
-pub use self::rows::{Direction, DuplicateKey, KEY_BYTES_MAX, VALUE_BYTES_MAX};
+pub use self::rows::{
+    ALL_KEYS, Direction, DuplicateKey, KEY_BYTES_MAX, KeyRange, VALUE_BYTES_MAX, continue_if,
+};
 #[cfg(feature = "salvage")]
 pub use self::salvage::{Gap, IsNewer, Mark, Salvaged, TableKey, salvage};
 pub use self::statistics::{DatabaseStatistics, Health, Statistics, Writing};
 pub use self::store::Store;
 pub use self::txn::Plan;
-pub use self::value::Value;

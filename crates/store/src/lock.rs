@@ -2,7 +2,7 @@
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A lock on a file, released when dropped.
 #[derive(Debug)]
 pub struct Lock {
-    path: PathBuf,
     file: Option<File>,
     process: Process,
 }
@@ -34,7 +33,6 @@ impl Lock {
     pub fn acquire(path: impl AsRef<Path>, wait: Duration, shared: bool) -> Result<Self, Error> {
         let path = path.as_ref();
         let holding = |file| Self {
-            path: path.to_owned(),
             file,
             process: Process::current(),
         };
@@ -78,11 +76,6 @@ impl Lock {
                 Err(TryLockError::Error(source)) => return Err(failed("lock", source)),
             }
         }
-    }
-
-    /// Returns the file that is locked.
-    pub fn path(&self) -> &Path {
-        &self.path
     }
 }
 

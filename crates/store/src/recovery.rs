@@ -1,14 +1,13 @@
 //! Recovery of a database: reads the metadata in its file, and replays its WAL records into a memtable.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
 use std::sync::Arc;
 
 use crate::btree::BTreeFile;
 use crate::catalog::{Catalog, NEXT_TABLE_KEY, Tables};
 use crate::error::Error;
 use crate::files::DatabaseFiles;
-use crate::ids::{LogIndex, Progress, Scope, Sequence, Stream, TableId, WalTime};
+use crate::ids::{Progress, Scope, Stream, TableId, WalTime};
 use crate::memtable::Memtable;
 use crate::metadata::{
     APPLIED_KEY, CREATED_KEY, FORMAT, FORMAT_KEY, NAME_KEY, RAFT_LOG_KEY, WAL_POSITION_KEY,
@@ -17,7 +16,7 @@ use crate::metadata::{
 use crate::mvcc::{FileVersion, Version};
 use crate::options::Options;
 use crate::raft_log::{RaftLogCache, last_entry};
-use crate::rows::Direction;
+use crate::rows::{ALL_KEYS, Direction};
 use crate::wal::{Record, Wal, for_each_write};
 use crate::write_set::Writes;
 
@@ -89,10 +88,8 @@ fn load(
         && (btree.is_dirty() || !is_current)
     {
         // A file that is dirty needs a WAL, also after the next crash.
-        wal.create().map_err(|cause| Error::CommitFailed {
-            database: name.clone(),
-            cause,
-        })?;
+        wal.create()
+            .map_err(|cause| Error::commit_failed(name, &cause))?;
     }
     let records = wal.and_then(|wal| wal.recovered(stream));
     if !read_only && is_current && (btree.is_dirty() || records.is_some()) {
@@ -117,7 +114,7 @@ fn load(
     if let (Some((stream, hard_state)), Some(wal)) = (loaded.raft_log, wal) {
         let records = wal.recovered(stream).unwrap_or_default();
         let cache = RaftLogCache::read(hard_state, &records, files)?;
-        if wal.lacks_records(stream, cache.last_record()) {
+        if wal.lacks_records(stream, cache.last_record) {
             return Err(published.identity().missing_wal());
         }
         raft_log = Some((stream, cache));
@@ -268,10 +265,9 @@ impl StoredMetadata {
         let raft_log = raft_log.transpose()?;
         let unreadable = || corrupted("its tables are unreadable");
         let table = |bytes: &[u8]| TableId::from_bytes(bytes).ok_or_else(unreadable);
-        let all = (Bound::Unbounded, Bound::Unbounded);
         let listed = |scope: Scope| {
             let mut names = BTreeMap::new();
-            for row in published.range(scope.catalog_table(), all, Direction::Ascending)? {
+            for row in published.range(scope.catalog_table(), ALL_KEYS, Direction::Ascending)? {
                 let (name, id) = row?;
                 let name = String::from_utf8(name)
                     .map_err(|_| corrupted("the name of a table is not text"))?;
@@ -283,18 +279,14 @@ impl StoredMetadata {
         };
         let scopes = [listed(Scope::Replicated)?, listed(Scope::Node)?];
         let mut dropped = BTreeSet::new();
-        for row in published.range(TableId::DROPPED, all, Direction::Ascending)? {
+        for row in published.range(TableId::DROPPED, ALL_KEYS, Direction::Ascending)? {
             dropped.insert(table(&row?.0)?);
         }
         let catalog =
             Catalog::load(scopes, dropped).map_err(|detail| identity.corrupted(detail))?;
         Ok(Self {
             format,
-            progress: Progress {
-                records,
-                index: LogIndex::from(index),
-                sequence: Sequence::from(sequence),
-            },
+            progress: Progress::new(records, index, sequence),
             stream,
             raft_log,
             catalog,

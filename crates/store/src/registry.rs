@@ -95,6 +95,14 @@ impl Registry {
         }
     }
 
+    pub(crate) fn check_writable(&self) -> Result<(), Error> {
+        self.check_open()?;
+        if self.options.read_only {
+            return Err(Error::ReadOnly);
+        }
+        Ok(())
+    }
+
     /// Returns the folder's entries that are valid database names.
     pub(crate) fn folder_names(&self) -> Result<Vec<String>, Error> {
         let mut names = self.folder.names("")?;

@@ -4,7 +4,7 @@
 //! table lie together, in the order of their keys. In a plain leaf, the value of a row is a CRC-32 (IEEE), 4 bytes
 //! little-endian, over the whole key of the row and the value, then the value.
 
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 
 use crate::error::Error;
 use crate::ids::TableId;
@@ -13,7 +13,10 @@ pub(crate) const TABLE_BYTES: usize = 4;
 const CHECKSUM_BYTES: usize = 4;
 
 /// A range of keys, of a table or of rows.
-pub(crate) type KeyRange<'k> = (Bound<&'k [u8]>, Bound<&'k [u8]>);
+pub type KeyRange<'k> = (Bound<&'k [u8]>, Bound<&'k [u8]>);
+
+/// The unbounded range.
+pub const ALL_KEYS: KeyRange<'static> = (Bound::Unbounded, Bound::Unbounded);
 
 /// Keys up to this length are put together on the stack.
 const STACK_BYTES: usize = 128;
@@ -75,6 +78,13 @@ pub(crate) fn checksum(row_key: &[u8], value: &[u8]) -> [u8; CHECKSUM_BYTES] {
     hasher.finalize().to_le_bytes()
 }
 
+/// Returns the CRC-32 of `bytes`, continued from `seed`.
+pub(crate) fn seeded_crc(seed: u32, bytes: &[u8]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new_with_initial(seed);
+    hasher.update(bytes);
+    hasher.finalize()
+}
+
 /// Calls `f` with the range of the rows of `table` within `range`; `None` when no key can lie within.
 pub(crate) fn with_row_range<T>(
     table: TableId,
@@ -117,6 +127,16 @@ pub(crate) fn is_empty_range(range: KeyRange<'_>) -> bool {
     }
 }
 
+/// Continues a visit while `condition` holds.
+#[inline]
+pub const fn continue_if(condition: bool) -> ControlFlow<()> {
+    if condition {
+        ControlFlow::Continue(())
+    } else {
+        ControlFlow::Break(())
+    }
+}
+
 /// The order in which [`Read::range`](crate::Read::range) returns entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Direction {
@@ -125,6 +145,17 @@ pub enum Direction {
     Ascending,
     /// From the greatest key to the least.
     Descending,
+}
+
+impl Direction {
+    /// Takes the next item from the front or the back.
+    #[inline]
+    pub(crate) fn next<I: DoubleEndedIterator>(self, items: &mut I) -> Option<I::Item> {
+        match self {
+            Self::Ascending => items.next(),
+            Self::Descending => items.next_back(),
+        }
+    }
 }
 
 /// A row to be written.
@@ -219,6 +250,6 @@ mod tests {
         assert!(is_empty_range((Bound::Excluded(a), Bound::Included(a))));
         assert!(is_empty_range((Bound::Unbounded, Bound::Excluded(&[]))));
         assert!(!is_empty_range((Bound::Included(a), Bound::Included(a))));
-        assert!(!is_empty_range((Bound::Unbounded, Bound::Unbounded)));
+        assert!(!is_empty_range(ALL_KEYS));
     }
 }

@@ -263,10 +263,7 @@ impl Store {
     ///
     /// [`Error::Closed`], [`Error::ReadOnly`], [`Error::Encrypted`] or [`Error::Io`]. The call is idempotent: retry it.
     pub fn renew_keys(&self) -> Result<(), Error> {
-        self.registry.check_open()?;
-        if self.registry.options.read_only {
-            return Err(Error::ReadOnly);
-        }
+        self.registry.check_writable()?;
         if let Some(wal) = &self.registry.wal {
             for name in wal.recovered_names() {
                 // Its WAL records need the old key until they are replayed.
@@ -323,10 +320,7 @@ impl Store {
     ) -> Result<(), E> {
         let slot = self.registry.slot(name)?;
         let mut slot = lock(&slot);
-        self.registry.check_open()?;
-        if self.registry.options.read_only {
-            return Err(Error::ReadOnly.into());
-        }
+        self.registry.check_writable()?;
         if !self.database_exists(name)? {
             return Err(Error::DatabaseNotFound(name.to_owned()).into());
         }
@@ -356,10 +350,7 @@ impl Store {
         &self,
         mut is_listed: impl FnMut(&str) -> Result<bool, E>,
     ) -> Result<(), E> {
-        self.registry.check_open()?;
-        if self.registry.options.read_only {
-            return Err(Error::ReadOnly.into());
-        }
+        self.registry.check_writable()?;
         let mut was_any = false;
         for name in self.registry.folder_names()? {
             let files = self.registry.files(&name);
@@ -474,12 +465,12 @@ fn create<E: From<Error>>(
     let options = Options::default();
     let memory = MemoryBudget::new(options.memory_bytes);
     let rows = first_rows(name, registry.wal().map(Wal::now).unwrap_or_default());
-    DatabaseFiles::new(Arc::clone(&folder), name, memory, None).create_in_memory(&rows)?;
+    let files = DatabaseFiles::new(Arc::clone(&folder), name, memory, None);
+    files.create_file(DATA_FILE, false)?.write(&rows)?;
+    files.close(false, true)?;
     let store = Store::open(Arc::clone(&folder), options)?;
     fill(&store.database(name)?)?;
     store.close()?;
-    let path = format!("{name}/{DATA_FILE}");
-    let made = folder.open(&path, OpenMode::Read);
-    let made = made.map_err(|source| folder.error("open", &path, source))?;
+    let made = files.open_file(DATA_FILE, OpenMode::Read)?;
     Ok(registry.files(name).create(&*made, is_encrypted)?)
 }

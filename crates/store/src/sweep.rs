@@ -3,13 +3,12 @@
 //! Dropping a table only changes the catalog. The sweep then deletes its rows, and resumes when the database is
 //! reopened. It is idempotent, so it waits for no WAL sync.
 
-use std::ops::Bound;
 use std::sync::{Arc, Mutex};
 
 use crate::error::Error;
 use crate::file_cache::CachedFile;
 use crate::ids::TableId;
-use crate::rows::{KeyRange, with_row_range};
+use crate::rows::{ALL_KEYS, KeyRange, with_row_range};
 use crate::sync::lock;
 use crate::txn::{Admission, CatalogChange, Draft, Kind};
 use crate::worker::Worker;
@@ -65,7 +64,7 @@ impl Sweeper {
                 .btree
                 .replace([rows], [], &checkpointer.packed_tables())
         };
-        if let Some(cleared) = with_row_range(table, (Bound::Unbounded, Bound::Unbounded), clear) {
+        if let Some(cleared) = with_row_range(table, ALL_KEYS, clear) {
             let tree = cleared.map_err(|error| match error {
                 // Nothing was committed, and the other tables can still be written.
                 Error::Corrupted { .. } => error,

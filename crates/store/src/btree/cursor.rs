@@ -167,11 +167,7 @@ impl<'t> Cursor<'t> {
             }
         }
         while let (depth, Some(level)) = (self.path.len(), self.path.last_mut()) {
-            let next = match self.direction {
-                Direction::Ascending => level.rest.next(),
-                Direction::Descending => level.rest.next_back(),
-            };
-            let Some(next) = next else {
+            let Some(next) = self.direction.next(&mut level.rest) else {
                 self.path.pop();
                 continue;
             };

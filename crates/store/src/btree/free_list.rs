@@ -3,13 +3,14 @@
 //! The page also has a copy of its commit, so that salvage can do without the header. It lists its own blocks as free.
 
 use std::collections::BTreeMap;
-use std::ops::{Bound, Range};
+use std::ops::Range;
 
 use super::Tree;
 use super::header::{Commit, SLOT_BYTES};
 use super::page::{FREE_LIST, checksum, offset_of, push_number, used_bytes};
 use crate::error::Error;
 use crate::memory::Reuse;
+use crate::rows::ALL_KEYS;
 use crate::varint;
 
 /// Extents by their first blocks, with their ends. None touches another, and the last one is endless.
@@ -53,9 +54,7 @@ impl FreeList {
 
     pub fn computed(tree: &Tree) -> Result<Self, Error> {
         let mut free = Self([(1, u64::MAX)].into());
-        tree.walk((Bound::Unbounded, Bound::Unbounded), &mut |extent, _| {
-            free.remove(extent)
-        })?;
+        tree.walk(ALL_KEYS, &mut |extent, _| free.remove(extent))?;
         Ok(free)
     }
 

@@ -42,10 +42,7 @@ impl FileIdentity {
         if !is_full(&source) {
             return self.io("write", source);
         }
-        Error::CommitFailed {
-            database: self.database.clone(),
-            cause: Arc::new(self.io("write", source)),
-        }
+        Error::commit_failed(&self.database, &Arc::new(self.io("write", source)))
     }
 
     pub(crate) fn corrupted(&self, detail: impl Into<String>) -> Error {

@@ -30,7 +30,7 @@ mod writer;
 
 use std::io;
 use std::iter;
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
@@ -50,7 +50,7 @@ use crate::ids::TableId;
 use crate::memory::MemoryBudget;
 use crate::memtable::Memtable;
 use crate::metadata::WAL_POSITION_KEY;
-use crate::rows::{Direction, DuplicateKey, KeyRange, Row, split_row_key, to_row_key};
+use crate::rows::{ALL_KEYS, Direction, DuplicateKey, KeyRange, Row, split_row_key, to_row_key};
 use crate::sync::lock;
 use crate::write_set::Writes;
 
@@ -164,11 +164,7 @@ impl BTreeFile {
 
     /// Commits a write set.
     pub(crate) fn write(&self, writes: &Writes) -> Result<Arc<Tree>, Error> {
-        self.commit_all(Batch {
-            cleared: &[],
-            edits: &mut edits(writes),
-            packed: &PackedTables::default(),
-        })
+        self.commit_all(&[], &mut edits(writes), &PackedTables::default())
     }
 
     /// Commits the rows of a memtable whose keys are wanted, and `more` on top of them.
@@ -179,11 +175,7 @@ impl BTreeFile {
         more: &Writes,
         packed: &PackedTables,
     ) -> Result<Arc<Tree>, Error> {
-        let rows = memtable.range(
-            u64::MAX,
-            (Bound::Unbounded, Bound::Unbounded),
-            Direction::Ascending,
-        );
+        let rows = memtable.range(u64::MAX, ALL_KEYS, Direction::Ascending);
         let mut rows = rows
             .filter(|row| is_wanted(row.row_key()))
             .map(Edit::Memtable)
@@ -196,11 +188,7 @@ impl BTreeFile {
             }
             _ => rows.next(),
         });
-        self.commit_all(Batch {
-            cleared: &[],
-            edits,
-            packed,
-        })
+        self.commit_all(&[], edits, packed)
     }
 
     /// Commits sorted rows, unless a key exists.
@@ -224,14 +212,20 @@ impl BTreeFile {
         packed: &PackedTables,
     ) -> Result<Arc<Tree>, Error> {
         let cleared = &ranges.into_iter().map(Span::new).collect::<Vec<_>>();
-        self.commit_all(Batch {
-            cleared,
-            edits: &mut rows.into_iter().map(Edit::Insert),
-            packed,
-        })
+        self.commit_all(cleared, &mut rows.into_iter().map(Edit::Insert), packed)
     }
 
-    fn commit_all(&self, batch: Batch<'_, '_>) -> Result<Arc<Tree>, Error> {
+    fn commit_all(
+        &self,
+        cleared: &[Span],
+        edits: &mut dyn Iterator<Item = Edit<'_>>,
+        packed: &PackedTables,
+    ) -> Result<Arc<Tree>, Error> {
+        let batch = Batch {
+            cleared,
+            edits,
+            packed,
+        };
         self.commit(batch)?
             .continue_value()
             .ok_or_else(|| self.identity.corrupted("a row is outside of its range"))

@@ -9,6 +9,7 @@ use std::ops::Range;
 use super::page::{BLOCK_BYTES, PACKED, partition, push_number, u16_at};
 use super::row_buffer::RowBuffer;
 use crate::memory::prefetch_start;
+use crate::rows::checksum;
 use crate::varint;
 
 /// The longest key and value, together, of a packed row.
@@ -87,7 +88,7 @@ impl<'p> PackedLeaf<'p> {
         let mut header = vec![PACKED, 0];
         push_number::<2>(count, &mut header);
         push_number::<4>(page.len(), &mut header);
-        header.extend_from_slice(&crc(&header, &page[HEADER_BYTES..]));
+        header.extend_from_slice(&checksum(&header, &page[HEADER_BYTES..]));
         page[..HEADER_BYTES].copy_from_slice(&header);
         count
     }
@@ -96,7 +97,7 @@ impl<'p> PackedLeaf<'p> {
     pub fn is_intact(self) -> bool {
         let parts = self.page.split_at_checked(HEADER_BYTES);
         parts.is_some_and(|(header, rest)| {
-            header[0] == PACKED && header[8..] == crc(&header[..8], rest)
+            header[0] == PACKED && header[8..] == checksum(&header[..8], rest)
         })
     }
 
@@ -165,10 +166,6 @@ impl<'p> PackedLeaf<'p> {
             })
         })
     }
-}
-
-fn crc(header: &[u8], rest: &[u8]) -> [u8; 4] {
-    crate::rows::checksum(header, rest)
 }
 
 /// Writes `bytes` at `start`, and returns where they end.

@@ -153,14 +153,8 @@ impl<'f> Scan<'f> {
             free: None,
             was_closed,
         };
-        scan.free = scan.commit.and_then(|commit| {
-            let at = commit.free_list?;
-            FreeList::decode(
-                &scan
-                    .read(at.block, at.blocks)
-                    .filter(|page| at.matches(page))?,
-            )
-        });
+        let free_list = scan.commit.and_then(|commit| commit.free_list);
+        scan.free = free_list.and_then(|at| FreeList::decode(&scan.read_intact(at)?));
         if commits.len() < 2 && !(header.is_sound() && header.commit(file).is_some()) {
             scan.search();
         }
@@ -170,6 +164,11 @@ impl<'f> Scan<'f> {
     /// Reads blocks. An I/O error counts as damage.
     fn read(&self, block: u64, count: u64) -> Option<Page> {
         read_page(self.file, block..block + count, None).ok()
+    }
+
+    fn read_intact(&self, at: PageRef) -> Option<Page> {
+        let page = self.read(at.block, at.blocks)?;
+        at.matches(&page).then_some(page)
     }
 
     /// Reads the rest of a page, given its first block.
@@ -203,10 +202,7 @@ impl<'f> Scan<'f> {
     }
 
     fn first_leaf(&self, commit: &Commit) -> Option<Page> {
-        let read = |at: PageRef| {
-            self.read(at.block, at.blocks)
-                .filter(|page| at.matches(page))
-        };
+        let read = |at| self.read_intact(at);
         let below = |page: &Page| (page[0] == BRANCH).then(|| read(Branch::new(page).child(0)))?;
         std::iter::successors(read(commit.root?), below)
             .take(LEVELS_MAX)
@@ -365,7 +361,6 @@ impl DamagedLeaf {
     fn new(page: &[u8], (start, end): Fences<'_>) -> Self {
         let (mut has_rows, mut has_all, mut is_stale) = (false, true, true);
         let mut last = start;
-        let mut count = 0;
         let rows = Leaf::new(page).rows().collect::<Vec<_>>();
         for entry in rows.iter().map(Option::as_ref) {
             let is_whole = entry.is_some_and(|(key, value)| open_row_value(key, value).is_some());
@@ -374,10 +369,9 @@ impl DamagedLeaf {
             let key = entry.map(|(key, _)| &key[..]);
             has_all &= key.is_some_and(|key| last.is_none_or(|last| last < key));
             last = key.or(last);
-            count += 1;
         }
         has_all &= has_rows || Leaf::new(page).prefix.is_empty();
-        has_all &= count > 0 && end.is_none_or(|end| last.is_some_and(|last| last <= end));
+        has_all &= !rows.is_empty() && end.is_none_or(|end| last.is_some_and(|last| last <= end));
         Self {
             has_rows,
             has_all,

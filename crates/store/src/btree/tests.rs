@@ -8,12 +8,12 @@ use proptest::prelude::*;
 use super::page::BLOCK_BYTES;
 use super::*;
 use crate::fs::{Folder, MemoryFolder, OpenMode};
-use crate::rows::is_empty_range;
+use crate::rows::{ALL_KEYS, KeyRange, is_empty_range};
 
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 type Edits = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
-const ALL: KeyRange<'_> = (Bound::Unbounded, Bound::Unbounded);
+const ALL: KeyRange<'_> = ALL_KEYS;
 const PLAIN: u32 = 16;
 const PACKED: u32 = 17;
 

@@ -9,6 +9,7 @@ use super::header::Commit;
 use super::leaf::Leaf;
 use super::packed::PackedLeaf;
 use super::page::{BRANCH, Branch, Fences, LEAF, PACKED, PageRef, WIDE_LEAF, is_within};
+use super::page_file::Page;
 use super::page_writer::PageWriter;
 use super::{PackedTables, Tree};
 use crate::error::Error;
@@ -67,19 +68,14 @@ impl From<Error> for Abort {
 /// Writes the pages of the next tree. Returns its commit, so far without a free list, and the blocks of the pages that it replaces.
 pub(super) fn update(
     tree: &Tree,
-    Batch {
-        cleared,
-        edits,
-        packed,
-        ..
-    }: Batch<'_, '_>,
+    batch: Batch<'_, '_>,
     pages: &mut PageWriter<'_>,
 ) -> Result<(Commit, Vec<Range<u64>>), Abort> {
     let mut update = Update {
         tree,
-        cleared,
-        edits: (edits as &mut dyn Iterator<Item = _>).peekable(),
-        builder: Builder::new(pages, packed),
+        cleared: batch.cleared,
+        edits: (batch.edits as &mut dyn Iterator<Item = _>).peekable(),
+        builder: Builder::new(pages, batch.packed),
         replaced: Vec::new(),
         rows: tree.commit.rows,
     };
@@ -87,19 +83,13 @@ pub(super) fn update(
         update.subtree(root, tree.height(root)?, (None, None))?;
     }
     update.apply_while(|_| true)?;
-    let (root, number) = (
-        update.builder.finish()?,
-        tree.commit.number.saturating_add(1),
-    );
-    Ok((
-        Commit {
-            number,
-            root,
-            rows: update.rows,
-            ..Commit::default()
-        },
-        update.replaced,
-    ))
+    let commit = Commit {
+        root: update.builder.finish()?,
+        number: tree.commit.number.saturating_add(1),
+        rows: update.rows,
+        ..Commit::default()
+    };
+    Ok((commit, update.replaced))
 }
 
 struct Update<'u, 'a, 'f> {
@@ -158,12 +148,7 @@ impl Update<'_, '_, '_> {
         }
     }
 
-    fn read(
-        &self,
-        at: PageRef,
-        height: usize,
-        fences: Fences<'_>,
-    ) -> Result<super::page_file::Page, Error> {
+    fn read(&self, at: PageRef, height: usize, fences: Fences<'_>) -> Result<Page, Error> {
         let page = self.tree.file.page(at, Reuse::Never)?;
         let leaf = Leaf::new(&page);
         match (page[0], height) {

@@ -91,14 +91,12 @@ impl Header {
     /// Reads the header of an encrypted file, of which the beginning may be lost.
     pub fn read(keys: &MasterKeys, file: &dyn Backing) -> io::Result<Self> {
         // A key that decrypts proves the format.
-        let mut found = LAYOUTS.iter().flat_map(|layout| {
-            [0, 1].into_iter().filter_map(move |slot| {
-                let key = layout.read_key(keys, file, slot).ok()?;
-                Some(Self { layout, key, slot })
-            })
-        });
-        if let Some(header) = found.next() {
-            return Ok(header);
+        for layout in &LAYOUTS {
+            for slot in [0, 1] {
+                if let Ok(key) = layout.read_key(keys, file, slot) {
+                    return Ok(Self { layout, key, slot });
+                }
+            }
         }
         let format = format_of(file)?;
         let layout = LAYOUTS.iter().find(|layout| Some(layout.format) == format);

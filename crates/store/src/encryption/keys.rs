@@ -77,12 +77,6 @@ impl MasterKeys {
         crate::sync::write(&self.0.keys).remove(&number);
     }
 
-    fn with_last<T>(&self, with: impl FnOnce(u32, &XChaCha20Poly1305) -> T) -> Option<T> {
-        let keys = crate::sync::read(&self.0.keys);
-        let (number, key) = keys.last_key_value()?;
-        Some(with(*number, key))
-    }
-
     fn nonce(&self) -> [u8; NONCE_BYTES] {
         let mut nonce = [0; NONCE_BYTES];
         let (random, counter) = nonce.split_at_mut(self.0.nonce.len());
@@ -104,18 +98,13 @@ impl MasterKeys {
         let nonce = self.nonce();
         let prefix = [0; NUMBER_BYTES + NONCE_BYTES];
         bytes.splice(start..start, prefix);
-        let encrypted = self.with_last(|number, key| {
-            let (prefix, content) = bytes[start..].split_at_mut(prefix.len());
-            prefix[..NUMBER_BYTES].copy_from_slice(&number.to_le_bytes());
-            prefix[NUMBER_BYTES..].copy_from_slice(&nonce);
-            key.encrypt_inout_detached(&XNonce::from(nonce), associated, content.into())
-        });
-        match encrypted {
-            Some(Ok(tag)) => bytes.extend_from_slice(&tag),
-            // The cipher takes up to 256 GiB.
-            Some(Err(_)) => unreachable!("no value is that long"),
-            None => panic!("there is no master key"),
-        }
+        let keys = crate::sync::read(&self.0.keys);
+        let (number, key) = keys.last_key_value().expect("there is no master key");
+        let (prefix, content) = bytes[start..].split_at_mut(prefix.len());
+        prefix[..NUMBER_BYTES].copy_from_slice(&number.to_le_bytes());
+        prefix[NUMBER_BYTES..].copy_from_slice(&nonce);
+        let tag = key.encrypt_inout_detached(&XNonce::from(nonce), associated, content.into());
+        bytes.extend_from_slice(&tag.expect("no value is that long"));
     }
 
     /// Decrypts the output of [`encrypt`](Self::encrypt).
@@ -124,15 +113,10 @@ impl MasterKeys {
     ///
     /// [`DecryptError`] if authentication fails or the key is missing.
     pub fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, DecryptError> {
-        let (number, rest) = encrypted
-            .split_first_chunk()
-            .ok_or(DecryptError::Incomplete)?;
-        let (nonce, rest) = rest
-            .split_first_chunk::<NONCE_BYTES>()
-            .ok_or(DecryptError::Incomplete)?;
-        let (content, tag) = rest
-            .split_last_chunk::<TAG_BYTES>()
-            .ok_or(DecryptError::Incomplete)?;
+        use DecryptError::Incomplete;
+        let (number, rest) = encrypted.split_first_chunk().ok_or(Incomplete)?;
+        let (nonce, rest) = rest.split_first_chunk::<NONCE_BYTES>().ok_or(Incomplete)?;
+        let (content, tag) = rest.split_last_chunk::<TAG_BYTES>().ok_or(Incomplete)?;
         let number = u32::from_le_bytes(*number);
         let keys = crate::sync::read(&self.0.keys);
         let key = keys.get(&number).ok_or(DecryptError::NoKey(number))?;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::{DatabaseFiles, NEW_FILE};
-use crate::btree::BTreeFile;
 use crate::encryption;
 use crate::error::Error;
 use crate::fs::{Backing, DATA_FILE, OpenMode};
@@ -44,7 +43,7 @@ impl DatabaseFiles {
             return Err(Error::DatabaseNotFound(self.database.clone()));
         }
         let path = self.path(DATA_FILE);
-        let file = self.io("open", &path, self.folder.open(&path, OpenMode::Read))?;
+        let file = self.open_file(DATA_FILE, OpenMode::Read)?;
         let keys = self.keys.as_ref();
         if let Some(file) = keys.and_then(|keys| keys.open_file(Arc::clone(&file)).ok()) {
             self.is_encrypted.store(true, Ordering::Release);
@@ -55,11 +54,6 @@ impl DatabaseFiles {
             Ok(true) => self.decrypted(&path, file),
             _ => Ok(file),
         }
-    }
-
-    /// Creates the replacement of a damaged file.
-    pub(crate) fn create_salvaged(&self) -> Result<Arc<BTreeFile>, Error> {
-        self.create_file(NEW_FILE, self.is_encrypted())
     }
 
     /// Removes an unfinished replacement. If that fails, the next opening does it.

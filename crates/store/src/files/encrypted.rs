@@ -83,7 +83,7 @@ impl DatabaseFiles {
         self.renew_keys_of(&[DATA_FILE, DELETED_FILE])
     }
 
-    pub(super) fn renew_keys_of(&self, names: &[&str]) -> Result<(), Error> {
+    pub(crate) fn renew_keys_of(&self, names: &[&str]) -> Result<(), Error> {
         for name in names {
             // The database's name may belong to an unrelated file.
             if !self.exists(name)? {
@@ -109,7 +109,7 @@ impl DatabaseFiles {
             return Ok(true);
         }
         let path = self.path(DATA_FILE);
-        let file = self.io("open", &path, self.folder.open(&path, OpenMode::Read))?;
+        let file = self.open_file(DATA_FILE, OpenMode::Read)?;
         let is_whole = self.keys()?.has_intact_key(&*file);
         is_whole.map_err(|source| self.key_error("read", &path, source))
     }

@@ -21,14 +21,13 @@ use crate::error::Error;
 use crate::fs::{Backing, DATA_FILE, Folder, OpenMode, parent};
 use crate::memory::MemoryBudget;
 use crate::sync::lock;
-use crate::write_set::Writes;
 
 /// A database that is being created.
-const NEW_FILE: &str = "data.redb.new";
+pub(crate) const NEW_FILE: &str = "data.redb.new";
 /// A database that is being compacted.
-const COMPACT_FILE: &str = "data.redb.compact";
+pub(crate) const COMPACT_FILE: &str = "data.redb.compact";
 /// An incomplete Raft snapshot.
-const SNAPSHOT_FILE: &str = "data.redb.copy";
+pub(crate) const SNAPSHOT_FILE: &str = "data.redb.copy";
 /// A database that is being deleted.
 const DELETED_FILE: &str = "data.redb.deleted";
 
@@ -73,6 +72,12 @@ impl DatabaseFiles {
 
     fn io<T>(&self, action: &'static str, path: &str, result: io::Result<T>) -> Result<T, Error> {
         result.map_err(|source| self.folder.error(action, path, source))
+    }
+
+    /// Opens the file `name` in the database's folder, without decrypting it.
+    pub(crate) fn open_file(&self, name: &str, mode: OpenMode) -> Result<Arc<dyn Backing>, Error> {
+        let path = self.path(name);
+        self.io("open", &path, self.folder.open(&path, mode))
     }
 
     fn btree(&self, file: Arc<dyn Backing>, read_only: bool) -> Result<Arc<BTreeFile>, Error> {
@@ -134,11 +139,7 @@ impl DatabaseFiles {
         let folder = self.folder.create_folder(&self.database);
         self.io("create", &self.database, folder)?;
         let created = self.create_new(content, is_encrypted);
-        if created.is_err() {
-            // Free the space, in case the disk is full.
-            let _ = self.remove_if_there(NEW_FILE);
-        }
-        created
+        created.inspect_err(|_| self.discard(NEW_FILE))
     }
 
     fn create_new(&self, content: &dyn Backing, is_encrypted: bool) -> Result<(), Error> {
@@ -150,14 +151,11 @@ impl DatabaseFiles {
         self.rename(NEW_FILE, DATA_FILE)
     }
 
-    /// Creates an empty database in a folder in memory, where no crash can leave half of it.
-    pub(crate) fn create_in_memory(&self, first_rows: &Writes) -> Result<(), Error> {
-        let btree = self.create_file(DATA_FILE, false)?;
-        btree.write(first_rows)?;
-        self.close(false, true)
-    }
-
-    fn create_file(&self, name: &str, is_encrypted: bool) -> Result<Arc<BTreeFile>, Error> {
+    pub(crate) fn create_file(
+        &self,
+        name: &str,
+        is_encrypted: bool,
+    ) -> Result<Arc<BTreeFile>, Error> {
         let path = self.path(name);
         let file = self.io("create", &path, self.folder.open(&path, OpenMode::Create))?;
         let file = self.begin(&path, file, is_encrypted)?;
@@ -261,11 +259,6 @@ impl DatabaseFiles {
         Ok(())
     }
 
-    /// Makes the file to compact into.
-    pub(crate) fn create_compacted(&self, is_encrypted: bool) -> Result<Arc<BTreeFile>, Error> {
-        self.create_file(COMPACT_FILE, is_encrypted)
-    }
-
     /// Replaces the database file by the compacted one.
     pub(crate) fn install_compacted(&self, is_encrypted: bool) -> Result<(), Error> {
         let is_deleted = lock(&self.is_deleted);
@@ -277,9 +270,10 @@ impl DatabaseFiles {
         Ok(())
     }
 
-    /// Removes the file of a failed compaction. If that fails, the next opening does it.
-    pub(crate) fn remove_compacted(&self) {
-        let _ = self.remove_if_there(COMPACT_FILE);
+    /// Removes the temporary file `name`. A failure is ignored: the next open removes the file.
+    /// Removes the temporary file `name`. A failure is ignored: the next open removes the file.
+    pub(crate) fn discard(&self, name: &str) {
+        let _ = self.remove_if_there(name);
     }
 
     /// Opens the raw database file for reading.

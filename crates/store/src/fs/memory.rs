@@ -150,23 +150,15 @@ impl Content {
     }
 }
 
-fn position(offset: u64, length: usize) -> io::Result<(usize, usize)> {
-    let start = usize::try_from(offset).map_err(io::Error::other)?;
-    let end = start
-        .checked_add(length)
-        .ok_or_else(|| io::Error::from(io::ErrorKind::InvalidInput))?;
-    Ok((start, end))
-}
-
 impl Backing for MemoryFile {
     fn length(&self) -> io::Result<u64> {
         Ok(crate::sync::read(&self.content).length as u64)
     }
 
     fn read(&self, offset: u64, mut buffer: &mut [u8]) -> io::Result<()> {
-        let (mut start, end) = position(offset, buffer.len())?;
+        let mut start = usize::try_from(offset).map_err(io::Error::other)?;
         let content = crate::sync::read(&self.content);
-        if end > content.length {
+        if start.saturating_add(buffer.len()) > content.length {
             return Err(io::Error::from(io::ErrorKind::UnexpectedEof));
         }
         while !buffer.is_empty() {
@@ -181,7 +173,9 @@ impl Backing for MemoryFile {
     }
 
     fn write(&self, offset: u64, mut bytes: &[u8]) -> io::Result<()> {
-        let (mut start, end) = position(offset, bytes.len())?;
+        let mut start = usize::try_from(offset).map_err(io::Error::other)?;
+        let end = start.checked_add(bytes.len());
+        let end = end.ok_or(io::ErrorKind::InvalidInput)?;
         let mut content = crate::sync::write(&self.content);
         if end > content.length {
             content.resize(end);
@@ -198,7 +192,7 @@ impl Backing for MemoryFile {
     }
 
     fn resize(&self, length: u64) -> io::Result<()> {
-        let (length, _) = position(length, 0)?;
+        let length = usize::try_from(length).map_err(io::Error::other)?;
         crate::sync::write(&self.content).resize(length);
         Ok(())
     }

@@ -179,11 +179,17 @@ impl dyn Folder {
     ///
     /// Any I/O error.
     pub fn read_file(&self, path: &str) -> io::Result<Option<Vec<u8>>> {
+        self.read_start(path, 1 << 20)
+    }
+
+    /// Reads up to `limit` bytes from the start of a file, if it exists.
+    pub(crate) fn read_start(&self, path: &str, limit: u64) -> io::Result<Option<Vec<u8>>> {
         let file = match self.open(path, OpenMode::Read) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             file => file?,
         };
-        let mut bytes = vec![0; usize::try_from(file.length()?.min(1 << 20)).unwrap_or(0)];
+        let length = usize::try_from(file.length()?.min(limit)).map_err(io::Error::other)?;
+        let mut bytes = vec![0; length];
         file.read(0, &mut bytes)?;
         Ok(Some(bytes))
     }

@@ -11,7 +11,7 @@ pub(crate) use self::wal_writer::WalWriter;
 use crate::checkpoint::Checkpointer;
 use crate::error::Error;
 use crate::file_cache::{CachedFile, FileCache};
-use crate::files::DatabaseFiles;
+use crate::files::{DatabaseFiles, SNAPSHOT_FILE};
 use crate::options::Options;
 use crate::process::Process;
 use crate::raft_log::{IncomingSnapshot, RaftLog};
@@ -80,7 +80,7 @@ impl Instance {
             Some(raft_log) => {
                 *lock(&raft_log.incoming) = IncomingSnapshot::Interrupted(raft_log.last());
             }
-            None => this.files.remove_snapshot(),
+            None => this.files.discard(SNAPSHOT_FILE),
         }
         if this.files.is_encrypted() {
             this.encrypt_streams()?;

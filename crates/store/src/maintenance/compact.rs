@@ -17,6 +17,7 @@ use super::OnProgress;
 use super::import::Import;
 use crate::btree::{BTreeFile, PackedTables};
 use crate::error::Error;
+use crate::files::COMPACT_FILE;
 use crate::ids::Stream;
 use crate::instance::Instance;
 use crate::metadata::progress_rows;
@@ -45,10 +46,7 @@ pub(crate) fn compact(
         .begin_writing(&inner.pipeline.last_published())?;
     inner.checkpointer.flush_locked()?;
     let exchanged = fill_and_exchange(inner, is_encrypted, progress);
-    if exchanged.is_err() {
-        inner.files.remove_compacted();
-    }
-    exchanged
+    exchanged.inspect_err(|_| inner.files.discard(COMPACT_FILE))
 }
 
 /// Returns the caller holds `file_lock`.
@@ -59,7 +57,7 @@ fn fill_and_exchange(
 ) -> Result<(), Error> {
     let mut compaction = Compaction {
         packed: inner.checkpointer.packed_tables(),
-        fresh: inner.files.create_compacted(is_encrypted)?,
+        fresh: inner.files.create_file(COMPACT_FILE, is_encrypted)?,
         cursor: None,
         copied: 0,
         piece_bytes: (inner.files.memory.bytes() / 16).clamp(PIECE_BYTES / 4, PIECE_BYTES),
@@ -89,11 +87,6 @@ fn fill_and_exchange(
     Ok(())
 }
 
-/// Appends bytes to those of an import.
-fn copy_of(bytes: &[u8]) -> impl FnOnce(&mut Vec<u8>) {
-    |compaction| compaction.extend_from_slice(bytes)
-}
-
 struct Compaction {
     packed: PackedTables,
     fresh: Arc<BTreeFile>,
@@ -113,8 +106,7 @@ impl Compaction {
         published.all_stored_rows(after)?.visit(|row_key, value| {
             self.copied += 1;
             if let Some((table, key)) = split_row_key(row_key) {
-                let (key, value) = (copy_of(key), copy_of(value));
-                piece.put(table, key, value);
+                piece.put_slices(table, key, value);
             }
             if piece.bytes() < self.piece_bytes {
                 return Ok::<_, Error>(ControlFlow::Continue(()));

@@ -71,6 +71,15 @@ impl Import {
         }
     }
 
+    /// Like [`Import::put`], for a key and a value that are already encoded.
+    pub fn put_slices(&mut self, table: TableId, key: &[u8], value: &[u8]) {
+        self.put(
+            table,
+            |bytes| bytes.extend(key),
+            |bytes| bytes.extend(value),
+        );
+    }
+
     /// Appends the rows of another import.
     pub fn append(&mut self, other: Self) {
         let moved = self.bytes.len();

@@ -88,10 +88,9 @@ fn rotate_wal(
         drop(inner.pipeline.admission_lock());
         inner.pipeline.sync()?;
     }
-    let segment = wal.rotate().map_err(|cause| Error::CommitFailed {
-        database: WAL_FOLDER.to_owned(),
-        cause,
-    })?;
+    let segment = wal
+        .rotate()
+        .map_err(|cause| Error::commit_failed(WAL_FOLDER, &cause))?;
     for inner in store.open_databases() {
         flush(&inner)?;
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::OnProgress;
@@ -11,7 +11,7 @@ use crate::ids::{LogIndex, TableId};
 use crate::instance::Instance;
 use crate::mvcc::{FileVersion, Merge, ScanItem, Version};
 use crate::recovery::StoredMetadata;
-use crate::rows::{Direction, split_row_key};
+use crate::rows::{ALL_KEYS, Direction, split_row_key};
 
 /// The number of rows between progress reports.
 const PROGRESS_ROWS: u64 = 1 << 14;
@@ -100,7 +100,10 @@ pub(crate) fn verify(inner: &Instance, progress: OnProgress<'_>) -> Result<Verif
     }
     match inner.files.has_intact_key() {
         Ok(true) => {}
-        Ok(false) => report.add(None, "one of the two places that have the key of its file is damaged: compact it, before the other one is"),
+        Ok(false) => report.add(
+            None,
+            "one of the two copies of its file key is damaged: compact it, before the other one is",
+        ),
         Err(error) => report.add(None, error),
     }
     Ok(report)
@@ -177,14 +180,12 @@ fn read_tables(
     error: &Error,
 ) -> Result<(), Error> {
     report.problems.clear();
-    let all = (Bound::Unbounded, Bound::Unbounded);
     for (name, table) in published.catalog.names() {
-        let read = published
-            .merged(table, all, Direction::Ascending)
-            .and_then(|mut rows| {
-                rows.skip_damage(all);
-                visit(rows, published, report, progress, |_, _, _| ())
-            });
+        let rows = published.merged(table, ALL_KEYS, Direction::Ascending);
+        let read = rows.and_then(|mut rows| {
+            rows.stored.skip_damage(ALL_KEYS);
+            visit(rows, published, report, progress, |_, _, _| ())
+        });
         match read {
             Err(error @ Error::Corrupted { .. }) => report.add(Some(name), error),
             read => read?,
@@ -204,15 +205,11 @@ fn visit(
     progress: OnProgress<'_>,
     mut visitor: impl FnMut(&mut Verification, &[u8], &[u8]),
 ) -> Result<(), Error> {
-    let name = |table: TableId| {
-        let mut names = published.catalog.names();
-        names.find_map(|(name, id)| (id == table).then(|| name.to_owned()))
-    };
-    let (mut count, mut is_cancelled) = (0, false);
-    let visited = rows.visit(&mut |row| {
+    let name = |table| published.catalog.name(table).map(str::to_owned);
+    let mut count = 0;
+    let flow = rows.visit(&mut |row| {
         count += 1;
         if count % PROGRESS_ROWS == 0 && progress(count).is_break() {
-            is_cancelled = true;
             return ControlFlow::Break(());
         }
         match row {
@@ -231,9 +228,6 @@ fn visit(
             }),
         }
         ControlFlow::Continue(())
-    });
-    match visited {
-        Ok(_) if is_cancelled => Err(Error::Cancelled),
-        visited => visited.map(drop),
-    }
+    })?;
+    flow.continue_value().ok_or(Error::Cancelled)
 }

@@ -3,7 +3,6 @@
 //! An entry counts only for the checksum that it was verified against, so a reused page needs no invalidation.
 
 use std::collections::{HashMap, VecDeque};
-use std::hash::{BuildHasherDefault, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, RwLock};
 
@@ -39,7 +38,7 @@ pub(crate) struct PageCache([RwLock<Shard>; SHARDS]);
 #[derive(Default)]
 #[repr(align(64))] // A cache line has one lock.
 struct Shard {
-    entries: HashMap<CacheKey, Entry, BuildHasherDefault<KeyHasher>>,
+    entries: HashMap<CacheKey, Entry, foldhash::fast::FixedState>,
     /// Each key once, the next candidate for eviction first.
     clock: VecDeque<CacheKey>,
     /// The buffers of retired pages.
@@ -159,6 +158,7 @@ impl PageCache {
         }
     }
 
+    #[cfg(test)]
     pub fn bytes(&self) -> usize {
         self.0.iter().map(|shard| read(shard).bytes).sum()
     }
@@ -232,26 +232,6 @@ impl Shard {
 impl std::fmt::Debug for PageCache {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("PageCache").finish_non_exhaustive()
-    }
-}
-
-/// Fibonacci hashing. Users do not choose the keys.
-#[derive(Default)]
-struct KeyHasher(u64);
-
-impl Hasher for KeyHasher {
-    fn write(&mut self, bytes: &[u8]) {
-        for byte in bytes {
-            self.write_u64((*byte).into());
-        }
-    }
-
-    fn write_u64(&mut self, number: u64) {
-        self.0 = (self.0 ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    }
-
-    fn finish(&self) -> u64 {
-        self.0 ^ self.0 >> 32
     }
 }
 

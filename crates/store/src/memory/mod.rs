@@ -62,11 +62,6 @@ impl MemoryBudget {
         self.reserved[usage as usize].load(Ordering::Relaxed)
     }
 
-    /// Returns the bytes that the page cache holds.
-    pub fn cached_bytes(&self) -> usize {
-        self.cache.bytes()
-    }
-
     /// Returns an empty reservation.
     pub fn reserve(self: &Arc<Self>, usage: Usage) -> Reservation {
         Reservation {

@@ -4,6 +4,7 @@
 //! 1. There are no false negatives.
 //! 2. All bits of a row are in one word, so a probe costs one memory access.
 
+use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The maximum number of bits that a row sets.
@@ -37,29 +38,13 @@ impl BloomFilter {
     }
 
     fn probe(&self, row_key: &[u8]) -> (&AtomicU64, u64) {
-        let hash = hash(row_key);
+        let hash = foldhash::quality::FixedState::default().hash_one(row_key);
         let bits = (0..BITS_PER_ROW).fold(0, |bits, n| bits | 1_u64 << (hash >> (6 * n) & 63));
         let word = hash >> (6 * BITS_PER_ROW);
         let mask = self.words.len() - 1;
         let word = usize::try_from(word).unwrap_or(usize::MAX) & mask;
         (&self.words[word], bits)
     }
-}
-
-/// Hashes a key. It need not resist attacks: a collision only costs the search that the filter would save.
-fn hash(bytes: &[u8]) -> u64 {
-    const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
-    let mix = |hash: u64, eight: u64| (hash.rotate_left(23) ^ eight).wrapping_mul(FACTOR);
-    let (chunks, rest) = bytes.as_chunks::<8>();
-    let mut hash = bytes.len() as u64;
-    for chunk in chunks {
-        hash = mix(hash, u64::from_le_bytes(*chunk));
-    }
-    let mut last = [0; 8];
-    last[..rest.len()].copy_from_slice(rest);
-    hash = mix(hash, u64::from_le_bytes(last));
-    hash = (hash ^ (hash >> 32)).wrapping_mul(FACTOR);
-    hash ^ (hash >> 29)
 }
 
 #[cfg(test)]

@@ -53,26 +53,18 @@ impl MemtableRange<'_> {
     /// Returns `None` at the end.
     fn read_batch(&mut self) -> Option<()> {
         let (mut rest, rows) = (self.rest.take()?, read(&self.memtable.rows));
-        let is_ascending = self.direction == Direction::Ascending;
         // With both bounds, the map would search twice.
-        let mut range = rows.range::<Key, _>(if is_ascending {
-            (rest.0.as_ref(), Bound::Unbounded)
-        } else {
-            (Bound::Unbounded, rest.1.as_ref())
-        });
-        let far = if is_ascending {
-            (Bound::Unbounded, rest.1.as_ref())
-        } else {
-            (rest.0.as_ref(), Bound::Unbounded)
+        let above = (rest.0.as_ref(), Bound::Unbounded);
+        let below = (Bound::Unbounded, rest.1.as_ref());
+        let (near, far) = match self.direction {
+            Direction::Ascending => (above, below),
+            Direction::Descending => (below, above),
         };
+        let mut range = rows.range::<Key, _>(near);
         self.buffers.clear();
         let mut last = None;
         for _ in 0..self.batch_rows {
-            let next = if is_ascending {
-                range.next()
-            } else {
-                range.next_back()
-            };
+            let next = self.direction.next(&mut range);
             let Some((key, versions)) =
                 next.filter(|(key, _)| std::ops::RangeBounds::<Key>::contains(&far, *key))
             else {
@@ -101,11 +93,10 @@ impl MemtableRange<'_> {
                 Relaxed,
             );
         }
-        *if is_ascending {
-            &mut rest.0
-        } else {
-            &mut rest.1
-        } = Bound::Excluded(last?.clone());
+        match self.direction {
+            Direction::Ascending => rest.0 = Bound::Excluded(last?.clone()),
+            Direction::Descending => rest.1 = Bound::Excluded(last?.clone()),
+        }
         (self.rest, self.batch_rows) = (Some(rest), BATCH_ROWS.min(4 * self.batch_rows));
         Some(())
     }

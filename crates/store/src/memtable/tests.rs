@@ -3,10 +3,10 @@
 use std::ops::Bound;
 
 use super::*;
-use crate::rows::Direction;
+use crate::rows::{ALL_KEYS, Direction};
 
 fn display_key(memtable: &Memtable, version: u64, direction: Direction) -> String {
-    let rows = memtable.range(version, (Bound::Unbounded, Bound::Unbounded), direction);
+    let rows = memtable.range(version, ALL_KEYS, direction);
     let rows = rows.map(|row| format!("{}{:?}", row.row_key()[4], row.value().map(|v| v[0])));
     rows.collect::<Vec<_>>().join(" ")
 }
@@ -177,13 +177,7 @@ fn tombstones_that_readers_keep_passing_make_it_large() {
     (0..1_000_u32).for_each(|key| add(&memtable, &key.to_be_bytes(), 1, None));
     let is_large_after_reading = |_: &u32| {
         assert_eq!(
-            memtable
-                .range(
-                    1,
-                    (Bound::Unbounded, Bound::Unbounded),
-                    Direction::Ascending
-                )
-                .count(),
+            memtable.range(1, ALL_KEYS, Direction::Ascending).count(),
             1_000
         );
         memtable.is_large(1 << 20)

@@ -6,7 +6,7 @@ use super::Version;
 use crate::btree::Cursor;
 use crate::error::{Error, KeyGap};
 use crate::ids::TableId;
-use crate::rows::{Direction, KeyRange, TABLE_BYTES, split_row_key, with_row_range};
+use crate::rows::{ALL_KEYS, Direction, KeyRange, TABLE_BYTES, split_row_key, with_row_range};
 
 /// The sort key of a loss that reaches the end of a table. A range that starts after it is empty.
 const LAST_KEY: [u8; 64] = [u8::MAX; 64];
@@ -146,18 +146,12 @@ impl<'a> FileRange<'a> {
             let mut cursor = Cursor::new(self.published.stored.tree().ok()?, range, direction);
             cursor.advance().ok()?.then(|| of_table(cursor.key()))?
         };
-        let keys = with_row_range(
-            table,
-            (Bound::Unbounded, Bound::Unbounded),
-            |(first, last)| KeyGap {
-                after: lower.and_then(|lower| {
-                    first_key((first, Bound::Included(lower)), Direction::Descending)
-                }),
-                before: upper.and_then(|upper| {
-                    first_key((Bound::Excluded(upper), last), Direction::Ascending)
-                }),
-            },
-        );
+        let keys = with_row_range(table, ALL_KEYS, |(first, last)| {
+            let below = |key| first_key((first, Bound::Included(key)), Direction::Descending);
+            let above = |key| first_key((Bound::Excluded(key), last), Direction::Ascending);
+            let (after, before) = (lower.and_then(below), upper.and_then(above));
+            KeyGap { after, before }
+        });
         let sort_key = match self.direction {
             Direction::Ascending => upper
                 .and_then(of_table)

@@ -8,10 +8,10 @@
 
 use std::cmp::Ordering;
 use std::collections::btree_map;
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 
+use super::ScanItem;
 use super::file_range::FileRange;
-use super::{ScanItem, Version};
 use crate::error::Error;
 use crate::memtable::MemtableRange;
 use crate::rows::{Direction, KeyRange, is_empty_range};
@@ -25,29 +25,18 @@ pub(crate) enum Layer<'a> {
         range: btree_map::Range<'a, Vec<u8>, Effect>,
         head: Option<(&'a Vec<u8>, &'a Effect)>,
     },
-    Memory {
-        range: MemtableRange<'a>,
-
-        /// The length of the row key prefix that the merge ignores.
-        prefix_bytes: usize,
-    },
+    /// A memtable, and the number of bytes to strip from the start of its row keys.
+    Memory(MemtableRange<'a>, usize),
 }
 
 impl<'a> Layer<'a> {
-    pub(crate) fn of_writes(writes: &'a TableWrites, range: (Bound<&[u8]>, Bound<&[u8]>)) -> Self {
+    pub(crate) fn of_writes(writes: &'a TableWrites, range: KeyRange<'_>) -> Self {
         let range = if is_empty_range(range) {
             btree_map::Range::default()
         } else {
             writes.range::<[u8], _>(range)
         };
         Self::Writes { range, head: None }
-    }
-
-    pub(crate) fn of_memory(range: MemtableRange<'a>, prefix_bytes: usize) -> Self {
-        Self::Memory {
-            range,
-            prefix_bytes,
-        }
     }
 
     /// Returns whether an unread layer has any entry.
@@ -59,22 +48,14 @@ impl<'a> Layer<'a> {
     fn key(&self) -> Option<&[u8]> {
         match self {
             Self::Writes { head, .. } => head.map(|(key, _)| key.as_slice()),
-            Self::Memory {
-                range,
-                prefix_bytes,
-            } => range.row_key()?.get(*prefix_bytes..),
+            Self::Memory(range, prefix_bytes) => range.row_key()?.get(*prefix_bytes..),
         }
     }
 
     fn advance(&mut self, direction: Direction) {
         match self {
-            Self::Writes { range, head } => {
-                *head = match direction {
-                    Direction::Ascending => range.next(),
-                    Direction::Descending => range.next_back(),
-                };
-            }
-            Self::Memory { range, .. } => range.advance(),
+            Self::Writes { range, head } => *head = direction.next(range),
+            Self::Memory(range, _) => range.advance(),
         }
     }
 }
@@ -83,23 +64,13 @@ impl<'a> Layer<'a> {
 pub(crate) struct Merge<'a> {
     /// Newest first.
     layers: Vec<Layer<'a>>,
-    pub(super) stored: FileRange<'a>,
+    pub(crate) stored: FileRange<'a>,
     /// Whether `stored` is at a row that was not passed yet, or at its end.
     is_ahead: bool,
     direction: Direction,
 }
 
 impl<'a> Merge<'a> {
-    /// Returns the version being read.
-    pub(crate) fn published(&self) -> &'a Version {
-        self.stored.published
-    }
-
-    /// Continues past damaged pages. Call it before the first read, with the range of all layers.
-    pub(crate) fn skip_damage(&mut self, range: KeyRange<'_>) {
-        self.stored.skip_damage(range);
-    }
-
     /// Merges `layers`, newest first, over `stored`, all within the same range.
     pub(crate) fn new(
         layers: impl Iterator<Item = Layer<'a>>,
@@ -207,7 +178,7 @@ impl<'a> Merge<'a> {
                     Some((_, effect)) => value.under(effect),
                     None => value,
                 },
-                Layer::Memory { range, .. } => value.under_row(range.value()),
+                Layer::Memory(range, _) => value.under_row(range.value()),
             };
         }
         let below = match (&value, below) {
@@ -293,10 +264,10 @@ impl<'a> Resolution<'a> {
     }
 
     /// Like `over`, for an owned value.
-    pub(crate) fn finish(self, stored: Option<Value>) -> Option<Value> {
+    pub(crate) fn finish(self, stored: Option<Vec<u8>>) -> Option<Vec<u8>> {
         match self {
             Self::Open(None) => stored,
-            value => value.over(stored.as_deref()).map(Value::copied),
+            value => value.over(stored.as_deref()).map(<[u8]>::to_vec),
         }
     }
 }
@@ -310,7 +281,9 @@ mod tests {
         for effect in layers {
             value = value.under(effect);
         }
-        value.finish(stored.map(Value::copied)).map(Value::into_vec)
+        value
+            .finish(stored.map(<[u8]>::to_vec))
+            .map(Value::into_vec)
     }
 
     #[test]

@@ -6,8 +6,7 @@ use std::ops::{Bound, ControlFlow};
 use super::{Merge, ScanItem};
 use crate::error::Error;
 use crate::ids::TableId;
-use crate::rows::Direction;
-use crate::value::Value;
+use crate::rows::{Direction, KeyRange};
 
 /// Reads one consistent state of a database.
 pub trait Read {
@@ -18,7 +17,7 @@ pub trait Read {
     /// [`Error::TableMissing`], [`Error::Damaged`] when the value does not match its checksum,
     /// [`Error::Closed`] or [`Error::DatabaseDeleted`] when the database was closed meanwhile,
     /// and [`Error::Io`] or [`Error::Corrupted`] when the file cannot be read.
-    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error>;
+    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error>;
 
     /// Calls `visitor` with the value under `key` and returns whether there is one. A snapshot copies
     /// nothing for it. `visitor` must not panic.
@@ -53,9 +52,19 @@ pub trait Read {
     fn range<'a>(
         &'a self,
         table: TableId,
-        range: (Bound<&[u8]>, Bound<&[u8]>),
+        range: KeyRange<'_>,
         direction: Direction,
     ) -> Result<Entries<'a>, Error>;
+
+    /// Returns the entries of `table` from the key `first` on, in ascending order.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Read::range`].
+    fn range_from(&self, table: TableId, first: &[u8]) -> Result<Entries<'_>, Error> {
+        let range = (Bound::Included(first), Bound::Unbounded);
+        self.range(table, range, Direction::Ascending)
+    }
 
     /// Like [`range`](Self::range), but continues past damaged pages, also in encrypted files. For each,
     /// [`Entries::visit_all`] yields one [`Error::DamagedPage`], under a key between the page's entries and the next
@@ -67,11 +76,11 @@ pub trait Read {
     fn range_past_damage<'a>(
         &'a self,
         table: TableId,
-        range: (Bound<&[u8]>, Bound<&[u8]>),
+        range: KeyRange<'_>,
         direction: Direction,
     ) -> Result<Entries<'a>, Error> {
         let mut entries = self.range(table, range, direction)?;
-        entries.merge.skip_damage(range);
+        entries.merge.stored.skip_damage(range);
         Ok(entries)
     }
 }
@@ -122,7 +131,7 @@ impl<'a> Entries<'a> {
         if self.has_ended {
             return Ok(());
         }
-        let published = self.merge.published();
+        let published = self.merge.stored.published;
         let mut failure = None;
         let visited = self.merge.visit(&mut |row| {
             let visited = match row {
@@ -146,25 +155,16 @@ impl<'a> Entries<'a> {
     }
 }
 
-impl std::fmt::Debug for Entries<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Entries").finish_non_exhaustive()
-    }
-}
-
 impl Iterator for Entries<'_> {
-    type Item = Result<(Vec<u8>, Value), Error>;
+    type Item = Result<(Vec<u8>, Vec<u8>), Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let mut entry = None;
         let visited = self.visit(|key, value| {
-            entry = Some((key.to_vec(), Value::copied(value)));
+            entry = Some((key.to_vec(), value.to_vec()));
             Ok(ControlFlow::Break(()))
         });
-        match visited {
-            Ok(()) => entry.map(Ok),
-            Err(error) => Some(Err(error)),
-        }
+        visited.map(|()| entry).transpose()
     }
 }
 

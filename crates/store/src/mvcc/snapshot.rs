@@ -1,14 +1,12 @@
 //! The public MVCC snapshot.
 
-use std::ops::Bound;
 use std::sync::Arc;
 
 use super::{Entries, Read, Version};
 use crate::error::Error;
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::memory::PREFETCH_KEYS;
-use crate::rows::Direction;
-use crate::value::Value;
+use crate::rows::{Direction, KeyRange};
 
 /// One committed, durable state of a database.
 ///
@@ -103,7 +101,7 @@ impl Read for Snapshot {
         true
     }
 
-    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         self.published.check_table(table)?;
         self.published.row(table, key)
     }
@@ -122,7 +120,7 @@ impl Read for Snapshot {
     fn range<'a>(
         &'a self,
         table: TableId,
-        range: (Bound<&[u8]>, Bound<&[u8]>),
+        range: KeyRange<'_>,
         direction: Direction,
     ) -> Result<Entries<'a>, Error> {
         self.published.check_table(table)?;

@@ -6,7 +6,7 @@
 //!    rows, which a plan reads through a private copy with a higher `position`.
 //! 3. Every transaction up to `progress` is durable. Derived writes may still be queued.
 
-use std::ops::{Bound, ControlFlow};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use super::file_range::{FileRange, Lost};
@@ -16,8 +16,10 @@ use crate::catalog::Catalog;
 use crate::error::{Error, display_key};
 use crate::ids::{Progress, TableId};
 use crate::memtable::Memtable;
-use crate::rows::{Direction, KeyRange, TABLE_BYTES, is_empty_range, with_row_key, with_row_range};
-use crate::value::Value;
+use crate::rows::{
+    ALL_KEYS, Direction, KeyRange, TABLE_BYTES, continue_if, is_empty_range, with_row_key,
+    with_row_range,
+};
 
 /// The rows in the file, as of one checkpoint.
 pub(crate) struct FileVersion {
@@ -89,7 +91,7 @@ impl Version {
 
     pub(crate) fn table_bytes(&self, table: TableId) -> Result<u64, Error> {
         let tree = self.stored.tree()?;
-        let bytes = with_row_range(table, (Bound::Unbounded, Bound::Unbounded), |range| {
+        let bytes = with_row_range(table, ALL_KEYS, |range| {
             let rows = self
                 .memtables()
                 .flat_map(|memtable| memtable.range(self.position, range, Direction::Ascending));
@@ -122,8 +124,8 @@ impl Version {
     }
 
     /// Reads one row of any table, also of a dropped one.
-    pub(crate) fn row(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
-        self.visit_row(table, key, Value::copied)
+    pub(crate) fn row(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        self.visit_row(table, key, <[u8]>::to_vec)
     }
 
     /// Calls `visitor` with the value of one row of any table, if there is one. It must not panic.
@@ -189,7 +191,7 @@ impl Version {
                 .memtables()
                 .filter(|_| !is_empty_range(rows))
                 .map(|memtable| {
-                    Layer::of_memory(memtable.range(self.position, rows, direction), TABLE_BYTES)
+                    Layer::Memory(memtable.range(self.position, rows, direction), TABLE_BYTES)
                 });
             layers.collect()
         });
@@ -216,12 +218,8 @@ impl Version {
     /// Reads every row in the file, in ascending order. Keys are returned with their table's number.
     pub(crate) fn all_stored_rows(&self, after: Option<&[u8]>) -> Result<Entries<'_>, Error> {
         let stored = self.stored_rows_after(after)?;
-        let no_layers = std::iter::empty();
-        Ok(Entries::new(Merge::new(
-            no_layers,
-            stored,
-            Direction::Ascending,
-        )))
+        let merge = Merge::new(std::iter::empty(), stored, Direction::Ascending);
+        Ok(Entries::new(merge))
     }
 
     fn stored_rows_after(&self, after: Option<&[u8]>) -> Result<FileRange<'_>, Error> {
@@ -243,7 +241,7 @@ impl Version {
         let all = (start, Bound::Unbounded);
         let layers = self.memtables().map(|memtable| {
             let range = memtable.range(self.position, all, Direction::Ascending);
-            Layer::of_memory(range, 0)
+            Layer::Memory(range, 0)
         });
         let stored = self.stored_rows_after(after)?;
         Ok(Merge::new(layers, stored, Direction::Ascending))
@@ -251,22 +249,12 @@ impl Version {
 
     /// Returns the first keys of a table, whatever their values are.
     pub(crate) fn row_keys(&self, table: TableId, count: usize) -> Result<Vec<Vec<u8>>, Error> {
-        let mut rows = self.merged(
-            table,
-            (Bound::Unbounded, Bound::Unbounded),
-            Direction::Ascending,
-        )?;
+        let mut rows = self.merged(table, ALL_KEYS, Direction::Ascending)?;
         let mut keys = Vec::new();
-        if count > 0 {
-            let _ = rows.visit(&mut |row| {
-                keys.push(row.sort_key().to_vec());
-                if keys.len() == count {
-                    ControlFlow::Break(())
-                } else {
-                    ControlFlow::Continue(())
-                }
-            })?;
-        }
+        let _ = rows.visit(&mut |row| {
+            keys.push(row.sort_key().to_vec());
+            continue_if(keys.len() < count)
+        })?;
         Ok(keys)
     }
 

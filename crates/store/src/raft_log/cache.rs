@@ -29,7 +29,7 @@ pub(crate) struct RaftLogCache {
     /// Whether the start of the log has advanced without a record in the WAL.
     pub(super) has_jumped: bool,
     /// The number of the last record.
-    pub(super) last_record: u64,
+    pub(crate) last_record: u64,
     /// The leadership and index of the last entry, if it is an accepted proposal.
     pub(super) last_accepted: Option<(u64, LogIndex)>,
     /// Whether a snapshot has replaced the database.
@@ -78,10 +78,6 @@ impl RaftLogCache {
         }
     }
 
-    pub(crate) fn last_record(&self) -> u64 {
-        self.last_record
-    }
-
     /// Returns the number of the last record that is not needed any more.
     pub(super) fn unneeded(&self) -> u64 {
         let first = self.entries.get(self.count_up_to(self.released.index));
@@ -127,20 +123,12 @@ impl RaftLogCache {
 
     /// Forgets entries after `index`.
     pub(super) fn truncate(&mut self, index: LogIndex) {
-        while let Some((_, last)) = self.entries.back()
-            && last.id.index > index
-        {
-            self.entries.pop_back();
-        }
+        self.entries.truncate(self.count_up_to(index));
     }
 
     /// Purges the entries through `last`.
     pub(super) fn purge(&mut self, last: EntryId) {
-        while let Some((_, first)) = self.entries.front()
-            && first.id.index <= last.index
-        {
-            self.entries.pop_front();
-        }
+        self.entries.drain(..self.count_up_to(last.index));
         if self.purged.index <= last.index {
             self.purged = last;
         }

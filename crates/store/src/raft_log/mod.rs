@@ -19,7 +19,7 @@ pub use self::entry::{Content, Entry, EntryId, Members, Proposal, Step, WriteSet
 pub(crate) use self::entry::{last_entry, read_members, set_members};
 use crate::encryption::MasterKeys;
 use crate::error::Error;
-use crate::files::DatabaseFiles;
+use crate::files::{DatabaseFiles, SNAPSHOT_FILE};
 use crate::ids::{LogIndex, Progress, Stream};
 use crate::sync::lock;
 use crate::wal::{EMPTY_ENTRY, ENTRY, HARD_STATE, MEMBERS_ENTRY, Wal, WalClient, encode_entry};
@@ -143,9 +143,7 @@ impl RaftLog {
             return Err(Error::Closed);
         }
         let mut record = encode_entry(self.stream, progress, kind, content);
-        if let Some(keys) = self.keys.get() {
-            record.encrypt(keys);
-        }
+        record.encrypt(self.keys.get());
         let number = self
             .wal
             .enqueue_unsynced(self.stream, progress.records, record);
@@ -155,10 +153,7 @@ impl RaftLog {
     }
 
     fn failed(&self, cause: &Arc<Error>) -> Error {
-        Error::CommitFailed {
-            database: self.database.clone(),
-            cause: Arc::clone(cause),
-        }
+        Error::commit_failed(&self.database, cause)
     }
 
     /// Makes everything durable that was appended, with one sync for all databases.
@@ -292,7 +287,7 @@ impl RaftLog {
         if let IncomingSnapshot::Interrupted(then) = *incoming
             && last_entry.is_none_or(|now| now > then)
         {
-            files.remove_snapshot();
+            files.discard(SNAPSHOT_FILE);
             *incoming = IncomingSnapshot::Nothing;
         }
     }
@@ -304,17 +299,6 @@ impl WalClient for RaftLog {
 
     /// The WAL refuses no entries (invariant 6).
     fn roll_back(&self, _: u64, _: &Arc<Error>) {}
-}
-
-impl std::fmt::Debug for RaftLog {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let cache = lock(&self.cache);
-        f.debug_struct("RaftLog")
-            .field("database", &self.database)
-            .field("given_up", &cache.purged)
-            .field("last", &cache.last())
-            .finish_non_exhaustive()
-    }
 }
 
 /// The state of a replica's incoming snapshot file.

@@ -45,19 +45,9 @@ pub struct Replica {
 }
 
 impl Replica {
-    pub(crate) fn new(inner: Arc<Instance>, store: Arc<Registry>) -> Option<Self> {
-        Some(Self {
-            raft_log: Arc::clone(inner.raft_log()?),
-            inner,
-            _store: store,
-        })
-    }
-
     fn quorum(&self) -> &Quorum {
-        match self.inner.pipeline.quorum() {
-            Some(quorum) => quorum,
-            None => unreachable!("what has entries has a group"),
-        }
+        let quorum = self.inner.pipeline.quorum();
+        quorum.expect("a database with a Raft log has a quorum")
     }
 
     /// Returns this node's Raft log.
@@ -267,14 +257,5 @@ impl Replica {
             self.inner.checkpointer.request_checkpoint();
         }
         self.raft_log.release(stored, record)
-    }
-}
-
-impl std::fmt::Debug for Replica {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Replica")
-            .field("database", &self.inner.name)
-            .field("entries", &self.raft_log)
-            .finish_non_exhaustive()
     }
 }

@@ -68,9 +68,13 @@ impl Store {
     ///
     /// Those of [`database`](Self::database), and [`Error::DatabaseNotFound`] if it is not replicated.
     pub fn replica(&self, name: &str) -> Result<Replica, Error> {
-        let database = self.database(name)?;
-        let replica = Replica::new(database.inner, Arc::clone(&self.registry));
-        replica.ok_or_else(|| Error::DatabaseNotFound(name.to_owned()))
+        let inner = self.database(name)?.inner;
+        let raft_log = inner.raft_log().cloned();
+        Ok(Replica {
+            raft_log: raft_log.ok_or_else(|| Error::DatabaseNotFound(name.to_owned()))?,
+            inner,
+            _store: Arc::clone(&self.registry),
+        })
     }
 }
 

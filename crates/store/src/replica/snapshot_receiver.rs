@@ -10,7 +10,7 @@ use super::snapshot_format::{BlockHash, Part, push_pair};
 use super::{RaftSnapshotMeta, Replica};
 use crate::btree::{BTreeFile, Cursor, PackedTables};
 use crate::error::Error;
-use crate::files::DatabaseFiles;
+use crate::files::{DatabaseFiles, SNAPSHOT_FILE};
 use crate::ids::{Progress, Stream, TableId};
 use crate::metadata::{NAME_KEY, RAFT_LOG_KEY, progress_rows};
 use crate::raft_log::{EntryId, IncomingSnapshot, RaftLog};
@@ -27,7 +27,6 @@ const COMMIT_BYTES: usize = 4 << 20;
 /// An incoming Raft snapshot. If it is dropped and not [installed](Store::install), its file stays for the next
 /// attempt, until the replica receives entries again.
 pub struct SnapshotReceiver {
-    database: String,
     state: RaftSnapshotMeta,
     files: DatabaseFiles,
     /// The Raft log of the database to replace, and its last entry at the start.
@@ -149,19 +148,10 @@ impl Drop for SnapshotReceiver {
             if self.is_kept && !self.raft_log.contains(self.state.last) {
                 left = IncomingSnapshot::Interrupted(self.last_entry);
             } else {
-                self.files.remove_snapshot();
+                self.files.discard(SNAPSHOT_FILE);
             }
         }
         *lock(&self.raft_log.incoming) = left;
-    }
-}
-
-impl std::fmt::Debug for SnapshotReceiver {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ReceivedCopy")
-            .field("database", &self.database)
-            .field("state", &self.state)
-            .finish_non_exhaustive()
     }
 }
 
@@ -184,7 +174,6 @@ impl Store {
             return Err(Error::SnapshotInProgress { database });
         }
         let mut received = SnapshotReceiver {
-            database,
             state,
             files: self.registry.files(name),
             last_entry: raft_log.last(),
@@ -219,7 +208,7 @@ impl Store {
     /// Those of [`replica`](Self::replica) and of writing. The database is then unchanged, or the store must be
     /// reopened.
     pub fn install(&self, mut received: SnapshotReceiver) -> Result<(), Error> {
-        let name = received.database.clone();
+        let name = received.files.database.clone();
         let inner = self.database(&name)?.inner;
         let is_the_same = |raft_log: &&Arc<RaftLog>| Arc::ptr_eq(raft_log, &received.raft_log);
         let Some(raft_log) = inner.raft_log().filter(is_the_same) else {
@@ -233,7 +222,7 @@ impl Store {
             write_end(fresh, &name, received.state, &raft_log.saved())?;
         }
         received.files.close(false, true)?;
-        received.files.renew_snapshot_key()?;
+        received.files.renew_keys_of(&[SNAPSHOT_FILE])?;
         received.fresh = None;
         raft_log.end();
         // Nothing of the old file is needed, so it does not matter if the disk has no room for closing it.

@@ -166,11 +166,3 @@ impl RaftSnapshot {
         outcome
     }
 }
-
-impl std::fmt::Debug for RaftSnapshot {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("RaftSnapshot")
-            .field("state", &self.state)
-            .finish_non_exhaustive()
-    }
-}

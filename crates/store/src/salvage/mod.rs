@@ -15,7 +15,7 @@ use self::system_rows::{SystemRows, WalContinuation};
 use crate::btree::scan::{Finding, Scan};
 use crate::btree::{BTreeFile, Tree};
 use crate::error::Error;
-use crate::files::DatabaseFiles;
+use crate::files::{DatabaseFiles, NEW_FILE};
 use crate::fs::Folder;
 use crate::ids::TableId;
 use crate::memory::MemoryBudget;
@@ -122,7 +122,7 @@ pub fn salvage(
 
     let path = files.data_path();
     let scan = Scan::new(&*damaged).ok_or(Error::Lost { path })?;
-    let btree = files.create_salvaged()?;
+    let btree = files.create_file(NEW_FILE, files.is_encrypted())?;
     let salvage = Salvage::new(&btree, is_newer);
     let salvaged = salvage.run(&scan, &files, has_wal, mark);
     let salvaged = salvaged.and_then(|(mut salvaged, continuation)| {

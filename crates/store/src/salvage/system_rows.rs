@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::catalog::NEXT_TABLE_KEY;
-use crate::ids::{LogIndex, Progress, Sequence, Stream, TableId};
+use crate::ids::{Progress, Stream, TableId};
 use crate::metadata::{
     APPLIED_KEY, FORMAT_KEY, NAME_KEY, WAL_POSITION_KEY, decode_wal_position, progress_rows,
 };
@@ -83,12 +83,8 @@ impl SystemRows {
         let sequence = self.meta(APPLIED_KEY);
         let sequence = sequence.and_then(|(_, sequence)| Some(*sequence.first_chunk()?));
         let sequence = sequence.map_or(0, u64::from_be_bytes);
-        let progress = Progress {
-            records,
-            index: LogIndex::from(index.saturating_add(SKIPPED)),
-            sequence: Sequence::from(sequence.saturating_add(SKIPPED)),
-        };
-        progress_rows(Stream::pick(), progress)
+        let [index, sequence] = [index, sequence].map(|number| number.saturating_add(SKIPPED));
+        progress_rows(Stream::pick(), Progress::new(records, index, sequence))
     }
 
     fn rows(&self) -> impl Iterator<Item = (TableId, &[u8], &[u8])> {

@@ -1,7 +1,6 @@
 //! Salvage tests: damage each kind of page in several ways, and count the recovered rows.
 
 use std::collections::BTreeSet;
-use std::ops::Bound;
 use std::sync::{Arc, LazyLock};
 
 use bonsaidb_testkit::seeds::effort;
@@ -13,6 +12,7 @@ use crate::btree::scan::page_map::PageLocation;
 use crate::fs::DATA_FILE;
 use crate::fs::{MemoryFolder, OpenMode};
 use crate::ids::Scope;
+use crate::rows::ALL_KEYS;
 use crate::{Direction, Plan, Read, Store};
 
 const DATABASE: &str = "damaged";
@@ -99,7 +99,7 @@ fn entries(folder: &Arc<dyn Folder>) -> Entries {
     let verification = database.verify().unwrap();
     assert!(verification.is_sound(), "{:?}", verification.problems);
     let snapshot = database.snapshot().unwrap();
-    let all = (Bound::Unbounded, Bound::Unbounded);
+    let all = ALL_KEYS;
     let mut entries = Entries::new();
     for (name, table) in snapshot.tables() {
         for row in snapshot.range(table, all, Direction::Ascending).unwrap() {

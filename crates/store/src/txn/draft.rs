@@ -23,13 +23,6 @@ pub(crate) enum Kind {
     Foreign(Sequence),
 }
 
-impl Kind {
-    /// Returns whether the caller waits for a sync. A crash may lose other writes, but only with all later ones.
-    pub(crate) fn is_synced(self) -> bool {
-        self == Self::Transaction
-    }
-}
-
 /// A key that is updated by a max merge.
 #[derive(Debug)]
 pub(crate) struct MaxMerge {
@@ -111,12 +104,8 @@ impl Draft {
             }
         }
         for merge in &mut self.max_merges {
-            match newer.get(merge.table, &merge.key) {
-                Some(Effect::Put(value) | Effect::MaxMerge(value)) => {
-                    merge.base = Some(value.to_vec());
-                }
-                Some(Effect::Delete) => merge.base = None,
-                None => {}
+            if let Some(effect) = newer.get(merge.table, &merge.key) {
+                merge.base = effect.value().map(<[u8]>::to_vec);
             }
         }
         true
@@ -172,12 +161,8 @@ impl Draft {
             .flat_map(|change| change.writes.tables());
         match self.kind {
             Kind::Transaction => {
-                // Most append a record, which is found sooner than the first table that is written.
-                self.appends
-                    .iter()
-                    .any(|append| is_replicated(append.table))
-                    || self.writes.tables().any(|(table, _)| is_replicated(table))
-                    || listed.into_iter().any(|(table, _)| is_replicated(table))
+                let listed = listed.map(|(table, _)| table);
+                self.tables().chain(listed).any(is_replicated)
             }
             Kind::Foreign(_) => true,
             Kind::Derived | Kind::Internal => false,

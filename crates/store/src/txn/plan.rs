@@ -12,9 +12,9 @@ use crate::error::Error;
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::mvcc::{Entries, Layer, Merge, Read, Resolution, missing};
 use crate::raft_log::Entry;
-use crate::rows::{Direction, check_size};
-use crate::value::{Value, WriteValue};
-use crate::write_set::{Effect, TableWrites, Writes};
+use crate::rows::{Direction, KeyRange, check_size};
+use crate::value::WriteValue;
+use crate::write_set::{Effect, Writes};
 
 /// One write transaction being planned; see [`Database::transact`](crate::Database::transact).
 ///
@@ -146,10 +146,11 @@ impl<'a> Plan<'a> {
     /// # Errors
     ///
     /// Those of [`Read::get`].
-    pub fn get_guarded(&mut self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+    pub fn get_guarded(&mut self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         self.guard(table, key);
         let is_beyond = self.draft.writes.table(table).is_some_and(|writes| {
-            writes.len() >= EMPTY_RANGE_HITS_MIN && last_key(writes) < Some(key)
+            writes.len() >= EMPTY_RANGE_HITS_MIN
+                && writes.keys().next_back().map(Vec::as_slice) < Some(key)
         });
         if is_beyond && self.empty_range.covers(table, key) {
             return Ok(None);
@@ -231,9 +232,7 @@ impl<'a> Plan<'a> {
             return;
         }
         if self.accepts(table, NUMBER_BYTES + suffix.len(), value.len()) {
-            let mut key = Vec::with_capacity(NUMBER_BYTES + suffix.len());
-            key.extend_from_slice(&[0; NUMBER_BYTES]);
-            key.extend_from_slice(suffix);
+            let key = [&[0; NUMBER_BYTES], suffix].concat();
             self.draft.appends.push(Append {
                 table,
                 key,
@@ -258,13 +257,13 @@ impl<'a> Plan<'a> {
         &mut self,
         table: TableId,
         key: &[u8],
-    ) -> Result<Option<Value>, Error> {
+    ) -> Result<Option<Vec<u8>>, Error> {
         let value = self.get(table, key)?;
         if self.draft.writes.get(table, key).is_none() {
             self.draft.max_merges.push(MaxMerge {
                 table,
                 key: key.to_vec(),
-                base: value.as_deref().map(<[u8]>::to_vec),
+                base: value.clone(),
             });
         }
         Ok(value)
@@ -295,7 +294,7 @@ impl<'a> Plan<'a> {
     fn find_base(&mut self, table: TableId, key: &[u8]) -> Result<(), Error> {
         let mut max_merges = self.draft.max_merges.iter();
         if !max_merges.any(|raise| raise.table == table && raise.key == key) {
-            let base = self.get_below(table, key)?.map(Value::into_vec);
+            let base = self.get_below(table, key)?;
             let key = key.to_vec();
             self.draft.max_merges.push(MaxMerge { table, key, base });
         }
@@ -324,7 +323,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Reads `key` without this plan's own writes.
-    fn get_below(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+    fn get_below(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         let mut value = Resolution::Open(None);
         for entry in &self.head.queued {
             if let Some(effect) = entry.writes.get(table, key) {
@@ -345,10 +344,6 @@ impl<'a> Plan<'a> {
         self.draft.read_set.close();
         Ok(self.draft)
     }
-}
-
-fn last_key(writes: &TableWrites) -> Option<&[u8]> {
-    writes.last_key_value().map(|(key, _)| key.as_slice())
 }
 
 /// The number of ascending writes before a plan searches for an empty range, and of hits before it searches again. A
@@ -380,11 +375,11 @@ impl EmptyRange {
 }
 
 impl Read for Plan<'_> {
-    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         self.check_table(table)?;
         match self.draft.writes.get(table, key) {
             None => self.get_below(table, key),
-            Some(Effect::Put(value)) => Ok(Some(Value::copied(value))),
+            Some(Effect::Put(value)) => Ok(Some(value.to_vec())),
             Some(Effect::Delete) => Ok(None),
             Some(Effect::MaxMerge(least)) => {
                 let below = self.get_below(table, key)?;
@@ -396,7 +391,7 @@ impl Read for Plan<'_> {
     fn range<'r>(
         &'r self,
         table: TableId,
-        range: (Bound<&[u8]>, Bound<&[u8]>),
+        range: KeyRange<'_>,
         direction: Direction,
     ) -> Result<Entries<'r>, Error> {
         self.check_table(table)?;
@@ -408,14 +403,5 @@ impl Read for Plan<'_> {
             .map(|writes| Layer::of_writes(writes, range));
         let layers = layers.chain(self.head.published.layers(table, range, direction));
         Ok(Entries::new(Merge::new(layers, stored, direction)))
-    }
-}
-
-impl std::fmt::Debug for Plan<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Plan")
-            .field("kind", &self.draft.kind)
-            .field("bytes", &self.draft.writes.bytes())
-            .finish_non_exhaustive()
     }
 }

@@ -88,19 +88,10 @@ impl Quorum {
 
     /// Waits until this node leads, unless another does. Returns whether it leads.
     pub(crate) fn wait_for_lead(&self, until: Instant) -> bool {
-        let mut waiting = lock(&self.waiting);
-        loop {
-            let (is_leading, is_expected) = {
-                let lead = lock(&self.lead);
-                (lead.is_leading, lead.is_expected)
-            };
-            let left = until.saturating_duration_since(Instant::now());
-            if is_leading || !is_expected || left.is_zero() {
-                return is_leading;
-            }
-            let woken = self.changed.wait_timeout(waiting, left);
-            waiting = woken.unwrap_or_else(PoisonError::into_inner).0;
-        }
+        let left = until.saturating_duration_since(Instant::now());
+        let (waiting, is_expected) = (lock(&self.waiting), |_: &mut _| self.is_lead_expected());
+        drop(self.changed.wait_timeout_while(waiting, left, is_expected));
+        self.is_leading()
     }
 
     pub(crate) fn follow(&self) {
@@ -137,10 +128,7 @@ impl Quorum {
     /// Proposes the replicated part of a write set. Returns false unless this node leads.
     pub(crate) fn propose(&self, progress: Progress, writes: Vec<u8>) -> bool {
         let mut lead = lock(&self.lead);
-        if !lead.is_leading {
-            return false;
-        }
-        let Some(propose) = &lead.propose else {
+        let Some(propose) = lead.propose.as_ref().filter(|_| lead.is_leading) else {
             return false;
         };
         let id = EntryId {

@@ -3,6 +3,8 @@
 //! The checksum covers the segment's salt, the offset, the group and fragment numbers, the previous frame's checksum,
 //! and the content. So a frame is valid in only one position.
 
+use crate::rows::seeded_crc;
+
 /// The fixed part of a frame.
 pub(super) const FRAME_BYTES: usize = 36;
 /// The last byte of a frame. It detects a torn write even if the missing content was all zeros.
@@ -46,7 +48,7 @@ impl Frame {
         fill(buffer);
         debug_assert_eq!(buffer.len() - start, FRAME_BYTES + self.length);
         buffer.push(END);
-        let checksum = checksum(seed, &buffer[start + 4..]);
+        let checksum = seeded_crc(seed, &buffer[start + 4..]);
         buffer[start..start + 4].copy_from_slice(&checksum.to_le_bytes());
         checksum
     }
@@ -83,14 +85,8 @@ impl Frame {
         bytes.last() == Some(&END)
             && bytes
                 .get(4..self.total_bytes())
-                .is_some_and(|checked| checksum(seed, checked) == self.checksum)
+                .is_some_and(|checked| seeded_crc(seed, checked) == self.checksum)
     }
-}
-
-fn checksum(seed: u32, bytes: &[u8]) -> u32 {
-    let mut hasher = crc32fast::Hasher::new_with_initial(seed);
-    hasher.update(bytes);
-    hasher.finalize()
 }
 
 #[cfg(test)]

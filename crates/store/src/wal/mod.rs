@@ -57,7 +57,7 @@ pub(crate) struct Wal {
     durable: AtomicU64,
     /// Held by the thread that writes.
     writer: Mutex<Writer>,
-    retention: Mutex<Retention>,
+    retention: Arc<Mutex<Retention>>,
     /// Sync latencies.
     pub(crate) syncs: Arc<Histogram>,
     /// Whether the disk had no room for the last group.
@@ -95,10 +95,10 @@ impl Wal {
         group_bytes: usize,
     ) -> Result<Self, Error> {
         let recovered = replay::recover(folder)?;
-        let retention = Retention::new(recovered.segments);
+        let retention = Arc::new(Mutex::new(Retention::new(recovered.segments)));
         let segment_bytes = segment_bytes.max(SEGMENT_BYTES_MIN) as u64;
 
-        let writer = Writer::new(folder, segment_bytes, recovered.end, retention.last());
+        let writer = Writer::new(folder, segment_bytes, recovered.end, &retention);
         Ok(Self {
             folder: Arc::clone(folder),
             group_bytes,
@@ -109,7 +109,7 @@ impl Wal {
             syncs: Arc::clone(&writer.syncs),
             is_refusing: AtomicBool::new(false),
             writer: Mutex::new(writer),
-            retention: Mutex::new(retention),
+            retention,
         })
     }
 
@@ -146,9 +146,9 @@ impl Wal {
     }
 
     fn begin_segment(&self, writer: &mut Writer) -> Result<(), Arc<Error>> {
-        writer.begin(&self.retention).map_err(|failure| {
+        writer.begin().map_err(|failure| {
             if failure.is_fatal {
-                notify(lock(&self.queue).failed(&failure.cause));
+                self.fail(&failure.cause);
             }
             failure.cause
         })
@@ -335,7 +335,7 @@ impl Wal {
         let mut served = Vec::new();
         let write = AssertUnwindSafe(|| self.write_group(group, publish, &mut served));
         if catch_unwind(write).is_err() {
-            notify(lock(&self.queue).failed(&Arc::new(Error::Panicked)));
+            self.fail(&Arc::new(Error::Panicked));
         }
         notify(served);
     }
@@ -347,12 +347,18 @@ impl Wal {
         publish: &dyn Fn(),
         served: &mut Vec<Arc<Waiter>>,
     ) {
-        if let Err((failure, group)) = self.write(group) {
-            return if failure.is_fatal {
-                notify(lock(&self.queue).failed(&failure.cause));
-            } else {
-                self.reject(group, &failure.cause);
-            };
+        let written = lock(&self.writer).write_group(&group);
+        match written {
+            Ok(_) => drop(group),
+            Err(failure) if failure.is_fatal => return self.fail(&failure.cause),
+            Err(failure) => return self.reject(group, &failure.cause),
+        }
+        // A new segment has begun, so databases that pin old ones must checkpoint.
+        if let Ok(true) = written {
+            let laggards = lock(&self.retention).laggards();
+            for database in laggards.iter().filter_map(Weak::upgrade) {
+                database.request_checkpoint();
+            }
         }
         if self.is_refusing.load(Ordering::Relaxed) {
             self.is_refusing.store(false, Ordering::Relaxed);
@@ -366,22 +372,6 @@ impl Wal {
         // The next write can start while this group's waiters are still waking.
         notify(next_leader);
         publish();
-    }
-
-    /// Writes a group and syncs it. Returns it when that fails.
-    fn write(&self, group: Vec<QueuedRecord>) -> Result<(), (Failure, Vec<QueuedRecord>)> {
-        let written = lock(&self.writer).write_group(&group, &self.retention);
-        match written {
-            Ok(false) => Ok(()),
-            Ok(true) => {
-                let laggards = lock(&self.retention).laggards();
-                for database in laggards.iter().filter_map(Weak::upgrade) {
-                    database.request_checkpoint();
-                }
-                Ok(())
-            }
-            Err(failure) => Err((failure, group)),
-        }
     }
 
     /// Rejects a group that did not fit on the disk.
@@ -404,6 +394,11 @@ impl Wal {
             waiters
         };
         notify(waiters);
+    }
+
+    /// Refuses all further records, and wakes every waiter.
+    fn fail(&self, cause: &Arc<Error>) {
+        notify(lock(&self.queue).failed(cause));
     }
 
     /// Returns whether the WAL is poisoned or closed. The last group may or may not be durable.

@@ -101,7 +101,8 @@ impl Encoded {
     }
 
     /// Encrypts the writes.
-    pub(crate) fn encrypt(&mut self, keys: &MasterKeys) {
+    pub(crate) fn encrypt(&mut self, keys: Option<&MasterKeys>) {
+        let Some(keys) = keys else { return };
         let mut pieces = Vec::new();
         self.append_to(&mut pieces);
         let mut bytes = Vec::with_capacity(self.len() + ENCRYPTION_BYTES);
@@ -234,11 +235,7 @@ fn push_writes(writes: &Writes, scope: Scope, record: &mut Encoded) {
 
 /// Appends the announcement of a stream, with the number of its previous record.
 pub(super) fn announce(stream: Stream, name: &str, last: u64, buffer: &mut Vec<u8>) {
-    let progress = Progress {
-        records: last,
-        ..Progress::default()
-    };
-    push_fixed(stream, progress, ANNOUNCEMENT, 0, buffer);
+    push_fixed(stream, Progress::new(last, 0, 0), ANNOUNCEMENT, 0, buffer);
     let fixed = buffer.len();
     set_lengths(0, name.len(), &mut buffer[..fixed]);
     buffer.extend_from_slice(name.as_bytes());
@@ -265,11 +262,7 @@ fn take_v2(content: &mut &[u8]) -> Option<Record> {
     }
     Some(Record {
         stream: Stream(stream),
-        progress: Progress {
-            records,
-            index: LogIndex::from(index),
-            sequence: Sequence::from(sequence),
-        },
+        progress: Progress::new(records, index, sequence),
         kind,
         term,
         content: content.to_vec(),
@@ -283,11 +276,7 @@ fn take_v1(content: &mut &[u8]) -> Option<Record> {
     let content = take_slice(length, content)?;
     Some(Record {
         stream: Stream(stream),
-        progress: Progress {
-            records: index,
-            index: LogIndex::from(index),
-            sequence: Sequence::from(sequence),
-        },
+        progress: Progress::new(index, index, sequence),
         kind: if index == 0 { ANNOUNCEMENT } else { WRITES },
         term: 0,
         content: content.to_vec(),
@@ -298,17 +287,13 @@ fn take_v1(content: &mut &[u8]) -> Option<Record> {
 fn take_numbers<const COUNT: usize>(bytes: &mut &[u8]) -> Option<[u64; COUNT]> {
     let mut numbers = [0; COUNT];
     for number in &mut numbers {
-        let (eight, rest) = bytes.split_first_chunk()?;
-        *bytes = rest;
-        *number = u64::from_le_bytes(*eight);
+        *number = u64::from_le_bytes(bytes.split_off(..8)?.try_into().ok()?);
     }
     Some(numbers)
 }
 
 fn take_slice<'a>(length: u64, bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let (taken, rest) = bytes.split_at_checked(usize::try_from(length).ok()?)?;
-    *bytes = rest;
-    Some(taken)
+    bytes.split_off(..usize::try_from(length).ok()?)
 }
 
 impl Record {

@@ -82,8 +82,7 @@ pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered, Error> {
         next = (before < segment.header.id).then_some(before);
         path.push(segment);
     }
-    path.reverse();
-    let (Some(first), Some(last)) = (path.first(), path.last()) else {
+    let (Some(first), Some(last)) = (path.last(), path.first()) else {
         return Ok(recovered);
     };
     recovered.lacks_end = last.header.next.is_some();
@@ -101,14 +100,8 @@ pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered, Error> {
         recovered: &mut recovered,
     };
     replay.recovered.end = begin;
-    let limits: Vec<Option<Position>> = path
-        .iter()
-        .skip(1)
-        .map(|next| Some(next.header.before))
-        .chain([None])
-        .collect();
-    for (segment, limit) in path.iter_mut().zip(limits) {
-        replay.read_segment(segment, limit)?;
+    while let Some(mut segment) = path.pop() {
+        replay.read_segment(&mut segment, path.last().map(|next| next.header.before))?;
     }
     recovered
         .streams
@@ -122,11 +115,9 @@ fn open(folder: &Arc<dyn Folder>, id: u64) -> Result<Option<Segment>, Error> {
     let io = |source| folder.error("read", &path, source);
     let file = folder.open(&path, OpenMode::Read).map_err(io)?;
     let mut reader = Reader::new(file).map_err(io)?;
-    let mut header = [0; HEADER_BYTES];
     let start = reader.bytes(0, HEADER_BYTES).map_err(io)?;
-    if let Some(start) = start {
-        header.copy_from_slice(start);
-    }
+    let header = start.and_then(|start| start.try_into().ok());
+    let header = header.unwrap_or([0; HEADER_BYTES]);
     match Header::decode(id, &header) {
         DecodedHeader::Header(header) => {
             if !header.allows(reader.length) {
@@ -180,10 +171,7 @@ impl Replay<'_> {
         let id = segment.header.id;
         self.at.segment = id;
         self.at.offset = HEADER_BYTES as u64;
-        loop {
-            if limit.is_some_and(|limit| self.at.offset >= limit.offset) {
-                break;
-            }
+        while limit.is_none_or(|limit| self.at.offset < limit.offset) {
             if !self.read_frame(segment)? {
                 if limit.is_none() && self.has_later_group(segment)? {
                     return Err(corrupted(self.folder, id, "a group in it is damaged"));
@@ -252,10 +240,7 @@ impl Replay<'_> {
                 ));
             };
             let announced = record.announced();
-            let last = match &announced {
-                Some((_, last)) => *last,
-                None => record.progress.records,
-            };
+            let last = record.progress.records;
             for id in touched.iter().filter(|_| last > 0) {
                 let marks = self.recovered.segments.entry(*id).or_default();
                 marks.insert(record.stream, last);
@@ -350,10 +335,7 @@ impl Reader {
     /// Returns `count` bytes at `offset`, or `None` if the file is too short.
     fn bytes(&mut self, offset: u64, count: usize) -> io::Result<Option<&[u8]>> {
         debug_assert!(count <= OVERHEAD_BYTES + FRAGMENT_BYTES_MAX);
-        if offset
-            .checked_add(count as u64)
-            .is_none_or(|end| end > self.length)
-        {
+        if offset.saturating_add(count as u64) > self.length {
             return Ok(None);
         }
         let held = self.start..=self.start + self.window.len() as u64;

@@ -6,10 +6,11 @@
 //! Once the next segment has a durable group, the header also links to it. This lets recovery detect lost trailing
 //! segments.
 
-use std::hash::{BuildHasher, Hasher, RandomState};
+use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 
 use crate::fs::WAL_FOLDER;
+use crate::rows::seeded_crc;
 
 pub(super) const HEADER_BYTES: usize = 96;
 /// A segment grows in multiples of this size.
@@ -68,9 +69,7 @@ impl Header {
         let mut salt = [0; 16];
         for half in salt.chunks_mut(8) {
             // The standard library's one source of unpredictable numbers.
-            let mut hasher = RandomState::new().build_hasher();
-            hasher.write_u64(id);
-            half.copy_from_slice(&hasher.finish().to_le_bytes());
+            half.copy_from_slice(&RandomState::new().hash_one(id).to_le_bytes());
         }
         Self {
             id,
@@ -101,10 +100,7 @@ impl Header {
 
     /// Returns the seed of this segment's frame checksums.
     pub(super) fn seed(&self) -> u32 {
-        let mut hasher = crc32fast::Hasher::new();
-        hasher.update(&self.salt);
-        hasher.update(&self.id.to_le_bytes());
-        hasher.finalize()
+        seeded_crc(crc32fast::hash(&self.salt), &self.id.to_le_bytes())
     }
 
     pub(super) fn encode(&self) -> [u8; HEADER_BYTES] {
@@ -149,12 +145,10 @@ impl Header {
             (2, 0) => Format::Two,
             (found, _) => return DecodedHeader::Newer(found.max(FORMAT + 1)),
         };
-        let mut salt = [0; 16];
-        salt.copy_from_slice(&bytes[24..40]);
         DecodedHeader::Header(Self {
             id,
             format,
-            salt,
+            salt: std::array::from_fn(|i| bytes[24 + i]),
             before: Position {
                 segment: number(40),
                 offset: number(48),

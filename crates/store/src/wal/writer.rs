@@ -52,6 +52,7 @@ const BUFFER_BYTES_MAX: usize = 1 << 20;
 
 pub(super) struct Writer {
     folder: Arc<dyn Folder>,
+    retention: Arc<Mutex<Retention>>,
     segment_bytes: u64,
     end: Position,
     current: Option<OpenSegment>,
@@ -90,14 +91,15 @@ impl Writer {
         folder: &Arc<dyn Folder>,
         segment_bytes: u64,
         end: Position,
-        last_id: u64,
+        retention: &Arc<Mutex<Retention>>,
     ) -> Self {
         Self {
             folder: Arc::clone(folder),
             segment_bytes,
             end,
             current: None,
-            last_id,
+            last_id: lock(retention).last(),
+            retention: Arc::clone(retention),
             unlinked: Vec::new(),
             announced: BTreeSet::new(),
             is_torn: false,
@@ -108,27 +110,23 @@ impl Writer {
     }
 
     /// Starts an empty segment.
-    pub(super) fn begin(&mut self, retention: &Mutex<Retention>) -> Result<(), Failure> {
+    pub(super) fn begin(&mut self) -> Result<(), Failure> {
         if self.is_closed {
             return Err(Failure::closed());
         }
-        self.begin_segment(retention, &mut WriteAttempt::default())
+        self.begin_segment(&mut WriteAttempt::default())
     }
 
     /// Writes one group and syncs it. Returns whether it rotated the segment.
     ///
     /// On a full disk it restores the previous state.
-    pub(super) fn write_group(
-        &mut self,
-        group: &[QueuedRecord],
-        retention: &Mutex<Retention>,
-    ) -> Result<bool, Failure> {
+    pub(super) fn write_group(&mut self, group: &[QueuedRecord]) -> Result<bool, Failure> {
         if self.is_closed {
             // Another process may have opened the folder since.
             return Err(Failure::closed());
         }
         let (start, mut attempt) = (self.end, WriteAttempt::default());
-        let written = self.try_group(group, retention, &mut attempt);
+        let written = self.try_group(group, &mut attempt);
         self.buffer.clear();
         self.buffer.shrink_to(BUFFER_BYTES_MAX);
         match written {
@@ -139,7 +137,7 @@ impl Writer {
             }
             Err(failure) => {
                 if !failure.is_fatal {
-                    self.roll_back(start, attempt, retention);
+                    self.roll_back(start, attempt);
                 }
                 Err(failure)
             }
@@ -164,21 +162,20 @@ impl Writer {
     fn try_group(
         &mut self,
         group: &[QueuedRecord],
-        retention: &Mutex<Retention>,
         attempt: &mut WriteAttempt,
     ) -> Result<(), Failure> {
         if self.is_full() {
-            self.begin_segment(retention, attempt)?;
+            self.begin_segment(attempt)?;
         }
-        let announcements = self.announcements(group, retention);
+        let announcements = self.announcements(group);
         let mut content = Content::new(&announcements, group);
         let mut fragment = 0;
         while content.length > 0 {
             if self.is_full() {
-                self.begin_segment(retention, attempt)?;
+                self.begin_segment(attempt)?;
             }
             let marks = group.iter().map(|queued| (queued.stream, queued.record));
-            lock(retention).mark(self.end.segment, marks, &mut attempt.marks);
+            lock(&self.retention).mark(self.end.segment, marks, &mut attempt.marks);
             self.write_frames(&mut content, &mut fragment)?;
         }
         self.end.group += 1;
@@ -209,18 +206,18 @@ impl Writer {
     }
 
     /// Encodes the stream announcements that this segment still lacks.
-    fn announcements(&mut self, group: &[QueuedRecord], retention: &Mutex<Retention>) -> Vec<u8> {
+    fn announcements(&mut self, group: &[QueuedRecord]) -> Vec<u8> {
         let mut announcements = Vec::new();
         let mut pending = Vec::new();
         if self.announced.is_empty() {
-            pending = lock(retention).pending();
+            pending = lock(&self.retention).pending();
         }
         let due = group.iter().map(|queued| queued.stream);
         for stream in pending.into_iter().chain(due) {
             if !self.announced.insert(stream) {
                 continue;
             }
-            let retention = lock(retention);
+            let retention = lock(&self.retention);
             if let Some(name) = retention.name(stream) {
                 let last = retention.last_record(stream);
                 record::announce(stream, &name, last, &mut announcements);
@@ -277,18 +274,12 @@ impl Writer {
     }
 
     fn current(&self) -> &OpenSegment {
-        let Some(current) = &self.current else {
-            unreachable!("a segment was begun if there was none");
-        };
-        current
+        self.current.as_ref().expect("a segment has begun")
     }
 
     /// Extends the current segment durably to cover `end`, so that a crash leaves only a valid length.
     fn extend(&mut self, end: u64) -> Result<(), Failure> {
-        let segment_bytes = self.segment_bytes;
-        let Some(current) = &self.current else {
-            return Ok(());
-        };
+        let current = self.current();
         if end <= current.extent {
             return Ok(());
         }
@@ -297,7 +288,7 @@ impl Writer {
         } else {
             LARGE_STEP_BYTES
         };
-        let extent = end.next_multiple_of(step).min(segment_bytes);
+        let extent = end.next_multiple_of(step).min(self.segment_bytes);
         let resized = current.file.resize(extent);
         resized.map_err(|source| self.failed("extend", source))?;
         let synced = current.file.sync();
@@ -312,12 +303,9 @@ impl Writer {
     fn fill(&mut self) -> Result<(), Failure> {
         let end = self.end.offset;
         let is_large = self.buffer.len() >= LARGE_GROUP_BYTES;
-        let Some(current) = &mut self.current else {
+        let Some(current) = self.current.as_mut().filter(|current| end > current.filled) else {
             return Ok(());
         };
-        if end <= current.filled {
-            return Ok(());
-        }
         let start = current.filled;
         current.filled = end;
         if !is_large {
@@ -336,11 +324,7 @@ impl Writer {
     }
 
     /// Creates the next segment durably.
-    fn begin_segment(
-        &mut self,
-        retention: &Mutex<Retention>,
-        attempt: &mut WriteAttempt,
-    ) -> Result<(), Failure> {
+    fn begin_segment(&mut self, attempt: &mut WriteAttempt) -> Result<(), Failure> {
         let id = self.last_id + 1;
         let path = path_of(id);
         let created = self.folder.create_folder(WAL_FOLDER);
@@ -361,7 +345,7 @@ impl Writer {
         }
         let synced = file.sync().and_then(|()| self.folder.sync(WAL_FOLDER));
         synced.map_err(|source| self.failed_at(&path, SYNC, source))?;
-        lock(retention).begin(id);
+        lock(&self.retention).begin(id);
         attempt.begun.push(self.end);
         if self.end.segment > 0 {
             self.unlinked.push((self.end.segment, id));
@@ -380,12 +364,12 @@ impl Writer {
     }
 
     /// Rewinds to the start of a failed group. Its partial frames are harmless, because they form no complete group.
-    fn roll_back(&mut self, start: Position, attempt: WriteAttempt, retention: &Mutex<Retention>) {
+    fn roll_back(&mut self, start: Position, attempt: WriteAttempt) {
         let kept = self.current.take();
         self.is_torn = true;
         self.announced.clear();
         self.end = start;
-        let mut retention = lock(retention);
+        let mut retention = lock(&self.retention);
         retention.unmark(attempt.marks);
         match attempt.begun.as_slice() {
             [] => self.current = kept,

@@ -81,9 +81,7 @@ impl Pipeline {
         let is_local = draft.kind == Kind::Internal;
         let record = wal.map(|(_, stream)| {
             let mut record = crate::wal::encode(*stream, progress, &draft.writes, is_local);
-            if let Some(keys) = self.keys.get() {
-                record.encrypt(keys);
-            }
+            record.encrypt(self.keys.get());
             record
         });
         let mut state = lock(&self.state);
@@ -94,7 +92,8 @@ impl Pipeline {
         // Only an empty entry can have been appended since validation.
         let mut commit_point = state.tail.commit_point;
         if let (Some((wal, stream)), Some(record)) = (wal, record) {
-            match wal.enqueue(*stream, progress.records, record, draft.kind.is_synced()) {
+            let is_synced = draft.kind == Kind::Transaction;
+            match wal.enqueue(*stream, progress.records, record, is_synced) {
                 Ok(Some(number)) => commit_point = number,
                 Ok(None) => {}
                 Err(failure) => {

@@ -46,7 +46,7 @@ impl Pipeline {
                 Error::Undecided { database } => Error::Undecided {
                     database: database.clone(),
                 },
-                _ => self.commit_failed(cause),
+                _ => Error::commit_failed(&self.database, cause),
             }),
             None => Ok(()),
         }
@@ -113,9 +113,7 @@ impl Pipeline {
             } else {
                 crate::wal::encode(*stream, entry.progress, &entry.writes, true)
             };
-            if let Some(keys) = self.keys.get() {
-                record.encrypt(keys);
-            }
+            record.encrypt(self.keys.get());
             if let Err(failure) = wal.enqueue_unsynced(*stream, entry.progress.records, record) {
                 state.poison.get_or_insert(failure.cause);
                 return;
@@ -166,7 +164,7 @@ impl Pipeline {
             self.changed.notify_all();
         }
         if failure.was_attempted {
-            self.commit_failed(&failure.cause)
+            Error::commit_failed(&self.database, &failure.cause)
         } else {
             self.poisoned(&failure.cause)
         }

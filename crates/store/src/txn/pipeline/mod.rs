@@ -470,13 +470,6 @@ impl Pipeline {
         }
     }
 
-    fn commit_failed(&self, cause: &Arc<Error>) -> Error {
-        Error::CommitFailed {
-            database: self.database.clone(),
-            cause: Arc::clone(cause),
-        }
-    }
-
     /// Refuses new writes, and waits for the admitted ones.
     pub(crate) fn stop(&self, stop: Stop) -> Result<(), Error> {
         let tail = {
