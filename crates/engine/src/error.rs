@@ -406,12 +406,17 @@ impl Error {
         matches!(self, Self::Store(Corrupted { .. } | DamagedPage { .. }))
     }
 
+    /// Returns true if a value or a page is damaged.
+    #[doc(hidden)]
+    pub const fn is_damaged_data(&self) -> bool {
+        self.is_damaged_value() || self.is_damaged_page()
+    }
+
     /// Whether a database, or something in it, cannot be read. Others can.
     #[doc(hidden)]
     pub const fn is_damage(&self) -> bool {
         use store::Error::{Encrypted, Io, MissingLog, OtherDatabase};
-        self.is_damaged_value()
-            || self.is_damaged_page()
+        self.is_damaged_data()
             || matches!(
                 self,
                 Self::MissingDatabase { .. }

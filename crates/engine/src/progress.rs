@@ -66,9 +66,9 @@ pub struct CompactionProgress {
 
 impl VerificationProgress {
     #[doc(hidden)]
-    pub const fn new(database: String, rows: u64, is_complete: bool) -> Self {
+    pub fn new(database: &str, rows: u64, is_complete: bool) -> Self {
         Self {
-            database,
+            database: database.to_owned(),
             rows,
             is_complete,
         }
@@ -77,9 +77,9 @@ impl VerificationProgress {
 
 impl BackupProgress {
     #[doc(hidden)]
-    pub const fn new(database: String, copied: u64, is_complete: bool) -> Self {
+    pub fn new(database: &str, copied: u64, is_complete: bool) -> Self {
         Self {
-            database,
+            database: database.to_owned(),
             copied,
             is_complete,
         }
@@ -180,10 +180,7 @@ impl<P: Progress> ProgressListener<P> {
 impl<P: Progress> ProgressReporter<P> {
     /// Breaks if the operation is cancelled.
     pub fn flow(&self) -> ControlFlow<()> {
-        match &self.watch {
-            Some(watch) if watch.is_cancelled() => ControlFlow::Break(()),
-            _ => ControlFlow::Continue(()),
-        }
+        bonsaidb_store::continue_if(!self.watch.as_ref().is_some_and(Watch::is_cancelled))
     }
 
     /// Fails if the operation is cancelled.
@@ -208,7 +205,11 @@ impl<P: Progress> ProgressReporter<P> {
         }
         if let Some((sender, _)) = &self.thread {
             // The thread lives until this reporter is dropped.
-            let _ = sender.send(Box::new(move || call(&*listener, &progress)));
+            let _ = sender.send(Box::new(move || {
+                if catch_unwind(AssertUnwindSafe(|| listener(&progress))).is_err() {
+                    tracing::error!(?progress, "the progress listener panicked");
+                }
+            }));
         }
     }
 }
@@ -229,11 +230,4 @@ fn spawn_listener_thread() -> Option<(Sender<Job>, JoinHandle<()>)> {
     let thread =
         thread.inspect_err(|error| tracing::warn!(%error, "no thread for the progress listener"));
     Some((sender, thread.ok()?))
-}
-
-/// Calls the listener. Its panic is logged, and does not end the operation.
-fn call<P: Debug>(listener: &Listener<P>, progress: &P) {
-    if catch_unwind(AssertUnwindSafe(|| listener(progress))).is_err() {
-        tracing::error!(?progress, "the progress listener panicked");
-    }
 }

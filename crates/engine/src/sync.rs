@@ -8,14 +8,11 @@ use std::ops::{Deref, DerefMut};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+pub use bonsaidb_store::sync::{lock, read, write};
+
 thread_local! {
     /// The number of latches that this thread holds, in debug builds.
     static HELD: Cell<usize> = const { Cell::new(0) };
-}
-
-/// Locks `mutex`, ignoring poisoning.
-pub fn lock<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// A mutex that is held briefly, and never while user code runs.

@@ -1,9 +1,8 @@
 //! The table names and row keys that several modules share, and table scans.
 
-use std::ops::{Bound, ControlFlow};
-
 use bonsaidb_core::schema::{CollectionName, Qualified};
-use bonsaidb_store::{self as store, Direction, Entries, Read, Snapshot, TableId};
+pub use bonsaidb_store::continue_if;
+use bonsaidb_store::{self as store, Direction, Entries, Plan, Read, Scope, Snapshot, TableId};
 
 use crate::{Error, varint};
 
@@ -33,18 +32,15 @@ pub fn changes_name(collection: &CollectionName) -> String {
 
 /// The row of the meta table with the greatest id that a document of the collection ever had.
 pub fn greatest_id_key(collection: &CollectionName) -> Vec<u8> {
-    format!("greatest-id/{}", collection.encoded()).into_bytes()
+    let [key, ..] = id_keys(collection);
+    key
 }
 
 /// The rows of the meta table about the ids of a collection: the greatest, the longest gap, and the last that was assigned
 /// below the greatest.
 pub fn id_keys(collection: &CollectionName) -> [Vec<u8>; 3] {
     let key = |name| format!("{name}/{}", collection.encoded()).into_bytes();
-    [
-        greatest_id_key(collection),
-        key("longest-gap"),
-        key("last-free-id"),
-    ]
+    ["greatest-id", "longest-gap", "last-free-id"].map(key)
 }
 
 /// The collection whose documents a table holds.
@@ -54,8 +50,35 @@ pub fn collection_of(table: &str) -> Option<CollectionName> {
 
 /// Whether a table is not empty.
 pub fn has_rows(reader: &impl Read, table: TableId) -> Result<bool, Error> {
-    let mut rows = scan(reader, table)?;
-    Ok(rows.next().transpose()?.is_some())
+    has_rows_from(reader, table, &[])
+}
+
+/// Returns true if `table` has a row at or after the key `first`.
+pub fn has_rows_from(reader: &dyn Read, table: TableId, first: &[u8]) -> Result<bool, Error> {
+    Ok(!reader.range_from(table, first)?.keys(1)?.is_empty())
+}
+
+/// Reads a little-endian counter. A missing or damaged row counts as 0.
+pub fn read_counter(reader: &impl Read, table: TableId, key: &[u8]) -> Result<u64, Error> {
+    let row = match reader.get(table, key).map_err(Error::from) {
+        Err(error) if error.is_damaged_data() => None,
+        row => row?.and_then(|row| row.first_chunk().copied()),
+    };
+    Ok(row.map_or(0, u64::from_le_bytes))
+}
+
+/// Drops the tables of `scope` that `is_obsolete` selects by name and id.
+pub fn drop_tables(
+    plan: &mut Plan<'_>,
+    scope: Scope,
+    is_obsolete: impl Fn(&str, TableId) -> bool,
+) -> Result<(), Error> {
+    let tables = plan.tables().filter(|(name, id)| is_obsolete(name, *id));
+    let tables = tables.map(|(_, id)| id).filter(|id| id.scope() == scope);
+    for table in tables.collect::<Vec<_>>() {
+        plan.drop_table(table)?;
+    }
+    Ok(())
 }
 
 /// Whether a table has at most this many rows.
@@ -85,19 +108,5 @@ pub fn split_row_key(mut row: &[u8]) -> Option<(&str, &str)> {
 
 /// Returns all rows of a table in key order.
 pub fn scan(reader: &impl Read, table: TableId) -> Result<Entries<'_>, store::Error> {
-    reader.range(
-        table,
-        (Bound::Unbounded, Bound::Unbounded),
-        Direction::Ascending,
-    )
-}
-
-/// Continues a visit of rows while `condition` holds.
-#[inline]
-pub const fn continue_if(condition: bool) -> ControlFlow<()> {
-    if condition {
-        ControlFlow::Continue(())
-    } else {
-        ControlFlow::Break(())
-    }
+    reader.range(table, store::ALL_KEYS, Direction::Ascending)
 }

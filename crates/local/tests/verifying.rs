@@ -118,7 +118,7 @@ const CHANGES: [(Change, &[&str]); 14] = [
             let entries = table(plan, "entries/private.items.lazy/0/lazy");
             let (mut key, value) = row(plan, entries, b"3");
             key[0] = b'9';
-            plan.put(entries, key, value.into_vec());
+            plan.put(entries, key, value);
             Ok(())
         },
         &["there are entries that document 3 did not emit"],
@@ -138,8 +138,7 @@ const CHANGES: [(Change, &[&str]); 14] = [
     (
         |plan| {
             let documents = table(plan, "documents/private.items");
-            let (key, value) = row(plan, documents, &9_u64.to_be_bytes());
-            let mut value = value.into_vec();
+            let (key, mut value) = row(plan, documents, &9_u64.to_be_bytes());
             value[1] = 1;
             plan.put(documents, key, value);
             Ok(())
@@ -153,8 +152,7 @@ const CHANGES: [(Change, &[&str]); 14] = [
     (
         |plan| {
             let documents = table(plan, "documents/private.items");
-            let (key, value) = row(plan, documents, &9_u64.to_be_bytes());
-            let mut value = value.into_vec();
+            let (key, mut value) = row(plan, documents, &9_u64.to_be_bytes());
             let last = value.last_mut().unwrap();
             *last = b'!';
             plan.put(documents, key, value);
@@ -221,8 +219,7 @@ const CHANGES: [(Change, &[&str]); 14] = [
     (
         |plan| {
             let summary = table(plan, "summary/private.items.lazy/0/lazy");
-            let (key, value) = row(plan, summary, &[1]);
-            let mut value = value.into_vec();
+            let (key, mut value) = row(plan, summary, &[1]);
             value[1] += 1;
             plan.put(summary, key, value);
             Ok(())

@@ -56,7 +56,7 @@ fn a_dropped_table_is_missing_at_once_and_its_name_is_free() {
     let after = database.snapshot().unwrap();
     assert!(is_missing(&after.get(table, b"a").unwrap_err()));
     assert!(is_missing(
-        &after.range(table, ALL, Direction::Ascending).unwrap_err()
+        &after.range(table, ALL, Direction::Ascending).err().unwrap()
     ));
     assert!(is_missing(
         &try_put(&database, table, b"a", b"").unwrap_err()

@@ -110,10 +110,7 @@ pub fn entries(
 ) -> Vec<(Vec<u8>, Vec<u8>)> {
     read.range(table, range, direction)
         .unwrap()
-        .map(|entry| {
-            let (key, value) = entry.unwrap();
-            (key, value.into_vec())
-        })
+        .map(Result::unwrap)
         .collect()
 }
 

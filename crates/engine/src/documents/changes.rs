@@ -3,10 +3,10 @@
 //! Log index, 8 bytes big-endian ‖ piece number, 4 bytes big-endian -> for each document, id length (varint) ‖ id. A
 //! row for each id would double the write cost of small documents.
 
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_store::{Direction, LogIndex, Plan, Read, Snapshot, TableId};
+use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, TableId};
 
 use crate::{Error, varint};
 
@@ -105,8 +105,7 @@ pub fn visit(
     mut visit: impl FnMut(ChangePosition, &[u8]) -> Result<ControlFlow<()>, Error>,
 ) -> Result<(), Error> {
     let first = from.row();
-    let range = (Bound::Included(&first[..]), Bound::Unbounded);
-    let mut rows = snapshot.range(changes, range, Direction::Ascending)?;
+    let mut rows = snapshot.range_from(changes, &first)?;
     rows.visit(|key, mut ids| {
         let damaged = || Error::damaged("the change log");
         let (index, piece) = key.split_first_chunk().ok_or_else(damaged)?;

@@ -18,7 +18,7 @@ use crate::documents::Packing;
 use crate::documents::changes::{self, ChangePosition};
 use crate::documents::field_names::{FieldNames, field_names_table};
 use crate::tables::{
-    ABSENT, META_TABLE, changes_name, contents_name, has_rows, id_keys, table_name,
+    ABSENT, META_TABLE, changes_name, contents_name, drop_tables, has_rows, id_keys, table_name,
 };
 use crate::user_code;
 
@@ -54,16 +54,8 @@ pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Resul
             FieldNames::new(collection, |name| plan.find_table(name, scope)).repair(plan);
         }
     }
-    let is_former = |name: &str| name.starts_with(FORMER_CHANGES_PREFIX);
-    let former = plan
-        .tables()
-        .filter(|(name, table)| is_former(name) && table.scope() == scope)
-        .map(|(_, table)| table)
-        .collect::<Vec<_>>();
-    for table in former {
-        plan.drop_table(table)?;
-    }
-    Ok(())
+    let is_former = |name: &str, _| name.starts_with(FORMER_CHANGES_PREFIX);
+    drop_tables(plan, scope, is_former)
 }
 
 /// A collection of an open database.

@@ -3,10 +3,10 @@
 //! Each batch updates a cursor in the meta table. Contents and revisions do not change, so the transaction log gets no
 //! record.
 
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 
 use bonsaidb_core::schema::{CollectionName, Qualified};
-use bonsaidb_store::{Database, Direction, Plan, Read};
+use bonsaidb_store::{Database, Plan, Read};
 
 use super::{Collection, packed};
 use crate::Error;
@@ -34,12 +34,8 @@ impl Collection {
             return Ok(0);
         };
         let (mut documents, mut next, mut bytes) = (Vec::new(), None, 0);
-        plan.range(
-            self.documents,
-            (Bound::Included(&from), Bound::Unbounded),
-            Direction::Ascending,
-        )?
-        .visit_all(|id, stored| {
+        let mut rows = plan.range_from(self.documents, &from)?;
+        rows.visit_all(|id, stored| {
             if bytes >= BATCH_BYTES {
                 next = Some(id.to_vec());
                 return Ok::<_, Error>(ControlFlow::Break(()));

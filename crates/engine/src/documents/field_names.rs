@@ -6,13 +6,14 @@
 //! 2. It is stored twice, before and after the documents, so that one damaged page does not lose the collection.
 //! 3. Only committed states are cached. Each is a prefix of all later ones.
 
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
+use std::sync::RwLock;
 
 use bonsaidb_core::schema::{CollectionName, Qualified, versions};
 use bonsaidb_pot::{Dictionary, Unstripped};
-use bonsaidb_store::{Database, Plan, Read, TableId, Value};
+use bonsaidb_store::{Database, Plan, Read, TableId};
 
 use crate::Error;
+use crate::sync::{read, write};
 use crate::tables::META_TABLE;
 
 /// The name of the table with the second copy, and the key of both.
@@ -42,10 +43,6 @@ impl FieldNames {
         }
     }
 
-    fn cached(&self) -> RwLockReadGuard<'_, Dictionary> {
-        self.cached.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Reads the longer of the copies that are intact.
     fn load(&self, reader: &impl Read) -> Result<Dictionary, Error> {
         let (mut longest, mut damage) = (None, None);
@@ -61,7 +58,7 @@ impl FieldNames {
         let dictionary = Dictionary::from_bytes(longest.as_deref().unwrap_or_default());
         let dictionary =
             dictionary.ok_or_else(|| Error::damaged("the field names of a collection"))?;
-        let mut cached = self.cached.write().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = write(&self.cached);
         if reader.is_committed() && cached.as_bytes().len() < dictionary.as_bytes().len() {
             cached.clone_from(&dictionary);
         }
@@ -77,7 +74,7 @@ impl FieldNames {
         length: usize,
         contents: &mut Vec<u8>,
     ) -> Result<bool, Error> {
-        let is_restored = self.cached().restore(stripped, length, contents);
+        let is_restored = read(&self.cached).restore(stripped, length, contents);
         Ok(is_restored || self.load(reader)?.restore(stripped, length, contents))
     }
 
@@ -92,7 +89,7 @@ impl FieldNames {
     ) -> Option<Vec<u8>> {
         let start = contents.len() - versions::split(contents).1.len();
         if own.is_none() {
-            match self.cached().strip(contents, start) {
+            match read(&self.cached).strip(contents, start) {
                 Err(Unstripped::Unknown) if self.tables.len() == 2 => {}
                 stripped => return stripped.ok(),
             }
@@ -141,7 +138,7 @@ impl FieldNames {
 }
 
 /// Whether the page of a copy is readable. A write to a damaged page would stop all checkpoints.
-const fn is_writable(copy: &Result<Option<Value>, bonsaidb_store::Error>) -> bool {
+const fn is_writable(copy: &Result<Option<Vec<u8>>, bonsaidb_store::Error>) -> bool {
     matches!(copy, Ok(_) | Err(bonsaidb_store::Error::Damaged { .. }))
 }
 

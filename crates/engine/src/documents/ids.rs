@@ -2,10 +2,10 @@
 //!
 //! A new id follows the high-water mark, or fills a [gap](super::free_ids) once no greater id exists.
 
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_store::{Direction, Plan, Read};
+use bonsaidb_store::{ALL_KEYS, Direction, Plan, Read};
 
 use super::Collection;
 use super::free_ids::{FreeIdCursor, Gap};
@@ -181,9 +181,8 @@ impl Attempt {
 
 /// Returns the last document's id, as the fallback for a high-water mark that was lost to damage.
 fn last_followed(plan: &Plan<'_>, collection: &Collection) -> Result<Option<DocumentId>, Error> {
-    let all = (Bound::Unbounded, Bound::Unbounded);
     let mut last = None;
-    let mut rows = plan.range(collection.documents, all, Direction::Descending)?;
+    let mut rows = plan.range(collection.documents, ALL_KEYS, Direction::Descending)?;
     rows.visit_all(|id, _| {
         last = Some(DocumentId::try_from(id)?);
         Ok::<_, Error>(ControlFlow::Break(()))

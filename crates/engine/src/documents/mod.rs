@@ -9,7 +9,7 @@ mod id_allocator;
 mod ids;
 pub mod overflow;
 pub mod packed;
-mod packing;
+pub(crate) mod packing;
 mod read;
 
 pub use collection::{Collection, update};

@@ -110,72 +110,33 @@ fn find(reader: &impl Read, table: TableId, id: &[u8], number: usize) -> Result<
 }
 
 /// Reads contents that [`encode`] has split.
-pub(crate) fn decode(
-    packing: &Packing,
-    reader: &impl Read,
-    id: &[u8],
-    encodings: u8,
-    length: usize,
-) -> Result<Vec<u8>, Error> {
-    let contents = read_pieces(
-        reader,
-        packing.overflow,
-        id,
-        length,
-        |piece, length, contents| {
-            let (encoding, piece) = match encodings {
-                PLAIN => (PLAIN, piece),
-                _ => piece
-                    .split_first()
-                    .map(|(encoding, piece)| (*encoding, piece))
-                    .ok_or_else(|| damaged(id))?,
-            };
-            packing.decode(encoding, piece, length, id, contents)
-        },
-    )?;
-    contents.ok_or_else(|| damaged(id))
-}
-
-/// Reads uncompressed contents of a known length. Returns `None` if they are incomplete.
 pub(crate) fn read(
     reader: &impl Read,
     table: TableId,
     id: &[u8],
+    encodings: u8,
     length: usize,
-) -> Result<Option<Vec<u8>>, Error> {
-    let contents = read_pieces(reader, table, id, length, |piece, _, contents| {
-        contents.extend_from_slice(piece);
-        Ok(())
-    })?;
-    Ok(contents.filter(|contents| contents.len() == length))
-}
-
-/// Calls `append` with each piece, its decoded length, and the output. Returns `None` if a piece is missing.
-fn read_pieces(
-    reader: &impl Read,
-    table: TableId,
-    id: &[u8],
-    length: usize,
-    mut append: impl FnMut(&[u8], usize, &mut Vec<u8>) -> Result<(), Error>,
-) -> Result<Option<Vec<u8>>, Error> {
+) -> Result<Vec<u8>, Error> {
     let count = piece_count(length);
-    // A damaged length must not cause a large allocation, so the last piece must exist.
+    // A damaged length must not cause a huge allocation.
     if length > VALUE_BYTES_MAX
         || count > UNCHECKED_PIECES && matches!(find(reader, table, id, count - 1)?, Piece::Missing)
     {
-        return Ok(None);
+        return Err(damaged(id));
     }
     let mut contents = Vec::with_capacity(length);
     for number in 0..count {
-        let mut appended = Ok(());
-        let is_there = reader.visit_value(table, &key(id, number), &mut |piece| {
+        let mut decoded = None;
+        reader.visit_value(table, &key(id, number), &mut |mut piece| {
             let length = PIECE_BYTES.min(length - number * PIECE_BYTES);
-            appended = append(piece, length, &mut contents);
+            let encoding = match encodings {
+                PLAIN => Some(PLAIN),
+                _ => piece.split_off_first().copied(),
+            };
+            decoded = encoding
+                .map(|encoding| Packing::decode(encoding, piece, length, id, &mut contents));
         })?;
-        appended?;
-        if !is_there {
-            return Ok(None);
-        }
+        decoded.ok_or_else(|| damaged(id))??;
     }
-    Ok(Some(contents))
+    Ok(contents)
 }

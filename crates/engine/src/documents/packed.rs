@@ -212,7 +212,7 @@ pub(crate) fn append_contents(
             let mut decoded = Vec::new();
             if parts.encoding != PLAIN {
                 let length = varint::split_length(&mut stripped).ok_or_else(|| damaged(&id))?;
-                packing.decode(parts.encoding, stripped, length, &id, &mut decoded)?;
+                Packing::decode(parts.encoding, stripped, length, &id, &mut decoded)?;
                 stripped = &decoded;
             }
             if !packing
@@ -222,33 +222,17 @@ pub(crate) fn append_contents(
                 return Err(damaged(&id));
             }
         }
-        Some(stored) => packing.decode(parts.encoding, stored, parts.length, &id, contents)?,
-        None => match overflow::decode(packing, reader, &id, parts.encoding, parts.length)? {
-            overflow if contents.is_empty() => *contents = overflow,
-            overflow => contents.extend_from_slice(&overflow),
-        },
+        Some(stored) => Packing::decode(parts.encoding, stored, parts.length, &id, contents)?,
+        None => {
+            match overflow::read(reader, packing.overflow, &id, parts.encoding, parts.length)? {
+                overflow if contents.is_empty() => *contents = overflow,
+                overflow => contents.extend_from_slice(&overflow),
+            }
+        }
     }
     Ok(Header {
         id,
         revision: parts.revision,
-    })
-}
-
-/// Decodes a document row, reusing its buffer for verbatim contents.
-pub fn into_document(
-    reader: &impl Read,
-    packing: &Packing,
-    mut bytes: Vec<u8>,
-    id: DocumentId,
-) -> Result<OwnedDocument, Error> {
-    if bytes.first() != Some(&(INLINE | PLAIN)) {
-        return document(reader, packing, &bytes, id);
-    }
-    let header = header(&bytes, id)?;
-    bytes.drain(..HEADER_BYTES);
-    Ok(OwnedDocument {
-        header,
-        contents: bytes.into(),
     })
 }
 
@@ -342,11 +326,6 @@ mod tests {
                 let copied = read(&database, &packing, &bytes).unwrap();
                 assert_eq!(copied.header.revision, revision);
                 assert!(*copied.contents == *contents);
-                let id = copied.header.id.clone();
-                let moved = into_document(&database.snapshot().unwrap(), &packing, bytes, id);
-                let moved = moved.unwrap();
-                assert_eq!(moved.header, copied.header);
-                assert!(moved.contents == copied.contents);
             }
         }
     }

@@ -19,7 +19,7 @@ use crate::{Error, compression};
 const COMPRESSED: u8 = 4;
 
 /// The encoding of verbatim bytes.
-pub(super) const PLAIN: u8 = 0;
+pub(crate) const PLAIN: u8 = 0;
 
 /// The codec of one collection's documents.
 #[derive(Debug)]
@@ -53,9 +53,7 @@ impl Packing {
     }
 
     /// Decodes `stored` to `length` bytes, and appends them. `id` is for the error.
-    #[allow(clippy::unused_self)]
     pub(super) fn decode(
-        &self,
         encoding: u8,
         stored: &[u8],
         length: usize,

@@ -154,7 +154,7 @@ impl<R: Read> Documents<'_, R> {
     ) -> Result<(), Error> {
         match document {
             Ok(document) => page.documents.push(document),
-            Err(error) if error.is_damaged_value() || error.is_damaged_page() => {
+            Err(error) if error.is_damaged_data() => {
                 let id = DocumentId::try_from(id)?;
                 let text = match error {
                     Error::Store(store::Error::DamagedPage { keys, .. }) => {
@@ -216,10 +216,7 @@ impl<R: Read> Documents<'_, R> {
         length: impl Fn(&[u8], &[u8]) -> Result<usize, Error>,
         mut add: impl FnMut(Result<&[u8], Error>, &[u8]) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        if list.limit == 0 {
-            return Ok(());
-        }
-        if self.collection.documents == ABSENT {
+        if list.limit == 0 || self.collection.documents == ABSENT {
             return Ok(());
         }
         let (ids, order) = (bounds(&list.ids), direction(list.order));

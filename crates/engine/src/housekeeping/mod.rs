@@ -2,7 +2,6 @@
 
 mod trim;
 
-use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
@@ -11,8 +10,9 @@ use self::trim::Trimmer;
 use crate::Error;
 use crate::context::ChangeObserver;
 use crate::context::Context;
-use crate::index::{CHANGES_MAX, Indexes};
+use crate::index::{CHANGES_MAX, Index, Indexes};
 use crate::sync::lock;
+use crate::tables::continue_if;
 
 /// A database without commits for this long is idle.
 const IDLE: Duration = Duration::from_secs(3);
@@ -55,19 +55,14 @@ impl ChangeObserver for Housekeeper {
         if before / TRIM_EVERY == (before + count) / TRIM_EVERY {
             return;
         }
+        let jobs = Arc::clone(&self.context.options.jobs);
         for index in self.indexes.iter() {
             if before >= TRIM_EVERY && index.wants_catch_up() {
                 // One at a time: each update pins memtables, and each thread has its own allocator arena.
-                let (index, context) = (Arc::clone(index), Arc::clone(&self.context));
-                self.context
-                    .options
-                    .jobs
-                    .spawn_long(Instant::now(), move || {
-                        context.warn_if_failed("indexing", index.catch_up(&context));
-                    });
+                jobs.spawn_long(Instant::now(), self.catch_up_job(index));
             }
         }
-        Arc::clone(&self.context.options.jobs).spawn(move || {
+        jobs.spawn(move || {
             // Waiting for a running trim would tie up a pool thread.
             if !self.trimmer.is_running() {
                 self.context.warn_if_failed("trimming", self.trimmer.trim());
@@ -106,27 +101,16 @@ impl Housekeeper {
 
     /// Starts the index builds and conversions that are due after opening.
     pub fn start(self: &Arc<Self>) {
-        if !self.context.options.read_only
-            && self
-                .context
-                .store
-                .file_bytes()
-                .is_ok_and(|bytes| bytes >= COMPACTED_BYTES_MIN)
-        {
+        let (context, options) = (&self.context, &self.context.options);
+        if !options.read_only && self.is_large().unwrap_or(false) {
             // The last process may have ended right after its deletions.
             self.reclaim_when_idle();
         } else {
             self.trim_at.store(TRIMMED_CHANGES_MIN, Ordering::Relaxed);
         }
-        let mut indexes = self
-            .indexes
-            .iter()
-            .filter(|index| {
-                !self.context.options.read_only
-                    && index.needs_long_build(&self.context).unwrap_or(false)
-            })
-            .cloned()
-            .collect::<Vec<_>>();
+        let mut indexes = self.indexes.iter().cloned().collect::<Vec<_>>();
+        indexes
+            .retain(|index| !options.read_only && index.needs_long_build(context).unwrap_or(false));
         if indexes.is_empty() && !self.needs_conversion() {
             return;
         }
@@ -135,26 +119,34 @@ impl Housekeeper {
             other.is_eager().cmp(&one.is_eager())
         });
         let this = Arc::clone(self);
-        self.context
-            .options
-            .jobs
-            .spawn_long(Instant::now(), move || {
-                for index in indexes {
-                    this.context
-                        .warn_if_failed("building an index", index.catch_up(&this.context));
-                }
-                this.context
-                    .warn_if_failed("converting documents", this.convert_and_compact());
-            });
+        options.jobs.spawn_long(Instant::now(), move || {
+            for index in indexes {
+                this.build(&*index);
+            }
+            this.context
+                .warn_if_failed("converting documents", this.convert_and_compact());
+        });
     }
 
     /// Catches all indexes up in the background.
     pub fn catch_up_indexes(&self) {
         for index in self.indexes.iter() {
-            let (index, context) = (Arc::clone(index), Arc::clone(&self.context));
-            let job = move || context.warn_if_failed("indexing", index.catch_up(&context));
-            self.context.options.jobs.spawn(job);
+            self.context.options.jobs.spawn(self.catch_up_job(index));
         }
+    }
+
+    fn catch_up_job(&self, index: &Arc<dyn Index>) -> impl FnOnce() + use<> {
+        let (index, context) = (Arc::clone(index), Arc::clone(&self.context));
+        move || context.warn_if_failed("indexing", index.catch_up(&context))
+    }
+
+    fn build(&self, index: &dyn Index) {
+        let built = index.catch_up(&self.context);
+        self.context.warn_if_failed("building an index", built);
+    }
+
+    fn is_large(&self) -> Result<bool, Error> {
+        Ok(self.context.store.file_bytes()? >= COMPACTED_BYTES_MIN)
     }
 
     /// Schedules space reclamation for the next idle period.
@@ -180,16 +172,8 @@ impl Housekeeper {
                 trim_at.store(changes + TRIMMED_CHANGES_MIN, Ordering::Relaxed);
                 // The pages of a replaced index become free a little later.
                 this.reclaim_when_idle();
-                this.after(
-                    this.context
-                        .options
-                        .transactions_kept
-                        .recent
-                        .saturating_add(IDLE),
-                    |this| {
-                        this.reclaim_space(true);
-                    },
-                );
+                let recent = this.context.options.transactions_kept.recent;
+                this.after(recent.saturating_add(IDLE), |this| this.reclaim_space(true));
             }
         });
     }
@@ -198,10 +182,8 @@ impl Housekeeper {
     fn after(self: &Arc<Self>, delay: Duration, job: impl FnOnce(&Arc<Self>) + Send + 'static) {
         let this = Arc::downgrade(self);
         if let Some(due) = Instant::now().checked_add(delay) {
-            self.context
-                .options
-                .jobs
-                .spawn_long(due, move || this.upgrade().as_ref().map_or((), job));
+            let job = move || this.upgrade().as_ref().map_or((), job);
+            self.context.options.jobs.spawn_long(due, job);
         }
     }
 
@@ -218,12 +200,8 @@ impl Housekeeper {
                 .warn_if_failed("trimming", this.remove_garbage());
         }
         let may_compact = lock(&self.failed_at).is_none_or(|at| at.elapsed() > BACKOFF);
-        let reclaimed = match this
-            .context
-            .store
-            .drop_tombstones()
-            .and_then(|()| this.context.store.sparse_bytes())
-        {
+        let store = &this.context.store;
+        let reclaimed = match store.drop_tombstones().and_then(|()| store.sparse_bytes()) {
             Ok(Some(_)) if may_compact => this.compact().inspect_err(|_| {
                 *lock(&self.failed_at) = Some(Instant::now());
                 self.after(BACKOFF, Self::reclaim_when_idle);
@@ -236,25 +214,17 @@ impl Housekeeper {
     /// Trims old records, and rebuilds the indexes whose documents are mostly gone.
     fn remove_garbage(&self) -> Result<(), Error> {
         self.trimmer.trim()?;
-        for index in self
-            .indexes
-            .iter()
-            .filter(|index| index.is_mostly_deleted(&self.context).unwrap_or(false))
-        {
-            self.context
-                .warn_if_failed("building an index", index.catch_up(&self.context));
+        for index in self.indexes.iter() {
+            if index.is_mostly_deleted(&self.context).unwrap_or(false) {
+                self.build(&**index);
+            }
         }
         Ok(())
     }
 
     /// Compacts a file that is mostly free, if that is quick. A program that ends after its deletions is never idle.
     pub fn compact_at_close(&self) {
-        if self
-            .context
-            .store
-            .sparse_bytes()
-            .is_ok_and(|used| used.is_some_and(|used| used <= COPIED_AT_CLOSE_MAX))
-        {
+        if let Ok(Some(..=COPIED_AT_CLOSE_MAX)) = self.context.store.sparse_bytes() {
             // A failure that matters also fails the close.
             let _ = self.context.store.compact();
         }
@@ -263,29 +233,22 @@ impl Housekeeper {
     /// Removes garbage, and copies the live rows into a new file. Stops early when the storage closes.
     pub fn compact(&self) -> Result<(), Error> {
         self.remove_garbage()?;
-        self.context
-            .options
-            .compaction
-            .track(&self.context.name, |progress| {
-                self.context.store.compact_with(&mut |rows| {
-                    self.context
-                        .check_open()
-                        .map_or(ControlFlow::Break(()), |()| progress(rows))
-                })
-            })?;
+        let (context, listener) = (&self.context, &self.context.options.compaction);
+        listener.track(&context.name, |progress| {
+            let mut proceed =
+                |rows| continue_if(context.check_open().is_ok() && progress(rows).is_continue());
+            context.store.compact_with(&mut proceed)
+        })?;
         // The old file stays for as long as a snapshot reads it.
         self.indexes.release_before(u64::MAX);
         Ok(())
     }
 
     fn needs_conversion(&self) -> bool {
-        self.context.store.takes_writes()
+        let (store, mut collections) = (&self.context.store, self.context.collections.values());
+        store.takes_writes()
             && !self.context.is_outdated()
-            && self
-                .context
-                .collections
-                .values()
-                .any(|collection| matches!(collection.is_converted(&self.context.store), Ok(false)))
+            && collections.any(|collection| matches!(collection.is_converted(store), Ok(false)))
     }
 
     /// Converts the documents of earlier versions. Its progress is reported as that of a compaction.
@@ -294,35 +257,30 @@ impl Housekeeper {
             return Ok(());
         }
         tracing::info!(db.namespace = %self.context.name, "converting documents to the current format");
-        self.context
-            .options
-            .compaction
-            .track(&self.context.name, |progress| {
-                let mut count = 0;
-                for collection in self.context.collections.values() {
-                    while !collection.is_converted(&self.context.store)? {
-                        self.context.check_open()?;
-                        count += self
-                            .context
-                            .store
-                            .transact(|plan| collection.convert_batch(&self.context.store, plan))?
-                            .0;
-                        if progress(count).is_break() {
-                            return Err(bonsaidb_store::Error::Cancelled.into());
-                        }
+        let (store, listener) = (&self.context.store, &self.context.options.compaction);
+        listener.track(&self.context.name, |progress| {
+            let mut count = 0;
+            for collection in self.context.collections.values() {
+                while !collection.is_converted(store)? {
+                    self.context.check_open()?;
+                    let (converted, _) =
+                        store.transact(|plan| collection.convert_batch(store, plan))?;
+                    count += converted;
+                    if progress(count).is_break() {
+                        return Err(bonsaidb_store::Error::Cancelled.into());
                     }
                 }
-                Ok::<_, Error>(())
-            })
+            }
+            Ok::<_, Error>(())
+        })
     }
 
     fn convert_and_compact(&self) -> Result<(), Error> {
         let was_needed = self.needs_conversion();
         self.convert()?;
-        if was_needed && self.context.store.file_bytes()? >= COMPACTED_BYTES_MIN {
-            self.compact()
-        } else {
-            Ok(())
+        if was_needed && self.is_large()? {
+            self.compact()?;
         }
+        Ok(())
     }
 }

@@ -74,26 +74,18 @@ impl Trimmer {
 
     /// Deletes expired idempotency records.
     fn trim_idempotency_records(&self, now_ms: u64) -> Result<(), Error> {
-        let mut after = Vec::new();
+        let (store, outcomes) = (&self.context.store, self.context.idempotency_table);
+        let (mut after, batch) = (Vec::new(), self.trim_batch());
         loop {
             self.context.check_open()?;
-            let snapshot = self.context.store.snapshot()?;
-            let expired = idempotency::expired(
-                &snapshot,
-                self.context.idempotency_table,
-                &after,
-                now_ms,
-                self.trim_batch(),
-            )?;
-            drop(snapshot);
+            let expired =
+                idempotency::expired(&store.snapshot()?, outcomes, &after, now_ms, batch)?;
             let Some(last) = expired.last().cloned() else {
                 return Ok(());
             };
-            self.context.store.transact(|plan| {
+            store.transact(|plan| {
                 let mut keys = expired.iter();
-                keys.try_for_each(|key| {
-                    idempotency::remove_expired(plan, self.context.idempotency_table, key, now_ms)
-                })
+                keys.try_for_each(|key| idempotency::remove_expired(plan, outcomes, key, now_ms))
             })?;
             after = last;
         }
@@ -107,24 +99,13 @@ impl Trimmer {
     fn trim_transactions(&self) -> Result<(), Error> {
         let now_ms = retention::now_ms();
         let newest = self.context.store.snapshot()?.sequence().as_u64();
-        let (segments, rest_bytes) =
-            self.measure(self.context.transaction_log.table, SEGMENTS, now_ms)?;
-        let first = self
-            .context
-            .options
-            .transactions_kept
-            .first(&segments, rest_bytes, newest, now_ms);
-        self.trim_range(
-            self.context.transaction_log.table,
-            &[],
-            &first.to_be_bytes(),
-        )?;
+        let (log, meta) = (self.context.transaction_log.table, self.context.meta);
+        let (segments, rest_bytes) = self.measure(log, SEGMENTS, now_ms)?;
+        let retention = self.context.options.transactions_kept;
+        let first = retention.first(&segments, rest_bytes, newest, now_ms);
+        self.trim_range(log, &[], &first.to_be_bytes())?;
         // The segments go last, so that the next trim finishes the work after a crash.
-        self.trim_range(
-            self.context.meta,
-            SEGMENTS,
-            &Segment::key_of(SEGMENTS, first),
-        )
+        self.trim_range(meta, SEGMENTS, &Segment::key_of(SEGMENTS, first))
     }
 
     /// Measures a log. Returns its segments, which are stored under `prefix`, and the bytes after the last one.
@@ -154,12 +135,8 @@ impl Trimmer {
 
     /// Deletes the history up to and including transaction `last`, once a backup holds it.
     pub fn trim_history(&self, last: u64) -> Result<(), Error> {
-        let Some(history) = self
-            .context
-            .transaction_log
-            .history
-            .filter(|_| !self.context.is_follower())
-        else {
+        let history = self.context.transaction_log.history;
+        let Some(history) = history.filter(|_| !self.context.is_follower()) else {
             return Ok(());
         };
         self.history_warned_bytes.store(0, Ordering::Relaxed);

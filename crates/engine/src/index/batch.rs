@@ -51,9 +51,8 @@ impl<S: AsMut<Cursor>> Batch<S> {
     ) -> Result<Self, Error> {
         let mut documents = Vec::new();
         let mut bytes = 0;
-        let range = (Bound::Included(from), Bound::Unbounded);
         next.as_mut().scan_from = None;
-        let mut entries = snapshot.range(collection.documents, range, Direction::Ascending)?;
+        let mut entries = snapshot.range_from(collection.documents, from)?;
         entries.bypass_cache();
         entries.visit_all(|key, value| {
             if documents.len() >= documents_max(collection) || bytes >= collection.batch_bytes {
@@ -151,8 +150,7 @@ pub fn read_skipped(
 ) -> Result<(Vec<Changed>, Option<Vec<u8>>), Error> {
     let mut found = DocumentLoader::default();
     let mut next = None;
-    let range = (Bound::Included(from), Bound::Unbounded);
-    for row in snapshot.range(skipped, range, Direction::Ascending)? {
+    for row in snapshot.range_from(skipped, from)? {
         let (key, _) = row?;
         if found.is_full(collection) {
             found.read(snapshot, collection)?;
@@ -195,18 +193,16 @@ impl DocumentLoader {
     fn read(&mut self, snapshot: &Snapshot, collection: &Collection) -> Result<(), Error> {
         let mut ids = std::mem::take(&mut self.ids);
         ids.sort_unstable();
-        let values = match multi_get::values(snapshot, collection.documents, &ids) {
+        let table = collection.documents;
+        let values = match multi_get::values(snapshot, table, &ids) {
+            // Read them one by one, to find the damaged ones.
             Err(error) if error.is_damaged_value() => {
-                let one_by_one = ids.iter().map(|id| snapshot.get(collection.documents, id));
-                one_by_one.map(Result::transpose).collect()
+                ids.iter().map(|id| snapshot.get(table, id)).collect()
             }
-            values => values?
-                .into_iter()
-                .map(|value| value.map(Ok))
-                .collect::<Vec<_>>(),
+            values => values?.into_iter().map(Ok).collect::<Vec<_>>(),
         };
         for (id, value) in ids.into_iter().zip(values) {
-            let document = match value {
+            let document = match value.transpose() {
                 Some(value) => read(snapshot, collection, id, value)?,
                 None => Changed::Gone(id),
             };

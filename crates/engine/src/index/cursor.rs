@@ -1,9 +1,7 @@
 //! The cursor of an index: its progress through the documents and the change log of its collection.
 
-use std::ops::Bound;
-
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_store::{Direction, LogIndex, Read, Scope, Snapshot};
+use bonsaidb_store::{LogIndex, Read, Scope, Snapshot};
 
 use crate::documents::changes::{self, ChangePosition};
 use crate::tables::{changes_name, continue_if, table_name};
@@ -50,9 +48,8 @@ impl Cursor {
         if let Some(from) = &self.scan_from
             && let Some(documents) = snapshot.find_table(&table_name(collection), Scope::Replicated)
         {
-            let rest = (Bound::Included(&from[..]), Bound::Unbounded);
             snapshot
-                .range(documents, rest, Direction::Ascending)?
+                .range_from(documents, &from)?
                 .visit_all(|_, _| add(1))?;
         }
         if is_lazy && let Some(log) = snapshot.find_table(&changes_name(collection), Scope::Node) {

@@ -1,10 +1,9 @@
 //! Multi-get of sorted keys: one scan while the keys are dense, and point reads otherwise.
 
-use std::cmp::Ordering;
 use std::ops::Bound;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_store::{Direction, Read, TableId, Value};
+use bonsaidb_store::{Direction, Read, TableId};
 
 use crate::Error;
 
@@ -16,53 +15,30 @@ pub fn values(
     reader: &impl Read,
     table: TableId,
     keys: &[DocumentId],
-) -> Result<Vec<Option<Value>>, Error> {
+) -> Result<Vec<Option<Vec<u8>>>, Error> {
     let mut values = Vec::with_capacity(keys.len());
     if let [first, .., last] = keys {
-        read_along(reader, table, (first, last), keys, &mut values)?;
+        let range = (Bound::Included(&first[..]), Bound::Included(&last[..]));
+        let mut rows = reader.range(table, range, Direction::Ascending)?;
+        let (mut row, mut passed) = (rows.next().transpose()?, 0);
+        while let Some(key) = keys.get(values.len())
+            && passed <= PASSED_MAX + values.len()
+        {
+            match row.take_if(|(at, _)| at[..] <= key[..]) {
+                Some((at, value)) if at == key[..] => values.push(Some(value)),
+                Some(_) => passed += 1,
+                None => {
+                    values.push(None);
+                    continue;
+                }
+            }
+            row = rows.next().transpose()?;
+        }
     }
     for key in &keys[values.len()..] {
         values.push(reader.get(table, key)?);
     }
     Ok(values)
-}
-
-/// Reads values with one scan, until it skips too many rows.
-fn read_along(
-    reader: &impl Read,
-    table: TableId,
-    (first, last): (&[u8], &[u8]),
-    keys: &[DocumentId],
-    values: &mut Vec<Option<Value>>,
-) -> Result<(), Error> {
-    let range = (Bound::Included(first), Bound::Included(last));
-    let mut rows = reader.range(table, range, Direction::Ascending)?;
-    let mut row = rows.next().transpose()?;
-    let mut passed = 0;
-    for key in keys {
-        loop {
-            let order = row.as_ref().map(|(at, _)| at.as_slice().cmp(key));
-            match order {
-                Some(Ordering::Less) => {
-                    passed += 1;
-                    if passed > PASSED_MAX + values.len() {
-                        return Ok(());
-                    }
-                    row = rows.next().transpose()?;
-                }
-                Some(Ordering::Equal) => {
-                    values.push(row.map(|(_, value)| value));
-                    row = rows.next().transpose()?;
-                    break;
-                }
-                Some(Ordering::Greater) | None => {
-                    values.push(None);
-                    break;
-                }
-            }
-        }
-    }
-    Ok(())
 }
 
 #[cfg(test)]
@@ -109,8 +85,7 @@ mod tests {
                 let is_there = *number < 3_000 && number % 3 != 1;
                 is_there.then(|| number.to_be_bytes().to_vec())
             });
-            let values = values.into_iter().map(|value| value.map(Value::into_vec));
-            assert!(values.eq(expected), "{numbers:?}");
+            assert!(values.into_iter().eq(expected), "{numbers:?}");
         }
     }
 }

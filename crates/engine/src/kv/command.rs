@@ -45,13 +45,10 @@ pub(super) fn execute(
 ) -> Result<(Output, Change), Error> {
     Ok(match command {
         Command::Set(set) => execute_set(before, set)?,
-        Command::SetExpiringIn(set, duration) => execute_set(
-            before,
-            SetCommand {
-                expiration: Some(now() + duration),
-                ..set
-            },
-        )?,
+        Command::SetExpiringIn(mut set, duration) => {
+            set.expiration = Some(now() + duration);
+            execute_set(before, set)?
+        }
         Command::Get { delete } => {
             let value = before.map(|entry| entry.value.clone());
             let change = match before {

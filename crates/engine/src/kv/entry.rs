@@ -151,7 +151,7 @@ impl Entry {
             2 => Value::Numeric(Numeric::UnsignedInteger(u64::from_le_bytes(number()?))),
             3 => Value::Numeric(Numeric::Float(f64::from_le_bytes(number()?))),
             COMPRESSED => {
-                let length = varint::split(&mut rest).and_then(|length| length.try_into().ok());
+                let length = varint::split_length(&mut rest);
                 let length = length.filter(|length| *length <= VALUE_BYTES_MAX);
                 let mut value = Vec::new();
                 let length = length.ok_or_else(damaged)?;
@@ -189,12 +189,10 @@ pub(super) fn encode_time(time: Timestamp) -> [u8; 12] {
 }
 
 pub(super) fn decode_time(bytes: &[u8; 12]) -> Timestamp {
-    let (mut seconds, mut nanos) = ([0; 8], [0; 4]);
-    seconds.copy_from_slice(&bytes[..8]);
-    nanos.copy_from_slice(&bytes[8..]);
+    let [seconds @ .., a, b, c, d] = *bytes;
     Timestamp {
         seconds: u64::from_be_bytes(seconds),
-        nanos: u32::from_be_bytes(nanos),
+        nanos: u32::from_be_bytes([a, b, c, d]),
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::keyvalue::Timestamp;
-use bonsaidb_store::{self as store, Pending, Plan, Read};
+use bonsaidb_store::{self as store, Pending, Plan};
 
 use super::cache::{Batch, Changes, STEP};
 use super::entry::Entry;
@@ -12,9 +12,10 @@ use super::store::{KeyValueStore, damaged, now};
 use super::tables::{EXPIRED_ROWS, Row};
 use crate::Error;
 use crate::changeset;
+use crate::context::Context;
 use crate::kv::journal::{COMMITTED_KEY, Journal};
 use crate::sync::lock;
-use crate::tables::ABSENT;
+use crate::tables::{ABSENT, read_counter};
 
 /// The delay before a failed flush is retried.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -52,7 +53,11 @@ impl KeyValueStore {
         if self.cache.lock().is_stored() {
             return Ok(());
         }
-        self.write_batch()
+        let store = &self.context.store;
+        let pending = store.submit(|plan| self.plan_batch(plan, Changes::new()))?;
+        let mut batch = None;
+        let pending = pending.map(|planned| planned.map(|(planned, _)| batch = Some(planned)));
+        self.commit_batch(batch, pending)
     }
 
     /// Refuses further operations, and flushes.
@@ -83,19 +88,10 @@ impl KeyValueStore {
         if self.tables.keys == ABSENT || self.context.meta == ABSENT {
             return Ok(());
         }
-        let committed = match self
-            .context
-            .store
-            .snapshot()?
-            .get(self.context.meta, COMMITTED_KEY)
-            .map_err(Error::from)
-        {
-            Err(error) if error.is_damaged_value() || error.is_damaged_page() => None,
-            row => row?.and_then(|row| row.first_chunk().copied()),
-        };
-        let committed = committed.map_or(0, u64::from_le_bytes);
+        let Context { store, meta, .. } = &*self.context;
+        let committed = read_counter(&store.snapshot()?, *meta, COMMITTED_KEY)?;
         let salt = crc32fast::hash(&self.context.transaction_log.epoch.to_le_bytes());
-        let (records, replayed) = store::Journal::open(&self.context.store, salt, committed)?;
+        let (records, replayed) = store::Journal::open(store, salt, committed)?;
         let is_used = self.context.options.key_value_persistence.is_immediate();
         self.cache.lock().journal = Some(Journal::new(records, committed, is_used));
         for record in &replayed {
@@ -116,14 +112,9 @@ impl KeyValueStore {
         while !record.is_empty() {
             let value = changeset::take(&mut record, &mut key).ok_or_else(damaged)?;
             let entry = value.map(|value| Entry::decode(&key, value)).transpose()?;
-            let read = |key: &[u8]| {
-                self.tables.read(key).or_else(|error| {
-                    if error.is_damaged_value() {
-                        Ok(None)
-                    } else {
-                        Err(error)
-                    }
-                })
+            let read = |key: &[u8]| match self.tables.read(key) {
+                Err(error) if error.is_damaged_value() => Ok(None),
+                entry => entry,
             };
             let (mut cache, slot) = self.with_entry_read(&key, read)?;
             cache.change(slot, entry);
@@ -137,16 +128,6 @@ impl KeyValueStore {
             Some(journal) if journal.uncommitted().is_none() => journal.remove(),
             _ => Ok(()),
         }
-    }
-
-    fn write_batch(self: &Arc<Self>) -> Result<(), Error> {
-        let pending = self
-            .context
-            .store
-            .submit(|plan| self.plan_batch(plan, Changes::new()))?;
-        let mut batch = None;
-        let pending = pending.map(|planned| planned.map(|(planned, _)| batch = Some(planned)));
-        self.commit_batch(batch, pending)
     }
 
     /// Waits for the transaction that contains `planned`, and updates the cache with its outcome.

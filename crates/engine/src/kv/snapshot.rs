@@ -70,36 +70,27 @@ impl<T> KvSnapshot<T> {
                 self.snapshot
                     .range_past_damage(self.keys, range, Direction::Ascending)?;
             rows.visit_all(|key, value| {
-                while let Some((key, entry)) = dirty.next_if(|(first, _)| ***first < *key) {
+                while let Some((changed, entry)) = dirty.next_if(|(first, _)| ***first <= *key) {
                     if let Some(entry) = entry {
-                        flow = visit(key, Ok(entry))?;
+                        flow = visit(changed, Ok(entry))?;
                     }
-                    if flow.is_break() {
+                    // A dirty entry hides the stored one.
+                    if flow.is_break() || **changed == *key {
                         return Ok(flow);
                     }
                 }
-                if let Some((_, entry)) = dirty.next_if(|(first, _)| ***first == *key) {
-                    if let Some(entry) = entry {
-                        flow = visit(key, Ok(entry))?;
-                    }
-                    return Ok(flow);
-                }
                 let stored = value.map_err(Error::from);
                 let stored = stored.and_then(|value| decode(key, value)).transpose();
-                if let Some(entry) = stored {
-                    flow = match entry {
-                        Ok(entry) => visit(key, Ok(&entry))?,
-                        Err(error) => visit(key, Err(error))?,
-                    };
+                match stored {
+                    Some(Ok(entry)) => flow = visit(key, Ok(&entry))?,
+                    Some(Err(error)) => flow = visit(key, Err(error))?,
+                    None => {}
                 }
                 Ok::<_, Error>(flow)
             })?;
         }
         for (key, entry) in dirty {
-            if flow.is_break() {
-                break;
-            }
-            if let Some(entry) = entry {
+            if let (Some(entry), ControlFlow::Continue(())) = (entry, flow) {
                 flow = visit(key, Ok(entry))?;
             }
         }

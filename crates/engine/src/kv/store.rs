@@ -2,7 +2,7 @@
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::{Arc, Condvar, Mutex};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 #[cfg(feature = "async")]
 use bonsaidb_core::circulate::flume;
@@ -224,17 +224,11 @@ impl KeyValueStore {
 
     /// Returns the due time of the next flush.
     pub(super) fn next_flush(&self, cache: &Cache) -> Option<Instant> {
-        let wait = self
-            .context
-            .options
-            .key_value_persistence
-            .wait_after(cache.changes());
-        // Flush early, to avoid back-pressure.
-        let wait = if cache.is_half_full() {
-            Some(Duration::ZERO)
-        } else {
-            wait
-        }?;
+        if cache.is_half_full() {
+            return Some(cache.last_flush); // Flush early, to avoid back-pressure.
+        }
+        let persistence = &self.context.options.key_value_persistence;
+        let wait = persistence.wait_after(cache.changes())?;
         cache.last_flush.checked_add(wait)
     }
 
@@ -255,10 +249,8 @@ impl KeyValueStore {
             if cache.is_closed {
                 drop(cache);
                 // It was closed or deleted, or is about to be.
-                return match self.context.store.snapshot() {
-                    Ok(_) => Err(store::Error::Closed.into()),
-                    Err(error) => Err(error.into()),
-                };
+                self.context.store.snapshot()?;
+                return Err(store::Error::Closed.into());
             }
             match cache.presence(key) {
                 Presence::Cached(slot) => return Ok((cache, slot)),

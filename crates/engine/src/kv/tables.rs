@@ -67,7 +67,10 @@ impl KvTables {
         for written in rows {
             is_any = true;
             if self.context.transaction_log.history.is_some() {
-                self.record_before_image(plan, written.key, &mut former)?;
+                // In the read set, because a transaction that waited for the key's lock may have an older snapshot.
+                let before = self.guarded(plan, written.key);
+                let before = before.map(|entry| entry.map(|entry| entry.encode(None)));
+                history::note(&mut former, &key_of(KEYS, written.key), before)?;
             }
             let row = |time| expiration_row(time, written.key);
             let expiration = written.entry.and_then(|entry| entry.expiration);
@@ -98,23 +101,6 @@ impl KvTables {
             }
         }
         Ok(())
-    }
-
-    /// Adds the before-image of an entry to the history.
-    fn record_before_image(
-        &self,
-        plan: &mut Plan<'_>,
-        key: &[u8],
-        former: &mut Changeset,
-    ) -> Result<(), Error> {
-        // In the read set, because a transaction that waited for the key's lock may have an older snapshot.
-        let stored = plan.get_guarded(self.keys, key).map_err(Error::from);
-        let entry = stored.and_then(|stored| {
-            let entry = stored.map(|stored| Entry::decode(key, &stored));
-            entry.transpose()
-        });
-        let entry = entry.map(|entry| entry.map(|entry| entry.encode(None)));
-        history::note(former, &key_of(KEYS, key), entry)
     }
 
     /// Returns a batch of due rows of the expiration index, and the time of the next row.

@@ -82,17 +82,13 @@ impl KeyValueStore {
         let Some((outputs, changes)) = locks.execute(transaction)? else {
             return Ok(None);
         };
+        // Dropped before `locks`, whose `Drop` takes this latch.
         let mut cache = self.cache.lock();
         if cache.is_closed {
-            drop(cache); // Unlocking the keys takes this latch.
             return Err(store::Error::Closed.into());
         }
-        if !changes.is_empty()
-            && let Err(error) =
-                cache.journal(changes.iter().map(|(key, entry)| (&**key, entry.as_ref())))
-        {
-            drop(cache);
-            return Err(error);
+        if !changes.is_empty() {
+            cache.journal(changes.iter().map(|(key, entry)| (&**key, entry.as_ref())))?;
         }
         for (key, entry) in changes {
             cache.change_key(&key, entry);

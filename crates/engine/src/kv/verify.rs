@@ -27,16 +27,16 @@ pub fn verify(
         let Ok(value) = value else {
             return Ok(ControlFlow::Continue(()));
         };
-        let expiration = match Entry::decode(row, value) {
-            Ok(entry) => entry.expiration,
+        let expiration = match expiration(row, value) {
+            Ok(expiration) => expiration,
             Err(Error::Damaged { what }) => {
                 found(format!("{what} is damaged"));
                 None
             }
             Err(error) => return Err(error),
         };
-        if let Some(time) = expiration
-            && !snapshot.visit_value(expirations, &expiration_row(time, row), &mut |_| ())?
+        if let Some(expiration) = expiration
+            && !snapshot.visit_value(expirations, &expiration, &mut |_| ())?
         {
             let (_, key) = split_row_key(row).unwrap_or_default();
             found(format!(

@@ -8,7 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use bonsaidb_store::{Plan, Read, Sequence, TableId};
 
 use crate::Error;
-use crate::tables::ABSENT;
+use crate::tables::{ABSENT, read_counter};
 
 /// The row of the meta table with the epoch: 8 bytes, little-endian.
 const KEY: &[u8] = b"epoch";
@@ -28,10 +28,5 @@ pub fn read(reader: &impl Read, meta: TableId) -> Result<u64, Error> {
     if meta == ABSENT {
         return Ok(0);
     }
-    match reader.get(meta, KEY).map_err(Error::from) {
-        Err(error) if error.is_damaged_value() || error.is_damaged_page() => Ok(0),
-        row => Ok(row?
-            .and_then(|row| row.first_chunk().copied())
-            .map_or(0, u64::from_le_bytes)),
-    }
+    read_counter(reader, meta, KEY)
 }

@@ -75,29 +75,22 @@ pub fn visit(
 ) -> Result<(), Error> {
     let mut rows = scan(snapshot, history)?;
     let mut last = None;
-    loop {
-        let mut row = None;
-        rows.visit_all(|key, piece| {
-            row = Some((key.to_vec(), piece.map(<[u8]>::to_vec)));
-            Ok::<_, Error>(ControlFlow::Break(()))
-        })?;
-        let Some((key, piece)) = row else {
-            break;
-        };
+    rows.visit_all(|key, piece| {
         let (transaction, number) = key.split_first_chunk().ok_or_else(damaged)?;
         let transaction = u64::from_be_bytes(*transaction);
         if number.is_empty() {
-            let record = last.replace((transaction, piece.map_err(Error::from)));
+            let piece = piece.map(<[u8]>::to_vec).map_err(Error::from);
+            let record = last.replace((transaction, piece));
             record.map_or(Ok(()), |(transaction, changes)| visit(transaction, changes))?;
         } else if let Some((_, changes)) = last.as_mut().filter(|last| last.0 == transaction) {
             match (&mut *changes, piece) {
-                (Ok(changes), Ok(piece)) => changes.extend_from_slice(&piece),
+                (Ok(changes), Ok(piece)) => changes.extend_from_slice(piece),
                 (Ok(_), Err(error)) => *changes = Err(error.into()),
                 (Err(_), _) => {}
             }
-        }
-        // Other pieces belong to a partly trimmed record.
-    }
+        } // Other pieces belong to a partly trimmed record.
+        Ok::<_, Error>(ControlFlow::Continue(()))
+    })?;
     last.map_or(Ok(()), |(transaction, changes)| visit(transaction, changes))
 }
 

@@ -1,6 +1,5 @@
 //! The transaction log of a database, which serves the change feed.
 
-use std::ops::Bound;
 use std::sync::Arc;
 
 use bonsaidb_core::connection::TransactionsAfter;
@@ -9,7 +8,7 @@ use bonsaidb_core::limits::{
 };
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Changes, Executed};
-use bonsaidb_store::{Direction, Read, Snapshot, TableId};
+use bonsaidb_store::{Read, Snapshot, TableId};
 
 use super::notifier::Notifier;
 use super::{NUMBERS_BYTES, changes, collections, next_record};
@@ -86,10 +85,7 @@ pub fn list(
     }
     let collections = collections(snapshot);
     let start = starting_id.unwrap_or(0).to_be_bytes();
-    let range = (Bound::Included(&start[..]), Bound::Unbounded);
-    let mut rows = snapshot
-        .range(table, range, Direction::Ascending)?
-        .peekable();
+    let mut rows = snapshot.range_from(table, &start)?.peekable();
     let mut listed = Vec::new();
     let mut bytes = 0;
     while listed.len() < limit as usize

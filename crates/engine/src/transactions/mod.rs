@@ -154,8 +154,7 @@ fn append(plan: &mut Plan<'_>, transactions: TableId, record: Vec<u8>) {
 /// Fails if a record is unreadable.
 pub fn verify(snapshot: &Snapshot, transactions: TableId) -> Result<(), Error> {
     let collections = collections(snapshot);
-    let rows = scan(snapshot, transactions)?;
-    let mut rows = rows.peekable();
+    let mut rows = scan(snapshot, transactions)?.peekable();
     while let Some((_, record)) = next_record(&mut rows)? {
         changes(&record, &collections)?;
     }
@@ -186,13 +185,12 @@ fn changes(
 /// Reassembles the next record from its pieces.
 fn next_record(rows: &mut Peekable<Entries<'_>>) -> Result<Option<(u64, Vec<u8>)>, Error> {
     while let Some(row) = rows.next() {
-        let (key, value) = row?;
+        let (key, mut record) = row?;
         let (sequence, number) = key.split_first_chunk().ok_or_else(damaged)?;
         if !number.is_empty() {
             // The rest of a record that is being trimmed.
             continue;
         }
-        let mut record = value.into_vec();
         while let Some(row) = rows.next_if(|row| match row {
             Ok((next, _)) => next.starts_with(sequence),
             Err(_) => true,
@@ -249,8 +247,7 @@ fn decode_keys(mut bytes: &[u8]) -> Option<Vec<ChangedKey>> {
     let mut keys = Vec::new();
     while !bytes.is_empty() {
         let number = varint::split(&mut bytes)?;
-        let (row_key, rest) = bytes.split_at_checked(usize::try_from(number / 2).ok()?)?;
-        bytes = rest;
+        let row_key = bytes.split_off(..usize::try_from(number / 2).ok()?)?;
         let (namespace, key) = split_row_key(row_key)?;
         keys.push(ChangedKey {
             namespace: (!namespace.is_empty()).then(|| namespace.to_owned()),

@@ -5,10 +5,10 @@
 //!
 //! The clock is read only while planning, so replay is deterministic.
 
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use bonsaidb_store::{Direction, Read, TableId};
+use bonsaidb_store::{Read, TableId};
 
 use super::damaged;
 use crate::Error;
@@ -68,9 +68,8 @@ impl Retention {
 impl Segment {
     /// Reads the segments under `prefix`, oldest first.
     pub fn read_all(reader: &impl Read, meta: TableId, prefix: &[u8]) -> Result<Vec<Self>, Error> {
-        let range = (Bound::Included(prefix), Bound::Unbounded);
         let mut segments = Vec::new();
-        let mut rows = reader.range(meta, range, Direction::Ascending)?;
+        let mut rows = reader.range_from(meta, prefix)?;
         rows.visit(|key, value| {
             let Some(sequence) = key.strip_prefix(prefix) else {
                 return Ok::<_, Error>(ControlFlow::Break(()));
@@ -90,8 +89,7 @@ impl Segment {
         now_ms: u64,
     ) -> Result<(Vec<Self>, u64), Error> {
         let start = (last + 1).to_be_bytes();
-        let range = (Bound::Included(&start[..]), Bound::Unbounded);
-        let mut rows = reader.range(transactions, range, Direction::Ascending)?;
+        let mut rows = reader.range_from(transactions, &start)?;
         let mut segments = Vec::new();
         let mut open = Self::default();
         // A damaged record must not prevent trimming.

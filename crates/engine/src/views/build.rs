@@ -8,14 +8,14 @@
 //!    the cursor; their documents are indexed as changed ones.
 //! 3. No bulk load happens while a reduce tree tracks dirty entries.
 
-use std::ops::Bound;
 use std::thread;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_store::{Direction, DuplicateKey, Import, Plan, Read, Snapshot, Usage};
+use bonsaidb_store::{DuplicateKey, Import, Plan, Snapshot, Usage};
 
 use crate::Error;
 use crate::index::Batch;
+use crate::tables::has_rows_from;
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map_all, map_shares};
@@ -33,7 +33,7 @@ impl Indexer<'_> {
     pub fn build_step(&mut self, snapshot: Snapshot, state: State) -> Result<(), Error> {
         let tables = self.index.tables()?;
         let scan_from = state.cursor.scan_from.clone().unwrap_or_default();
-        let is_left_over = has_emitted_from(&snapshot, tables, &scan_from)?;
+        let is_left_over = has_rows_from(&snapshot, tables.emitted, &scan_from)?;
         let is_tracking = self.index.dirty_log()?.is_tracking(&snapshot)?;
         let mut batch = Batch::read(&snapshot, self.collection, state)?;
         if is_left_over {
@@ -57,16 +57,9 @@ impl Indexer<'_> {
 
     /// Commits the entries of one batch together with the state.
     fn write(&mut self, batch: &Batch<State>, is_left_over: bool) -> Result<(), Error> {
-        let (index, context) = (self.index, self.context);
-        let documents = batch.documents.len() as u64;
-        let mapped = map_all(
-            self.view,
-            index,
-            &batch.documents,
-            context.options.parallelization,
-        )?;
+        let mapped = map_all(self.index, self.context, &batch.documents)?;
         self.write_state(&batch.next, |plan| {
-            let mut changes = EntryWriter::new(index, plan)?;
+            let mut changes = EntryWriter::new(self.index, plan)?;
             if is_left_over {
                 changes.rewrites = batch.next.format != super::state::EntryFormat::Compared;
                 changes.stale_from = batch.next.cursor.scan_from.as_deref();
@@ -75,7 +68,7 @@ impl Indexer<'_> {
                 changes.add_all(plan, &mapped)
             }
         })?;
-        self.built(documents);
+        self.built(batch.documents.len() as u64);
         Ok(())
     }
 
@@ -198,17 +191,6 @@ impl Indexer<'_> {
     }
 }
 
-/// Whether a document with an id of at least `from` has rows in the index.
-pub(super) fn has_emitted_from(
-    snapshot: &Snapshot,
-    tables: Tables,
-    from: &[u8],
-) -> Result<bool, Error> {
-    let range = (Bound::Included(from), Bound::Unbounded);
-    let mut rows = snapshot.range(tables.emitted, range, Direction::Ascending)?;
-    Ok(rows.next().transpose()?.is_some())
-}
-
 /// Adds the rows of one document.
 fn put_rows(
     rows: &mut Import,
@@ -224,18 +206,13 @@ fn put_rows(
             |bytes| index.layout.push_value(mappings, index.compression, bytes),
         );
     }
+    let key = |bytes: &mut Vec<u8>| bytes.extend_from_slice(id);
     if emissions.has_row() {
-        rows.put(
-            tables.emitted,
-            |bytes| bytes.extend_from_slice(id),
-            |bytes| emitted::push(emissions, bytes),
-        );
+        rows.put(tables.emitted, key, |bytes| emitted::push(emissions, bytes));
     }
     if let Some(unreadable) = emissions.unreadable() {
-        rows.put(
-            tables.skipped,
-            |bytes| bytes.extend_from_slice(id),
-            |bytes| skipped::push(unreadable, bytes),
-        );
+        rows.put(tables.skipped, key, |bytes| {
+            skipped::push(unreadable, bytes)
+        });
     }
 }

@@ -17,7 +17,9 @@ use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{self, SerializedQueryKey, Sort};
 use bonsaidb_core::document::{DocumentId, Header, Revision};
 use bonsaidb_core::schema::ViewName;
+use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::view::map::Serialized;
+use bonsaidb_store::KeyRange;
 
 use crate::compression::Compression;
 use crate::documents::packed::UNKNOWN;
@@ -54,6 +56,13 @@ pub struct StoredEntry {
 }
 
 impl Layout {
+    pub const fn of(policy: ViewUpdatePolicy) -> Self {
+        match policy {
+            ViewUpdatePolicy::Unique => Self::Unique,
+            _ => Self::NonUnique,
+        }
+    }
+
     /// Returns the row key for a view key and a document.
     pub fn entry_key(self, key: &[u8], document: &DocumentId) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(key.len() + 32);
@@ -284,7 +293,7 @@ fn unescape(key: &mut Vec<u8>, start: usize) -> Option<()> {
 }
 
 /// A range of entries. Its bounds lie between entries of different keys.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EntryRange {
     /// Empty when there is no bound.
     pub start: Vec<u8>,
@@ -296,10 +305,7 @@ impl EntryRange {
     /// The ranges that hold the entries of `key`, ascending and without overlap.
     pub fn all_of(key: Option<&SerializedQueryKey>) -> Vec<Self> {
         match key {
-            None => vec![Self {
-                start: Vec::new(),
-                end: None,
-            }],
+            None => vec![Self::default()],
             Some(SerializedQueryKey::Matches(key)) => vec![Self::of_key(key)],
             Some(SerializedQueryKey::Range(range)) => vec![Self::of_range(range)],
             Some(SerializedQueryKey::Multiple(keys)) => {
@@ -335,13 +341,13 @@ impl EntryRange {
     }
 
     /// Returns the bounds for a scan.
-    pub fn bounds(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
+    pub fn bounds(&self) -> KeyRange<'_> {
         bounds(&self.start, self.end.as_deref())
     }
 }
 
 /// Returns the bounds of a half-open range.
-pub fn bounds<'a>(start: &'a [u8], end: Option<&'a [u8]>) -> (Bound<&'a [u8]>, Bound<&'a [u8]>) {
+pub fn bounds<'a>(start: &'a [u8], end: Option<&'a [u8]>) -> KeyRange<'a> {
     (
         Bound::Included(start),
         end.map_or(Bound::Unbounded, Bound::Excluded),

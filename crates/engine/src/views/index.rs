@@ -10,6 +10,7 @@ use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
 
 use crate::Error;
 use crate::compression::Compression;
+use crate::context::Context;
 use crate::documents::Collection;
 use crate::statistics::ViewCounters;
 use crate::sync::Latch;
@@ -138,11 +139,7 @@ impl ViewIndex {
             skipped: SkippedDocuments::new(name.clone()),
             name,
             policy,
-            layout: if policy == ViewUpdatePolicy::Unique {
-                Layout::Unique
-            } else {
-                Layout::NonUnique
-            },
+            layout: Layout::of(policy),
             kind: view.kind(),
             documents: collection.documents,
             compression: collection.packing.compression,
@@ -165,6 +162,11 @@ impl ViewIndex {
     /// Reads the stored state.
     pub fn state(&self, reader: &impl Read) -> Result<Option<State>, Error> {
         State::read(reader, self.states, &self.state_key)
+    }
+
+    /// Returns the table of the documents, if the collection is readable.
+    pub(super) fn documents(&self, context: &Context) -> Result<TableId, Error> {
+        Ok(context.collection(&self.name.collection)?.documents)
     }
 
     /// Returns the dirty log of the reduce tree.

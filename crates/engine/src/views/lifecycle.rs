@@ -31,11 +31,7 @@ impl Index for ViewIndex {
             && state.is_some_and(|state| {
                 state.cursor.scan_from.is_some() || state.format.is_outdated(self.kind)
             })
-            && !has_at_most(
-                &snapshot,
-                context.collection(&self.name.collection)?.documents,
-                IMPORTED_MIN,
-            )?)
+            && !has_at_most(&snapshot, self.documents(context)?, IMPORTED_MIN)?)
     }
 
     fn is_mostly_deleted(&self, context: &Context) -> Result<bool, Error> {
@@ -48,12 +44,10 @@ impl Index for ViewIndex {
             return Ok(false);
         }
         let indexed = count_rows(&snapshot, self.tables()?.emitted, usize::MAX)?;
-        Ok(indexed > IMPORTED_MIN
-            && has_at_most(
-                &snapshot,
-                context.collection(&self.name.collection)?.documents,
-                indexed / 2,
-            )?)
+        Ok(
+            indexed > IMPORTED_MIN
+                && has_at_most(&snapshot, self.documents(context)?, indexed / 2)?,
+        )
     }
 
     fn catch_up(&self, context: &Context) -> Result<(), Error> {

@@ -2,13 +2,14 @@
 
 use std::thread;
 
-use bonsaidb_core::document::{BorrowedDocument, DocumentId, Revision};
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::{self, ViewKind, map};
 use bonsaidb_core::shown;
 use bonsaidb_store::KEY_BYTES_MAX;
 
 use crate::Error;
+use crate::context::Context;
 use crate::documents::packed::UNKNOWN;
 use crate::index::Changed;
 use crate::user_code;
@@ -113,11 +114,12 @@ pub fn map(
 
 /// Maps all of `documents`, on up to `threads` threads, in the same order. Those that cannot be read emit nothing.
 pub fn map_all(
-    view: &dyn view::Serialized,
     index: &ViewIndex,
+    context: &Context,
     documents: &[Changed],
-    threads: usize,
 ) -> Result<Vec<(DocumentId, Emissions)>, Error> {
+    let view = context.schematic.view_by_name(&index.name)?;
+    let threads = context.options.parallelization;
     let push = |mapped: &mut Vec<_>, id, emissions| mapped.push((id, emissions));
     let shares = map_shares(view, index, documents, threads, push)?;
     Ok(shares.into_iter().flatten().collect())
@@ -135,8 +137,8 @@ pub fn map_shares<T: Default + Send>(
     let map_share = |share: &[Changed]| {
         let mut mapped = T::default();
         for document in share {
-            let (id, emissions) = map_changed(view, index, document)?;
-            add(&mut mapped, id, emissions);
+            let emissions = map_changed(view, index, document)?;
+            add(&mut mapped, document.id().clone(), emissions);
         }
         Ok::<_, Error>(mapped)
     };
@@ -148,13 +150,8 @@ pub fn map_shares<T: Default + Send>(
     }
     let share = documents.len().div_ceil(threads);
     thread::scope(|scope| {
-        let running = documents
-            .chunks(share)
-            .map(|share| {
-                let map_share = &map_share;
-                scope.spawn(move || map_share(share))
-            })
-            .collect::<Vec<_>>();
+        let spawn = |share| scope.spawn(move || map_share(share));
+        let running = documents.chunks(share).map(spawn).collect::<Vec<_>>();
         let join = |share: thread::ScopedJoinHandle<'_, _>| {
             share.join().map_err(|_| Error::InternalCommunication)?
         };
@@ -166,31 +163,29 @@ fn map_changed(
     view: &dyn view::Serialized,
     index: &ViewIndex,
     document: &Changed,
-) -> Result<(DocumentId, Emissions), Error> {
-    match document {
-        Changed::Gone(id) => Ok((id.clone(), Emissions::default())),
-        Changed::Damaged(header) => {
-            index.counters.add_error();
-            let emissions = index.skipped.skip_damaged(header);
-            Ok((header.id.clone(), emissions))
-        }
-        Changed::Present(document) => {
+) -> Result<Emissions, Error> {
+    let (header, reason) = match document {
+        Changed::Gone(_) => return Ok(Emissions::default()),
+        Changed::Damaged(header) => (
+            header,
+            Ok(shown::damaged(&index.name.collection, &header.id)),
+        ),
+        Changed::Present(OwnedDocument { header, contents }) => {
             let document = BorrowedDocument {
-                header: document.header.clone(),
-                contents: document.contents[..].into(),
+                header: header.clone(),
+                contents: contents[..].into(),
             };
-            let emissions = map(view, &index.name, &document)
-                .inspect_err(|_| index.counters.add_error())
-                .or_else(|error| index.skipped.skip(view, &document, error))?;
-            // One document must not block the indexing of all others.
-            let emissions = match emissions.excess(index.layout, &document.header.id) {
-                Some(reason) => {
-                    index.counters.add_error();
-                    index.skipped.report(&document.header, &reason)
-                }
-                None => emissions,
-            };
-            Ok((document.header.id, emissions))
+            match map(view, &index.name, &document) {
+                Ok(emissions) => match emissions.excess(index.layout, &header.id) {
+                    // One document must not block the indexing of all others.
+                    Some(reason) => (header, Ok(reason)),
+                    None => return Ok(emissions),
+                },
+                // Only an unreadable document is skipped. Any other error fails the update.
+                Err(error) => (header, index.skipped.reason(view, &document).ok_or(error)),
+            }
         }
-    }
+    };
+    index.counters.add_error();
+    Ok(index.skipped.report(header, &reason?))
 }

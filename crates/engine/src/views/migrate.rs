@@ -16,7 +16,7 @@ use crate::Error;
 use crate::description::{Description, view_row};
 use crate::documents::changes::ChangePosition;
 use crate::index::Cursor;
-use crate::tables::{has_rows, scan, table_name};
+use crate::tables::{drop_tables, has_rows, scan, table_name};
 use crate::views::state::EntryFormat;
 use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State};
 
@@ -100,10 +100,6 @@ impl ViewDefinition {
             .collect()
     }
 
-    fn is_eager(&self) -> bool {
-        self.policy.is_eager()
-    }
-
     /// Returns the stored state if it matches the definition, and otherwise the state of a rebuild.
     fn state(
         &self,
@@ -172,7 +168,7 @@ pub fn update(plan: &mut Plan<'_>, views: &[ViewDefinition], scope: Scope) -> Re
     let mut wanted_tables = HashSet::new();
     for view in views {
         let key = State::key(&view.name);
-        let is_here = view.is_eager() == (scope == Scope::Replicated);
+        let is_here = view.policy.is_eager() == (scope == Scope::Replicated);
         let state = if is_here {
             let stored = State::read(plan, states, &key)?;
             let state = view.state(plan, states, stored.clone())?;
@@ -188,7 +184,7 @@ pub fn update(plan: &mut Plan<'_>, views: &[ViewDefinition], scope: Scope) -> Re
                 .map(|eager| State::read(plan, eager, &key))
                 .transpose()?
             {
-                Some(Some(state)) if view.is_eager() => state,
+                Some(Some(state)) if view.policy.is_eager() => state,
                 _ => continue,
             }
         };
@@ -199,37 +195,11 @@ pub fn update(plan: &mut Plan<'_>, views: &[ViewDefinition], scope: Scope) -> Re
             wanted_tables.insert(plan.table(&kind.name(&view.name, &state), scope)?);
         }
     }
-    drop_others(plan, scope, &wanted_tables)?;
-    delete_other_states(plan, states, &wanted_states)
-}
-
-/// Drops the tables of views that are not wanted.
-fn drop_others(plan: &mut Plan<'_>, scope: Scope, wanted: &HashSet<TableId>) -> Result<(), Error> {
-    let others = plan
-        .tables()
-        .filter(|(name, table)| table.scope() == scope && is_view_table(name))
-        .map(|(_, table)| table)
-        .filter(|table| !wanted.contains(table))
-        .collect::<Vec<_>>();
-    for table in others {
-        plan.drop_table(table)?;
-    }
-    Ok(())
-}
-
-/// Removes the states of views that are not wanted.
-fn delete_other_states(
-    plan: &mut Plan<'_>,
-    states: TableId,
-    wanted: &HashSet<Vec<u8>>,
-) -> Result<(), Error> {
-    let stored = scan(plan, states)?
-        .map(|row| row.map(|(key, _)| key))
-        .collect::<Result<Vec<_>, _>>()?;
-    for key in stored {
-        if !wanted.contains(&key) {
+    for key in scan(plan, states)?.keys(usize::MAX)? {
+        if !wanted_states.contains(&key) {
             plan.delete(states, key);
         }
     }
-    Ok(())
+    let is_obsolete = |name: &str, table| is_view_table(name) && !wanted_tables.contains(&table);
+    drop_tables(plan, scope, is_obsolete)
 }

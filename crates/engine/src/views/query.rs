@@ -15,7 +15,7 @@ use crate::Error;
 use crate::context::Context;
 use crate::documents::packed::REVISION_BYTES;
 use crate::documents::packed::UNKNOWN;
-use crate::documents::{changes, direction, packed};
+use crate::documents::{Documents, changes, direction};
 use crate::limits::{Budget, PageCapacity};
 use crate::tables::continue_if;
 use crate::views::ViewIndex;
@@ -165,25 +165,20 @@ impl ViewIndex {
         capacity: &mut PageCapacity,
     ) -> Result<Vec<Serialized>, Error> {
         let collection = context.collection(&self.name.collection)?;
-        let (reader, documents) = (&snapshot.documents, collection.documents);
+        let reader = &snapshot.documents;
+        let documents = Documents { reader, collection };
         self.mappings(&snapshot.index, query, capacity, |mapping| {
             let is_behind = mapping.source.revision == UNKNOWN
                 && !snapshot.is_consistent
                 && !context.options.read_only;
             // A stale mapping gets no revision, so that a write which relies on it conflicts.
             if is_behind
-                && let Ok(Some(stored)) = reader.get(documents, &mapping.source.id)
-                && let Ok(document) = packed::document(
-                    reader,
-                    &collection.packing,
-                    &stored,
-                    mapping.source.id.clone(),
-                )
+                && let Ok(Some(document)) = documents.get(&mapping.source.id)
                 && !self.still_emits(context, &snapshot.index, document, mapping)?
             {
                 return Ok(Some(0));
             }
-            Ok(fill(reader, documents, &mut mapping.source)?.then_some(0))
+            Ok(fill(reader, collection.documents, &mut mapping.source)?.then_some(0))
         })
     }
 
@@ -199,11 +194,8 @@ impl ViewIndex {
             header: document.header,
             contents: document.contents.into(),
         };
-        if let Ok(emissions) = super::map(
-            context.schematic.view_by_name(&self.name)?,
-            &self.name,
-            &document,
-        ) {
+        let view = context.schematic.view_by_name(&self.name)?;
+        if let Ok(emissions) = super::map(view, &self.name, &document) {
             return Ok(emissions
                 .iter()
                 .any(|now| now.key == mapping.key && now.value == mapping.value));
@@ -222,19 +214,15 @@ impl ViewIndex {
             };
         };
         let (mut has_changed, mut searched) = (false, 0);
-        changes::visit(
-            snapshot,
-            context.collection(&self.name.collection)?.changes,
-            state.cursor.next_change,
-            |_, id| {
-                searched += 1;
-                if searched > SEARCHED_CHANGES_MAX && context.options.read_only {
-                    return Err(outdated());
-                }
-                has_changed = *id == *document.header.id;
-                Ok(continue_if(!has_changed))
-            },
-        )?;
+        let log = context.collection(&self.name.collection)?.changes;
+        changes::visit(snapshot, log, state.cursor.next_change, |_, id| {
+            searched += 1;
+            if searched > SEARCHED_CHANGES_MAX && context.options.read_only {
+                return Err(outdated());
+            }
+            has_changed = *id == *document.header.id;
+            Ok(continue_if(!has_changed))
+        })?;
         Ok(!has_changed)
     }
 

@@ -7,9 +7,9 @@ use bonsaidb_store::{Plan, Snapshot};
 
 use crate::Error;
 use crate::index::Batch;
-use crate::tables::has_at_most;
+use crate::tables::{has_at_most, has_rows};
 use crate::views::State;
-use crate::views::build::{IMPORTED_MIN, has_emitted_from};
+use crate::views::build::IMPORTED_MIN;
 use crate::views::index::Tables;
 use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
@@ -17,7 +17,7 @@ use crate::views::update::Indexer;
 impl Indexer<'_> {
     /// Whether to rebuild in new tables: the index is not empty, and has or had many documents.
     pub(super) fn needs_shadow_build(&self, snapshot: &Snapshot) -> Result<bool, Error> {
-        Ok(has_emitted_from(snapshot, self.index.tables()?, &[])?
+        Ok(has_rows(snapshot, self.index.tables()?.emitted)?
             && !(has_at_most(snapshot, self.collection.documents, IMPORTED_MIN)?
                 && has_at_most(snapshot, self.index.tables()?.emitted, IMPORTED_MIN)?))
     }

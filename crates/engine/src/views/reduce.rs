@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bonsaidb_core::connection::AccessPolicy;
+use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store as store;
 
 use crate::Error;
@@ -54,21 +55,13 @@ impl<'a> Reduction<'a> {
 
     /// Runs a query on the tree. The first one after opening discards a tree that another reduce function built.
     pub fn answer<T>(&self, options: ReadOptions, answer: &Answer<'_, T>) -> Result<T, Error> {
+        let is_checked = &self.index.reduce_state.is_reduce_checked;
         let checked = |reader: &Reader<'_>| {
-            if reader.has_reduce_tree()
-                && !self
-                    .index
-                    .reduce_state
-                    .is_reduce_checked
-                    .load(Ordering::Acquire)
-            {
+            if reader.has_reduce_tree() && !is_checked.load(Ordering::Acquire) {
                 if !reader.matches_function()? {
                     return Ok(None);
                 }
-                self.index
-                    .reduce_state
-                    .is_reduce_checked
-                    .store(true, Ordering::Release);
+                is_checked.store(true, Ordering::Release);
             }
             answer(reader).map(Some)
         };
@@ -82,10 +75,7 @@ impl<'a> Reduction<'a> {
             maintainer(self.index, self.context)?
                 .discard(&self.context.store)
                 .map_err(|error| self.index.explain(error))?;
-            self.index
-                .reduce_state
-                .is_reduce_checked
-                .store(true, Ordering::Release);
+            is_checked.store(true, Ordering::Release);
         }
     }
 
@@ -95,27 +85,21 @@ impl<'a> Reduction<'a> {
         answer: &Answer<'_, T>,
     ) -> Result<T, Error> {
         let (maintainer, policy) = (maintainer(self.index, self.context)?, options.policy);
-        self.index.with_snapshot(
-            self.context,
-            options,
-            Reads::ReduceTree(&maintainer),
-            |snapshot| {
-                let then = maintainer.of(self.index.tables_at(&snapshot.index)?);
-                if self.index.kind == bonsaidb_core::schema::view::ViewKind::Custom
-                    && self.index.reduce_state.checks.is_due()
-                {
-                    then.check_rereduce(&snapshot.index)?;
-                }
-                if let Some(reader) = then.reader(&snapshot.index)? {
-                    return answer(&reader);
-                }
-                let answered = match self.answer_from_plan(policy, &maintainer, answer) {
-                    Err(error) if error.is_refused_write() => None,
-                    answered => answered?,
-                };
-                answered.map_or_else(|| answer(&then.scanner(&snapshot.index)), Ok)
-            },
-        )
+        let (index, reads) = (self.index, Reads::ReduceTree(&maintainer));
+        index.with_snapshot(self.context, options, reads, |snapshot| {
+            let then = maintainer.of(self.index.tables_at(&snapshot.index)?);
+            if index.kind == ViewKind::Custom && index.reduce_state.checks.is_due() {
+                then.check_rereduce(&snapshot.index)?;
+            }
+            if let Some(reader) = then.reader(&snapshot.index)? {
+                return answer(&reader);
+            }
+            let answered = match self.answer_from_plan(policy, &maintainer, answer) {
+                Err(error) if error.is_refused_write() => None,
+                answered => answered?,
+            };
+            answered.map_or_else(|| answer(&then.scanner(&snapshot.index)), Ok)
+        })
     }
 
     /// Updates the tree, and runs the query within that plan. Returns `None` if that is impossible or too slow.

@@ -20,7 +20,7 @@ pub(super) fn fill(
     }
     let read = &mut |stored: &[u8]| *revision = packed::revision(stored, id).unwrap_or(UNKNOWN);
     match reader.visit_value(documents, id, read).map_err(Error::from) {
-        Err(error) if error.is_damaged_value() || error.is_damaged_page() => Ok(true),
+        Err(error) if error.is_damaged_data() => Ok(true),
         is_there => is_there,
     }
 }

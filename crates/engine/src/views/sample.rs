@@ -4,7 +4,6 @@
 //! one emits something else than the index has, the index is rebuilt. The sample has every document of a small collection.
 
 use std::collections::BTreeSet;
-use std::ops::Bound;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
@@ -66,7 +65,7 @@ impl Indexer<'_> {
         };
         match compare() {
             // A query that reads the damaged rows reports them.
-            Err(error) if error.is_damaged_value() || error.is_damaged_page() => Ok(false),
+            Err(error) if error.is_damaged_data() => Ok(false),
             differs => differs,
         }
     }
@@ -74,39 +73,21 @@ impl Indexer<'_> {
 
 /// Returns the ids at both ends of a collection, and some between them.
 fn spread_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8>>, Error> {
-    let mut ids = BTreeSet::new();
-    let take = |ids: &mut BTreeSet<_>, from, direction, mut count: usize| {
-        snapshot
-            .range(documents, (from, Bound::Unbounded), direction)?
-            .visit_all(|id, _| {
-                ids.insert(id.to_vec());
-                count -= 1;
-                Ok::<_, Error>(continue_if(count != 0))
-            })
+    let take = |from: &[u8], direction, count| {
+        let mut ids = Vec::new();
+        let mut rows = snapshot.range(documents, entry::bounds(from, None), direction)?;
+        rows.visit_all(|id, _| {
+            ids.push(id.to_vec());
+            Ok::<_, Error>(continue_if(ids.len() < count))
+        })?;
+        Ok::<_, Error>(ids)
     };
-    take(
-        &mut ids,
-        Bound::Unbounded,
-        Direction::Ascending,
-        AT_EACH_END,
-    )?;
-    take(
-        &mut ids,
-        Bound::Unbounded,
-        Direction::Descending,
-        AT_EACH_END,
-    )?;
-    let (Some(first), Some(last)) = (ids.first(), ids.last()) else {
-        return Ok(ids);
-    };
-    let points = points_between(first, last);
-    for point in &points {
-        take(
-            &mut ids,
-            Bound::Included(&point[..]),
-            Direction::Ascending,
-            1,
-        )?;
+    let mut ids = BTreeSet::from_iter(take(&[], Direction::Ascending, AT_EACH_END)?);
+    ids.extend(take(&[], Direction::Descending, AT_EACH_END)?);
+    if let (Some(first), Some(last)) = (ids.first(), ids.last()) {
+        for point in points_between(first, last) {
+            ids.extend(take(&point, Direction::Ascending, 1)?);
+        }
     }
     Ok(ids)
 }
@@ -133,9 +114,7 @@ fn first_ids_of_keys(
 ) -> Result<Vec<Vec<u8>>, Error> {
     let (mut ids, mut from) = (Vec::new(), Vec::new());
     while ids.len() < KEYS
-        && let Some(row) = snapshot
-            .range(entries, entry::bounds(&from, None), Direction::Ascending)?
-            .next()
+        && let Some(row) = snapshot.range_from(entries, &from)?.next()
     {
         let (key, value) = row?;
         let Some((source, part)) = layout.source(&key, &value).zip(entry::key_part(&key)) else {

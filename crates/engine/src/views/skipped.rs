@@ -3,8 +3,6 @@
 //! Document id -> its revision, or zeros if that is damaged, then the reason. A row is written together with the
 //! document's [emitted](super::emitted) row.
 
-use std::ops::ControlFlow;
-
 use bonsaidb_core::document::{DocumentId, Header, Revision};
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_store::{Read, Scope, Snapshot, TableId};
@@ -22,10 +20,17 @@ pub(super) fn push((revision, reason): (Revision, &str), bytes: &mut Vec<u8>) {
 }
 
 /// The revision and the reason in a row.
-pub(super) fn decode(view: &ViewName, row: &[u8]) -> Result<(Revision, String), Error> {
+pub(super) fn decode(
+    view: &ViewName,
+    (id, row): &(Vec<u8>, Vec<u8>),
+) -> Result<(Header, String), Error> {
     let (revision, reason) = split_revision(row)
         .ok_or_else(|| Error::damaged(format!("what view `{view}` leaves out")))?;
-    Ok((revision, String::from_utf8_lossy(reason).into_owned()))
+    let id = DocumentId::try_from(&id[..])?;
+    Ok((
+        Header { id, revision },
+        String::from_utf8_lossy(reason).into_owned(),
+    ))
 }
 
 /// Whether a skipped document still has that revision, or is still damaged.
@@ -53,18 +58,12 @@ impl StoredView {
         let (Some(skipped), Some(documents)) = (skipped, documents) else {
             return Ok(found);
         };
-        let mut rows = scan(snapshot, skipped)?;
-        rows.visit(|id, row| {
-            let (revision, reason) = decode(&self.name, row)?;
-            let header = Header {
-                id: DocumentId::try_from(id)?,
-                revision,
-            };
+        for row in scan(snapshot, skipped)? {
+            let (header, reason) = decode(&self.name, &row?)?;
             if is_unchanged(snapshot, documents, &header) {
                 found.push((header, reason));
             }
-            Ok::<_, Error>(ControlFlow::Continue(()))
-        })?;
+        }
         Ok(found)
     }
 }
@@ -79,10 +78,8 @@ mod tests {
         let mut row = Vec::new();
         push((revision, "a reason"), &mut row);
         let view = "private.notes.by-text".parse().unwrap();
-        assert_eq!(
-            decode(&view, &row).unwrap(),
-            (revision, "a reason".to_owned())
-        );
-        assert!(decode(&view, &row[..20]).is_err());
+        assert!(decode(&view, &(vec![1], row[..20].to_vec())).is_err());
+        let (header, reason) = decode(&view, &(vec![1], row)).unwrap();
+        assert_eq!((header.revision, &*reason), (revision, "a reason"));
     }
 }

@@ -136,13 +136,10 @@ impl ViewIndex {
         reads: Reads<'_>,
         answer: impl FnOnce(&ViewSnapshot) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let ReadOptions {
-            policy,
-            skip_unreadable,
-        } = options;
+        let policy = options.policy;
         self.record_query();
         let snapshot = self.snapshot(context, policy, reads)?;
-        let checked = if skip_unreadable {
+        let checked = if options.skip_unreadable {
             Ok(())
         } else {
             self.skipped.expect_complete_at(self, context, &snapshot)

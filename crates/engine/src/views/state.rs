@@ -133,10 +133,7 @@ impl State {
             2 => ViewUpdatePolicy::Unique,
             _ => return None,
         };
-        let next_change = if matches!(
-            *format,
-            FORMAT | COMPARED | WITH_REVISIONS | DEDUPLICATED | UNLISTED
-        ) {
+        let next_change = if *format > FORMER {
             if *format == UNLISTED {
                 scan_from = Some(Vec::new());
             }

@@ -4,7 +4,6 @@ use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
@@ -61,10 +60,7 @@ pub fn stored_views(snapshot: &Snapshot) -> Result<Vec<StoredView>, Error> {
 
 impl StoredView {
     pub(super) const fn layout(&self) -> Layout {
-        match self.state.policy {
-            ViewUpdatePolicy::Unique => Layout::Unique,
-            _ => Layout::NonUnique,
-        }
+        Layout::of(self.state.policy)
     }
 
     /// The mappings of at most `limit` entries in the order of their keys, from a key and a document on.

@@ -59,12 +59,7 @@ pub fn check_repairs(
         let mut batch = Batch::read(&snapshot, collection, state)?;
         let documents = &mut batch.documents;
         documents.retain(|document| !changed.contains_key(document.id()));
-        for (_, emissions) in map_all(
-            view,
-            index,
-            &batch.documents,
-            context.options.parallelization,
-        )? {
+        for (_, emissions) in map_all(index, context, &batch.documents)? {
             for other in emissions.iter() {
                 if let Some(document) = keys.get(other.key.as_slice()) {
                     return Err(index.unique_violation(&snapshot, document, &other.source));

@@ -6,12 +6,10 @@
 
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, decode_failure};
+use bonsaidb_core::document::{BorrowedDocument, Header, decode_failure};
 use bonsaidb_core::schema::{ViewName, view};
-use bonsaidb_core::shown;
 use bonsaidb_core::{self as core, IncompleteView};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
@@ -74,26 +72,6 @@ impl SkippedDocuments {
         }
     }
 
-    /// Skips a document whose mapping failed with `error`. Returns that error instead if the document is readable.
-    pub(super) fn skip(
-        &self,
-        view: &dyn view::Serialized,
-        document: &BorrowedDocument<'_>,
-        error: Error,
-    ) -> Result<Emissions, Error> {
-        let header = &document.header;
-        let Some(reason) = self.reason(view, document) else {
-            return Err(error);
-        };
-        Ok(self.report(header, &reason))
-    }
-
-    /// Skips a damaged document.
-    pub(super) fn skip_damaged(&self, header: &Header) -> Emissions {
-        let reason = shown::damaged(&self.name.collection, &header.id);
-        self.report(header, &reason)
-    }
-
     /// Skips a document, and logs the reason.
     pub(super) fn report(&self, header: &Header, reason: &str) -> Emissions {
         let reason = reason.chars().take(REASON_MAX).collect::<String>();
@@ -111,7 +89,7 @@ impl SkippedDocuments {
     }
 
     /// Returns the reason if a document is unreadable.
-    fn reason(
+    pub(super) fn reason(
         &self,
         view: &dyn view::Serialized,
         document: &BorrowedDocument<'_>,
@@ -159,18 +137,14 @@ impl SkippedDocuments {
         if self.is_certain() {
             return Ok(());
         }
-        let documents = context.collection(&self.name.collection)?.documents;
+        let documents = index.documents(context)?;
         let mut is_empty = true;
         // A stale index may list documents that have been repaired since.
-        self.expect_complete(
-            &snapshot.index,
-            index.tables_at(&snapshot.index)?,
-            |header| {
-                is_empty = false;
-                snapshot.is_consistent
-                    || skipped::is_unchanged(&snapshot.documents, documents, header)
-            },
-        )?;
+        let tables = index.tables_at(&snapshot.index)?;
+        self.expect_complete(&snapshot.index, tables, |header| {
+            is_empty = false;
+            snapshot.is_consistent || skipped::is_unchanged(&snapshot.documents, documents, header)
+        })?;
         if is_empty {
             self.was_empty.store(true, Ordering::Release);
         }
@@ -188,21 +162,15 @@ impl SkippedDocuments {
             return Ok(());
         }
         let (mut count, mut documents) = (0, Vec::new());
-        let mut rows = scan(reader, tables.skipped)?;
-        rows.visit(|id, row| {
-            let (revision, reason) = skipped::decode(&self.name, row)?;
-            let header = Header {
-                id: DocumentId::try_from(id)?,
-                revision,
-            };
+        for row in scan(reader, tables.skipped)? {
+            let (header, reason) = skipped::decode(&self.name, &row?)?;
             if counts(&header) {
                 count += 1;
                 if documents.len() < NAMED_MAX {
                     documents.push((header.id, reason));
                 }
             }
-            Ok::<_, Error>(ControlFlow::Continue(()))
-        })?;
+        }
         if count == 0 {
             return Ok(());
         }
@@ -237,12 +205,7 @@ impl Indexer<'_> {
             }
             let skipped = index.tables()?.skipped;
             let (documents, next) = read_skipped(&snapshot, self.collection, skipped, &first)?;
-            let mut mapped = map_all(
-                self.view,
-                index,
-                &documents,
-                context.options.parallelization,
-            )?;
+            let mut mapped = map_all(index, context, &documents)?;
             mapped.retain(|(_, emissions)| emissions.unreadable().is_none());
             if !mapped.is_empty() {
                 let replace =

@@ -174,8 +174,7 @@ impl<'a> Indexer<'a> {
     ) -> Result<(), Error> {
         let (index, context) = (self.index, self.context);
         let documents = batch.documents.len() as u64;
-        let threads = context.options.parallelization;
-        let mapped = map_all(self.view, index, &batch.documents, threads)?;
+        let mapped = map_all(index, context, &batch.documents)?;
         let state = batch.next.encode();
         let write = |plan: &mut Plan<'_>| {
             EntryWriter::new(index, plan)?.replace_all(plan, &mapped)?;

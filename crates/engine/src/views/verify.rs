@@ -8,12 +8,12 @@
 //! A view under construction is verified up to its cursor.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 use std::sync::atomic::AtomicBool;
 
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, OwnedDocument};
 use bonsaidb_core::schema::{Schematic, view};
-use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId};
+use bonsaidb_store::{self as store, Read, Scope, Snapshot, TableId};
 
 use crate::Error;
 use crate::documents::packed::UNKNOWN;
@@ -25,8 +25,7 @@ use crate::views::mapping::{Emissions, map};
 use crate::views::reduce_tree::{DirtyLog, RereduceChecks, TreeMaintainer, approx_eq};
 use crate::views::{StoredView, emitted};
 
-/// The limits of one batch, in documents and bytes.
-const DOCUMENTS_MAX: usize = 1_024;
+/// The most bytes of documents that a sample reads.
 const BYTES_MAX: usize = 8 << 20;
 /// The number of equal results after which a map function counts as deterministic. A two-element set passes with
 /// probability 2^-32.
@@ -208,12 +207,6 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    fn is_listed(&self, id: &[u8]) -> Result<bool, Error> {
-        Ok(self
-            .snapshot
-            .visit_value(self.tables.skipped, id, &mut |_| ())?)
-    }
-
     /// Returns how many entries the document has.
     fn emitted_row(&mut self, id: &[u8], row: &[u8]) -> Result<u64, Error> {
         let document = DocumentId::try_from(id)?;
@@ -222,11 +215,10 @@ impl Verifier<'_> {
             return Ok(0);
         };
         let stored = match self.snapshot.get(self.documents, id) {
-            Ok(stored) => stored,
             Err(store::Error::Damaged { .. }) => return Ok(keys.len() as u64),
-            Err(error) => return Err(error.into()),
+            stored => stored?,
         };
-        if emitted::is_unreadable(row) && !self.is_listed(id)? {
+        if emitted::is_unreadable(row) && self.snapshot.get(self.tables.skipped, id)?.is_none() {
             self.found.add(Difference::Unlisted, id)?;
         }
         let revision = stored
@@ -239,9 +231,8 @@ impl Verifier<'_> {
         for key in &keys {
             let entry = self.layout.entry_key(key, &document);
             let stored = match self.snapshot.get(self.tables.entries, &entry) {
-                Ok(stored) => stored,
                 Err(store::Error::Damaged { .. }) => continue,
-                Err(error) => return Err(error.into()),
+                stored => stored?,
             };
             let source = stored.and_then(|stored| self.layout.source(&entry, &stored));
             match source.filter(|source| source.id == document) {
@@ -299,51 +290,19 @@ impl Verifier<'_> {
         read: &mut dyn FnMut(u64),
     ) -> Result<(), Error> {
         let packing = Packing::to_read(self.snapshot, &self.view.name.collection);
-        let mut from = Some(Vec::new());
-        while let Some(first) = from {
-            let (documents, next) = self.documents_from(&packing, &first)?;
-            read(documents.len() as u64);
-            for document in documents {
-                self.map(view, document)?;
-            }
-            from = next;
-        }
-        Ok(())
-    }
-
-    /// Reads a batch of readable documents, and the next id. No user code runs during the scan.
-    fn documents_from(
-        &self,
-        packing: &Packing,
-        first: &[u8],
-    ) -> Result<(Vec<OwnedDocument>, Option<Vec<u8>>), Error> {
-        let (mut documents, mut next, mut bytes) = (Vec::new(), None, 0);
-        let range = (Bound::Included(first), Bound::Unbounded);
-        let mut rows = self
-            .snapshot
-            .range(self.documents, range, Direction::Ascending)?;
-        rows.visit_all(|id, value| {
+        scan(self.snapshot, self.documents)?.visit_all(|id, value| {
             if !self.is_done(id) {
-                return Ok::<_, Error>(ControlFlow::Break(()));
-            }
-            if documents.len() >= DOCUMENTS_MAX || bytes >= BYTES_MAX {
-                next = Some(id.to_vec());
                 return Ok(ControlFlow::Break(()));
             }
-            let document = value.map_err(Error::from).and_then(|value| {
-                packed::document(self.snapshot, packing, value, DocumentId::try_from(id)?)
-            });
-            match document {
-                Ok(document) => {
-                    bytes += document.contents.len();
-                    documents.push(document);
-                }
-                Err(error) if error.is_damaged_value() => {}
-                Err(error) => return Err(error),
+            let document = value
+                .map_err(Error::from)
+                .and_then(|value| packed::document(self.snapshot, &packing, value, id.try_into()?));
+            if !document.as_ref().is_err_and(Error::is_damaged_value) {
+                read(1);
+                self.map(view, document?)?;
             }
             Ok(ControlFlow::Continue(()))
-        })?;
-        Ok((documents, next))
+        })
     }
 
     fn map(&mut self, view: &dyn view::Serialized, document: OwnedDocument) -> Result<(), Error> {

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_core::shown;
-use bonsaidb_store::{self as store, Plan, Read, Value};
+use bonsaidb_store::{self as store, Plan, Read};
 
 use crate::Error;
 use crate::index::multi_get;
@@ -78,7 +78,7 @@ impl<'a> EntryWriter<'a> {
         &mut self,
         plan: &mut Plan<'_>,
         mapped: &[(DocumentId, Emissions)],
-        before: &[Option<Value>],
+        before: &[Option<Vec<u8>>],
     ) -> Result<(), Error> {
         mapped
             .iter()
@@ -92,7 +92,7 @@ impl<'a> EntryWriter<'a> {
         &mut self,
         plan: &mut Plan<'_>,
         mapped: &[(DocumentId, Emissions)],
-        before: &[Option<Value>],
+        before: &[Option<Vec<u8>>],
     ) -> Result<(), Error> {
         for ((id, emissions), before) in mapped.iter().zip(before) {
             self.put_entries(plan, id, before.as_deref(), emissions)?;

@@ -3,7 +3,7 @@
 //! It is stored, so it must be stable across builds. It hashes the fields directly, because Pot's output depends on the
 //! addresses of field names.
 
-use bonsaidb_core::keyvalue::{self, KeyCheck, KeyTransaction, SetCommand, Value};
+use bonsaidb_core::keyvalue::{self, KeyCheck, KeyTransaction, SetCommand, Timestamp, Value};
 use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::transaction::{Command, Operation};
 use crc32fast::Hasher;
@@ -50,24 +50,28 @@ fn add_keys(hasher: &mut Hasher, keys: &KeyTransaction) {
         add_parts(hasher, [namespace.as_bytes(), key.as_bytes(), value]);
     };
     for one in &keys.conditions {
-        let value = one.value.as_ref().map(encode).unwrap_or_default();
-        add(5, 0, &one.namespace, &one.key, &value);
+        let value = one.value.as_ref().map(|value| encode(value, None));
+        add(5, 0, &one.namespace, &one.key, &value.unwrap_or_default());
     }
     for one in &keys.operations {
         let (kind, setting, value) = match &one.command {
-            keyvalue::Command::Set(set) => (6, settings(set), encode_set(set)),
-            keyvalue::Command::SetExpiringIn(set, duration) => (
-                11,
-                settings(set),
-                [&encode_set(set)[..], &duration.as_nanos().to_le_bytes()].concat(),
-            ),
+            keyvalue::Command::Set(set) => (6, settings(set), encode(&set.value, set.expiration)),
+            keyvalue::Command::SetExpiringIn(set, duration) => {
+                let mut value = encode(&set.value, set.expiration);
+                value.extend(duration.as_nanos().to_le_bytes());
+                (11, settings(set), value)
+            }
             keyvalue::Command::Get { delete } => (7, u8::from(*delete), Vec::new()),
-            keyvalue::Command::Increment { amount, saturating } => {
-                (8, u8::from(*saturating), encode(&amount.clone().into()))
-            }
-            keyvalue::Command::Decrement { amount, saturating } => {
-                (9, u8::from(*saturating), encode(&amount.clone().into()))
-            }
+            keyvalue::Command::Increment { amount, saturating } => (
+                8,
+                u8::from(*saturating),
+                encode(&amount.clone().into(), None),
+            ),
+            keyvalue::Command::Decrement { amount, saturating } => (
+                9,
+                u8::from(*saturating),
+                encode(&amount.clone().into(), None),
+            ),
             keyvalue::Command::Delete => (10, 0, Vec::new()),
         };
         add(kind, setting, &one.namespace, &one.key, &value);
@@ -83,20 +87,9 @@ fn settings(set: &SetCommand) -> u8 {
     u8::from(set.keep_existing_expiration) | u8::from(set.return_previous_value) << 1 | check
 }
 
-fn encode_set(set: &SetCommand) -> Vec<u8> {
-    let entry = Entry {
-        value: set.value.clone(),
-        expiration: set.expiration,
-    };
-    entry.encode(None)
-}
-
-fn encode(value: &Value) -> Vec<u8> {
-    let entry = Entry {
-        value: value.clone(),
-        expiration: None,
-    };
-    entry.encode(None)
+fn encode(value: &Value, expiration: Option<Timestamp>) -> Vec<u8> {
+    let value = value.clone();
+    Entry { value, expiration }.encode(None)
 }
 
 /// Hashes variable-length parts with length prefixes, so that their boundaries are unambiguous.

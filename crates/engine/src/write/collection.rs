@@ -12,7 +12,7 @@ use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::shown;
 use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_pot::Dictionary;
-use bonsaidb_store::{Plan, Read, Snapshot, Value};
+use bonsaidb_store::{Plan, Read, Snapshot};
 
 use crate::Error;
 use crate::changeset::{Changeset, key_of};
@@ -156,12 +156,7 @@ impl<'a> CollectionPlanner<'a> {
         Ok(true)
     }
 
-    fn delete(
-        &mut self,
-        plan: &mut Plan<'_>,
-        id: &DocumentId,
-        stored: &Value,
-    ) -> Result<(), Error> {
+    fn delete(&mut self, plan: &mut Plan<'_>, id: &DocumentId, stored: &[u8]) -> Result<(), Error> {
         self.record_before_image(plan, id, Ok(Some(stored)))?;
         plan.delete(self.collection.documents, id.to_vec());
         let before = packed::overflow_length(stored, id)?;
@@ -177,11 +172,11 @@ impl<'a> CollectionPlanner<'a> {
     }
 
     /// Reads a document row, and adds it to the read set.
-    fn stored(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Option<Value>, Error> {
+    fn stored(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Option<Vec<u8>>, Error> {
         Ok(plan.get_guarded(self.collection.documents, id)?)
     }
 
-    fn stored_or_missing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Value, Error> {
+    fn stored_or_missing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Vec<u8>, Error> {
         self.stored(plan, id)?.ok_or_else(|| {
             let collection = self.collection.name.clone();
             core::Error::DocumentNotFound(collection, Box::new(id.clone())).into()
@@ -191,7 +186,7 @@ impl<'a> CollectionPlanner<'a> {
     fn expect_revision(
         &self,
         id: &DocumentId,
-        stored: &Value,
+        stored: &[u8],
         expected: &Revision,
     ) -> Result<(), Error> {
         if packed::revision(stored, id)? == *expected {
@@ -201,7 +196,7 @@ impl<'a> CollectionPlanner<'a> {
         }
     }
 
-    fn conflict(&self, id: DocumentId, stored: &Value) -> Result<Error, Error> {
+    fn conflict(&self, id: DocumentId, stored: &[u8]) -> Result<Error, Error> {
         self.context.store.count_conflict();
         let header = packed::header(stored, id)?;
         let collection = self.collection.name.clone();
@@ -226,7 +221,7 @@ impl<'a> CollectionPlanner<'a> {
         &mut self,
         plan: &mut Plan<'_>,
         id: DocumentId,
-        stored: &Value,
+        stored: &[u8],
         first: Revision,
         contents: &[u8],
     ) -> Result<OperationResult, Error> {
@@ -240,20 +235,13 @@ impl<'a> CollectionPlanner<'a> {
                 revision: found,
             }));
         }
-        let revision = Revision {
-            // The two greatest counters are markers in view entries.
-            id: found
-                .id
-                .checked_add(1)
-                .filter(|next| *next < u32::MAX - 1)
-                .ok_or_else(|| {
-                    core::Error::limit_exceeded(format!(
-                        "document {} has no next revision",
-                        shown::Id(&id)
-                    ))
-                })?,
-            ..first
-        };
+        // The two greatest numbers are markers in view entries.
+        let next = found.id.saturating_add(1);
+        if next >= u32::MAX - 1 {
+            let text = format!("document {} has no next revision", shown::Id(&id));
+            return Err(core::Error::limit_exceeded(text).into());
+        }
+        let revision = Revision { id: next, ..first };
         self.record_before_image(plan, &id, Ok(Some(stored)))?;
         self.store(plan, id, revision, contents, before)
     }
@@ -300,7 +288,7 @@ impl<'a> CollectionPlanner<'a> {
         &mut self,
         plan: &Plan<'_>,
         id: &DocumentId,
-        stored: Result<Option<&Value>, Error>,
+        stored: Result<Option<&[u8]>, Error>,
     ) -> Result<(), Error> {
         let Some(before_images) = &mut self.before_images else {
             return Ok(());

@@ -12,7 +12,6 @@
 //! 1. The record commits atomically with its transaction.
 //! 2. The record is in the read set. Of two concurrent attempts, one retries and finds the other's result.
 
-use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::ops::{Bound, ControlFlow};
 
@@ -24,6 +23,7 @@ use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId};
 
 use super::checksum::checksum;
 use crate::documents::overflow;
+use crate::documents::packing::PLAIN;
 use crate::tables::{continue_if, scan};
 use crate::transactions::retention;
 use crate::{Error, varint};
@@ -92,12 +92,14 @@ impl<'t> IdempotentWrite<'t> {
             Ordering::Equal => {}
         }
         let outcome = match self.previous_overflow {
-            0 => Some(Cow::Borrowed(last.inline)),
+            0 => last.inline.to_vec(),
             length => {
-                overflow::read(plan, self.idempotency_table, &self.key, length)?.map(Cow::Owned)
+                match overflow::read(plan, self.idempotency_table, &self.key, PLAIN, length) {
+                    Err(Error::Damaged { .. }) => return Err(damaged()),
+                    outcome => outcome?,
+                }
             }
         };
-        let outcome = outcome.ok_or_else(damaged)?;
         if last.checksum != self.checksum {
             if *outcome == *CONDITION_FAILED {
                 return Err(Error::ConditionFailed);

@@ -34,7 +34,7 @@ impl IdCounters {
     /// greatest document.
     pub fn read_all(context: &Context, snapshot: &Snapshot) -> Vec<Self> {
         let read = |collection: &CollectionName| {
-            let row = |key: Vec<u8>| Some(snapshot.get(context.meta, &key).ok()??.into_vec());
+            let row = |key: Vec<u8>| snapshot.get(context.meta, &key).ok()?;
             let [greatest, longest_gap, last_free] = id_keys(collection).map(row);
             let layout = context.schematic.collection_key_layout(collection)?.clone();
             Some(Self {

@@ -87,13 +87,8 @@ impl<'a> DatabaseList<'a> {
 
     /// Returns the databases of a backup.
     pub fn read(&self) -> Result<Contents, Error> {
-        let exists = self.objects.stored(self.at())?.iter().any(|it| it == NAME);
-        if !exists {
-            return Ok(Contents {
-                databases: self.find()?,
-                is_v05: true,
-                ..Contents::default()
-            });
+        if !self.objects.contains(self.at(), NAME)? {
+            return self.find();
         }
         let object = self.objects.load(self.at(), NAME)?;
         if object.is_empty() {
@@ -108,21 +103,15 @@ impl<'a> DatabaseList<'a> {
     /// Returns the complete backup in the location, if there is one.
     pub fn earlier(&self) -> Result<Option<Contents>, Error> {
         // A location may be unable to list a folder that is not there yet.
-        match self.objects.stored(self.at()) {
-            Ok(names) if names.iter().any(|name| name == NAME) => {
-                let object = self.objects.load(self.at(), NAME)?;
-                Ok(parse(&object).filter(|contents| !contents.databases.is_empty()))
-            }
-            _ => Ok(self.find().ok().map(|databases| Contents {
-                databases,
-                is_v05: true,
-                ..Contents::default()
-            })),
+        if !self.objects.contains(self.at(), NAME).unwrap_or(false) {
+            return Ok(self.find().ok());
         }
+        let object = self.objects.load(self.at(), NAME)?;
+        Ok(parse(&object).filter(|contents| !contents.databases.is_empty()))
     }
 
     /// Lists the databases that have any objects.
-    fn find(&self) -> Result<Vec<CatalogEntry>, Error> {
+    fn find(&self) -> Result<Contents, Error> {
         let mut found = Vec::new();
         for schema in self.objects.schemas()? {
             let databases = self.objects.databases(&schema)?.into_iter();
@@ -135,7 +124,11 @@ impl<'a> DatabaseList<'a> {
             return Err(Error::NoBackup);
         }
         found.sort_unstable();
-        Ok(found)
+        Ok(Contents {
+            databases: found,
+            is_v05: true,
+            ..Contents::default()
+        })
     }
 }
 

@@ -124,7 +124,7 @@ impl Writer<'_> {
         let keys = source.container(&keys);
         source.visit_keys(|row, entry| {
             let entry = match entry {
-                Err(error) if error.is_damaged_value() || error.is_damaged_page() => {
+                Err(error) if error.is_damaged_data() => {
                     self.missing.add(&error);
                     return Ok(());
                 }
@@ -199,10 +199,7 @@ impl Writer<'_> {
         if self.is_staged {
             return;
         }
-        self.reporter.report(BackupProgress::new(
-            source.name().to_owned(),
-            copied,
-            is_complete,
-        ));
+        self.reporter
+            .report(BackupProgress::new(source.name(), copied, is_complete));
     }
 }

@@ -34,9 +34,7 @@ pub(super) fn restore(
     {
         return Err(Error::IsIncrementalBackup);
     }
-    let Contents {
-        is_staged, is_v05, ..
-    } = backup;
+
     let databases = backup
         .databases
         .iter()
@@ -60,8 +58,7 @@ pub(super) fn restore(
                 schematic,
                 schema,
                 name,
-                is_staged,
-                is_v05,
+                backup: &backup,
             }
             .restore_into(writer)
         },
@@ -95,8 +92,7 @@ struct DatabaseReader<'a> {
     /// The schema and name in the backup.
     schema: &'a SchemaName,
     name: &'a str,
-    is_staged: bool,
-    is_v05: bool,
+    backup: &'a Contents,
 }
 
 impl DatabaseReader<'_> {
@@ -107,7 +103,12 @@ impl DatabaseReader<'_> {
         } = self.state()?;
         writer.add_counters(&counters);
         let mut upgraded = Vec::new();
-        for begin in self.schematic.upgrades().iter().filter(|_| self.is_v05) {
+        for begin in self
+            .schematic
+            .upgrades()
+            .iter()
+            .filter(|_| self.backup.is_v05)
+        {
             let upgrade = begin();
             upgraded.extend(upgrade.sources());
             self.upgrade(upgrade, writer)?;
@@ -118,42 +119,30 @@ impl DatabaseReader<'_> {
             .filter(|name| !upgraded.contains(name))
         {
             let encoded = collection.encoded();
-            let container = container_name(&encoded, self.is_staged);
+            let container = container_name(&encoded, self.backup.is_staged);
             let documents = self.documents(collection, &container)?;
             let at = self.container(&container);
-            let names = documents.iter().map(|(_, name)| name.as_str());
-            load_all(
-                self.objects,
-                at,
-                &names.collect::<Vec<_>>(),
-                &mut |index, contents| {
-                    let (id, name) = &documents[index];
-                    let revision = revisions.get(&key_of(&encoded, name.as_bytes()));
-                    writer.add(
-                        collection,
-                        id.clone(),
-                        revision.copied().unwrap_or(0),
-                        contents,
-                    )
-                },
-            )?;
+            load_all(self.objects, at, &documents, &mut |index, contents| {
+                let (id, name) = &documents[index];
+                let revision = revisions.get(&key_of(&encoded, name.as_bytes()));
+                writer.add(
+                    collection,
+                    id.clone(),
+                    revision.copied().unwrap_or(0),
+                    contents,
+                )
+            })?;
         }
-        let container = container_name(KEYS, self.is_staged);
+        let container = container_name(KEYS, self.backup.is_staged);
         let at = self.container(&container);
         let keys = self.objects.stored(at)?.into_iter();
         let keys = keys.filter_map(|name| Some((compat_v05::row_key(&name)?, name)));
         let keys = keys.collect::<Vec<_>>();
-        let names = keys.iter().map(|(_, name)| name.as_str());
-        load_all(
-            self.objects,
-            at,
-            &names.collect::<Vec<_>>(),
-            &mut |index, object| {
-                let (row, name) = &keys[index];
-                let entry = compat_v05::decode(&object).map_err(|error| at.error(name, error))?;
-                writer.add_key(row, entry)
-            },
-        )
+        load_all(self.objects, at, &keys, &mut |index, object| {
+            let (row, name) = &keys[index];
+            let entry = compat_v05::decode(&object).map_err(|error| at.error(name, error))?;
+            writer.add_key(row, entry)
+        })
     }
 
     fn upgrade(
@@ -168,12 +157,8 @@ impl DatabaseReader<'_> {
             let documents = names.filter_map(|name| Some((name.parse::<DocumentId>().ok()?, name)));
             let documents = Vec::from_iter(documents.collect::<BTreeMap<_, _>>());
             for chunk in documents.chunks(UPGRADE_BATCH) {
-                let names = chunk
-                    .iter()
-                    .map(|(_, name)| name.as_str())
-                    .collect::<Vec<_>>();
                 let mut loaded = vec![Vec::new(); chunk.len()];
-                load_all(self.objects, at, &names, &mut |index, contents| {
+                load_all(self.objects, at, chunk, &mut |index, contents| {
                     loaded[index] = contents;
                     Ok(())
                 })?;
@@ -194,14 +179,9 @@ impl DatabaseReader<'_> {
     }
 
     fn state(&self) -> Result<State, Error> {
-        let container = container_name(state::CONTAINER, self.is_staged);
+        let container = container_name(state::CONTAINER, self.backup.is_staged);
         let at = self.container(&container);
-        if !self
-            .objects
-            .stored(at)?
-            .iter()
-            .any(|name| name == state::NAME)
-        {
+        if !self.objects.contains(at, state::NAME)? {
             return Ok(State::default());
         }
         let damaged = || {

@@ -1,7 +1,5 @@
 //! Backup locations: object stores addressed by schema, database, container and name.
 
-use std::fmt::{self, Display};
-
 use bonsaidb_core::AnyError;
 use bonsaidb_core::schema::SchemaName;
 
@@ -226,6 +224,11 @@ pub trait ObjectStore: Send + Sync {
     fn stored(&self, at: Container<'_>) -> Result<Vec<String>, Error>;
     fn load(&self, at: Container<'_>, name: &str) -> Result<Vec<u8>, Error>;
     fn identity(&self) -> String;
+
+    /// Returns true if the container has the object `name`.
+    fn contains(&self, at: Container<'_>, name: &str) -> Result<bool, Error> {
+        Ok(self.stored(at)?.iter().any(|stored| stored == name))
+    }
 }
 
 /// A container of a database.
@@ -240,16 +243,9 @@ pub struct Container<'a> {
 impl Container<'_> {
     /// Returns an error that names an object of this container.
     pub fn error(self, name: &str, source: impl AnyError) -> Error {
-        failed(&self.object(name), source)
-    }
-
-    fn object(self, name: &str) -> String {
-        let Self {
-            database,
-            name: container,
-            ..
-        } = self;
-        format!("object `{name}` in `{container}` of database `{database}`")
+        let (container, database) = (self.name, self.database);
+        let object = format!("object `{name}` in `{container}` of database `{database}`");
+        failed(&object, source)
     }
 }
 
@@ -300,22 +296,11 @@ impl<L: BackupLocation + ?Sized> ObjectStore for Erased<'_, L> {
 }
 
 /// An error of a location, with the operation that failed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{operation}: {source}")]
 struct LocationError {
     operation: String,
-    source: Box<dyn AnyError>,
-}
-
-impl Display for LocationError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.operation, self.source)
-    }
-}
-
-impl std::error::Error for LocationError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        Some(&*self.source)
-    }
+    source: Box<dyn std::error::Error + Send + Sync>,
 }
 
 fn failed(operation: &str, source: impl AnyError) -> Error {

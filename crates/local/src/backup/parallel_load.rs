@@ -12,14 +12,14 @@ use crate::sync::lock;
 const CONCURRENCY: usize = 32;
 
 /// Calls `take` with the index of each name and its object, roughly in order.
-pub(super) fn load_all(
+pub(super) fn load_all<K: Sync>(
     objects: &dyn ObjectStore,
     at: Container<'_>,
-    names: &[&str],
+    names: &[(K, String)],
     take: &mut dyn FnMut(usize, Vec<u8>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let threads = names.len().min(CONCURRENCY);
-    let names = Mutex::new(names.iter().enumerate());
+    let names = Mutex::new(names.iter().map(|(_, name)| name).enumerate());
     let next = || lock(&names).next();
     let load = |loaded: SyncSender<_>| {
         while let Some((index, name)) = next() {

@@ -110,14 +110,8 @@ pub fn restore_all<T>(
     mut fill: impl FnMut(&T, &mut RestoreWriter<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     // All databases are validated before any is restored.
-    for Selected {
-        schema,
-        name,
-        shards,
-        is_encrypted,
-        parts,
-    } in select(storage, databases, options)?
-    {
+    for selected in select(storage, databases, options)? {
+        let (name, parts) = (&selected.name, &selected.parts);
         let mut reporter = storage.backup_reporter();
         let mut copied = 0;
         let mut fill = |database: &Database, part: Option<Part>| {
@@ -144,21 +138,16 @@ pub fn restore_all<T>(
             Ok::<_, Error>(())
         };
         let is_new = name != ADMIN_DATABASE_NAME
-            && create_filled(
-                storage,
-                &name,
-                &schema,
-                shards,
-                is_encrypted,
-                |part, database| fill(database, Some(part)),
-            )?;
+            && create_filled(storage, &selected, |part, database| {
+                fill(database, Some(part))
+            })?;
         if !is_new {
-            let database = storage.open_with_schema(&name, &schema)?;
-            if is_encrypted && name != ADMIN_DATABASE_NAME {
+            let database = storage.open_with_schema(name, &selected.schema)?;
+            if selected.is_encrypted && name != ADMIN_DATABASE_NAME {
                 for part in Part::all(database.shards()) {
                     let store = &storage
                         .unrestricted()
-                        .open_by_name(&part.name(&name))?
+                        .open_by_name(&part.name(name))?
                         .state
                         .store;
                     if !store.is_encrypted() {
@@ -172,7 +161,7 @@ pub fn restore_all<T>(
         if name == ADMIN_DATABASE_NAME {
             storage.convert_tokens()?;
         }
-        report(&mut reporter, &name, copied, true);
+        reporter.report(BackupProgress::new(name, copied, true));
     }
     Ok(())
 }
@@ -274,27 +263,15 @@ impl RestoreWriter<'_> {
                 .restore_to_shards(take(&mut documents), take(&mut restored))?;
         }
         if self.is_new {
-            self.database
-                .state
-                .writer
-                .submit(Write {
-                    operations: &documents.operations,
-                    kv: Some(&keys),
-                    token: None,
-                    restored: Some(&restored),
-                })?
-                .wait()?;
+            self.database.write_restored(&documents, &keys, &restored)?;
         } else {
             self.database.apply_restored(documents, keys, restored)?;
         }
         if count > 0 {
             self.copied += count as u64;
-            report(
-                self.reporter,
-                shards::name::plain(&self.database.state.name),
-                self.copied,
-                false,
-            );
+            let name = shards::name::plain(&self.database.state.name);
+            let progress = BackupProgress::new(name, self.copied, false);
+            self.reporter.report(progress);
         }
         Ok(())
     }
@@ -344,47 +321,40 @@ impl Database {
         {
             return Ok(());
         }
-        if let Some(cluster) = self.cluster_for(Scope::Leader) {
-            cluster.restore(self, documents, keys, restored)?;
-        } else {
-            let write = Write {
-                operations: &documents.operations,
-                kv: Some(&keys),
-                token: None,
-                restored: Some(&restored),
-            };
-            self.state.writer.submit(write)?.wait()?;
+        match self.cluster_for(Scope::Leader) {
+            Some(cluster) => Ok(cluster.restore(self, documents, keys, restored)?),
+            None => self.write_restored(&documents, &keys, &restored),
         }
-        Ok(())
+    }
+
+    /// Writes to this node's engine, without routing.
+    fn write_restored(
+        &self,
+        documents: &Transaction,
+        keys: &KeyTransaction,
+        restored: &Restored,
+    ) -> Result<(), Error> {
+        let write = Write {
+            operations: &documents.operations,
+            kv: Some(keys),
+            token: None,
+            restored: Some(restored),
+        };
+        self.state.writer.submit(write)?.wait().map(drop)
     }
 }
 
-fn report(
-    reporter: &mut ProgressReporter<BackupProgress>,
-    database: &str,
-    copied: u64,
-    is_complete: bool,
-) {
-    reporter.report(BackupProgress::new(
-        database.to_owned(),
-        copied,
-        is_complete,
-    ));
-}
-
 /// Creates a database from what `fill` writes to each of its parts. Returns false if the name exists.
-fn create_filled(
+fn create_filled<T>(
     storage: &Storage,
-    name: &str,
-    schema: &bonsaidb_core::schema::SchemaName,
-    shards: u16,
-    is_encrypted: bool,
+    selected: &Selected<T>,
     mut fill: impl FnMut(Part, &Database) -> Result<(), Error>,
 ) -> Result<bool, Error> {
+    let (name, schema, shards) = (&selected.name, &selected.schema, selected.shards);
     check_database_name(storage, name)?;
     let mut staged = StagedDatabase::new(storage.catalog());
     for part in Part::all(shards) {
-        let Some(open) = staged.add(&part.name(name), schema, is_encrypted)? else {
+        let Some(open) = staged.add(&part.name(name), schema, selected.is_encrypted)? else {
             return Ok(false);
         };
         let database = Database::new(open, storage.unrestricted());

@@ -88,20 +88,13 @@ pub(super) fn select<T>(
 /// Groups shards by their database.
 fn group<T>(stored: Vec<RestoreSource<T>>) -> Vec<Selected<T>> {
     let mut databases = Vec::<Selected<T>>::new();
-    for RestoreSource {
-        schema,
-        name,
-        is_encrypted,
-        contents,
-    } in stored
-    {
-        let (name, part) = shards::name::split(&name).unwrap_or((
-            &name,
-            Part {
-                number: 0,
-                shards: 1,
-            },
-        ));
+    let unsharded = Part {
+        number: 0,
+        shards: 1,
+    };
+    for source in stored {
+        let (schema, name, contents) = (source.schema, source.name, source.contents);
+        let (name, part) = shards::name::split(&name).unwrap_or((&name, unsharded));
         let shards = part.shards;
         let mut earlier = databases.iter_mut().rev().take_while(|_| shards > 1);
         match earlier.find(|one| one.name == name && one.shards == shards && one.schema == schema) {
@@ -110,7 +103,7 @@ fn group<T>(stored: Vec<RestoreSource<T>>) -> Vec<Selected<T>> {
                 schema,
                 name: name.to_owned(),
                 shards,
-                is_encrypted,
+                is_encrypted: source.is_encrypted,
                 parts: vec![(part, contents)],
             }),
         }

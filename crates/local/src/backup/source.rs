@@ -148,7 +148,7 @@ impl Source {
     }
 
     pub fn schema(&self) -> &SchemaName {
-        &self.database.state.schematic.name
+        &self.data().schematic.name
     }
 
     pub fn data(&self) -> &Arc<Engine> {
@@ -168,17 +168,13 @@ impl Source {
     }
 
     pub fn key_layout(&self, collection: &CollectionName) -> Result<&KeyLayout, Error> {
-        let layout = self
-            .database
-            .state
-            .schematic
-            .collection_key_layout(collection);
+        let layout = self.data().schematic.collection_key_layout(collection);
         layout.ok_or(Error::Core(core::Error::CollectionNotFound))
     }
 
     /// The collections of the schema, by name.
     pub fn collections(&self) -> Vec<CollectionName> {
-        let collections = self.database.state.schematic.collections().cloned();
+        let collections = self.data().schematic.collections().cloned();
         let mut collections = collections.collect::<Vec<_>>();
         collections.sort_unstable();
         collections
@@ -199,12 +195,8 @@ impl Source {
         collection: &CollectionName,
         change: impl FnOnce(List) -> List,
     ) -> Result<Cursor, Error> {
-        self.database.state.collection(collection)?;
-        let all = Range {
-            start: connection::Bound::Unbounded,
-            end: connection::Bound::Unbounded,
-        };
-        let list = change(List::new(all, Sort::Ascending, None));
+        self.data().collection(collection)?;
+        let list = change(List::new(Range::from(..), Sort::Ascending, None));
         let (reader, collection) = (self.moment.snapshot.clone(), collection.clone());
         Ok(Cursor::over(collection, reader, list))
     }
@@ -219,7 +211,7 @@ impl Source {
         let Ok(collection) = collection.parse() else {
             return Ok(None);
         };
-        let collection = match self.database.state.collection(&collection) {
+        let collection = match self.data().collection(&collection) {
             Err(Error::Core(core::Error::CollectionNotFound)) => return Ok(None),
             collection => collection?,
         };
@@ -229,7 +221,7 @@ impl Source {
 
     /// Whether a document exists, even if it is damaged.
     pub fn has(&self, collection: &CollectionName, id: &DocumentId) -> bool {
-        let collection = self.database.state.collection(collection);
+        let collection = self.data().collection(collection);
         collection.is_ok_and(|collection| {
             let found = self
                 .moment
@@ -267,32 +259,13 @@ impl Source {
         &self,
         mut copy: impl FnMut(&[u8], Result<Entry, Error>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let mut start = Bound::Unbounded;
-        loop {
-            let (mut page, mut bytes) = (Vec::new(), 0);
-            self.moment
-                .visit(start.as_ref().map(Vec::as_slice), decode, |key, entry| {
-                    bytes += key.len() + entry.as_ref().map_or(0, |entry| entry.bytes());
-                    page.push((key.to_vec(), entry.cloned()));
-                    Ok(if bytes < PAGE_BYTES {
-                        ControlFlow::Continue(())
-                    } else {
-                        ControlFlow::Break(())
-                    })
-                })?;
-            let last = page.last().map(|(key, _)| key.clone());
-            // The location is user code, so no lock or cursor is held here.
-            for (key, entry) in page {
-                let has_expired = |entry: &Entry| entry.has_expired(self.taken_at);
-                if !entry.as_ref().is_ok_and(has_expired) {
-                    copy(&key, entry)?;
-                }
+        let start = Bound::Unbounded;
+        self.moment.visit(start, decode, |key, entry| {
+            if !matches!(entry, Ok(entry) if entry.has_expired(self.taken_at)) {
+                copy(key, entry.cloned())?;
             }
-            match last {
-                Some(last) if bytes >= PAGE_BYTES => start = Bound::Excluded(last),
-                _ => return Ok(()),
-            }
-        }
+            Ok(ControlFlow::Continue(()))
+        })
     }
 }
 

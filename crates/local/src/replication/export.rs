@@ -89,9 +89,7 @@ fn row(snapshot: &Snapshot, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>, 
     let Some(table) = snapshot.find_table(table, Scope::Replicated) else {
         return Ok(None);
     };
-    Ok(snapshot
-        .get(table, key)?
-        .map(bonsaidb_store::Value::into_vec))
+    Ok(snapshot.get(table, key)?)
 }
 
 fn document(
@@ -104,7 +102,7 @@ fn document(
         json!({ "collection": collection.to_string(), "id": json::from_id(layout.as_ref(), id) });
     if let Some(stored) = row(snapshot, &table_name(collection), id)? {
         let packing = Packing::to_read(snapshot, collection);
-        let document = packed::into_document(snapshot, &packing, stored, id.clone())?;
+        let document = packed::document(snapshot, &packing, &stored, id.clone())?;
         line["contents"] = contents(versions::split(&document.contents).1);
     } else {
         line["deleted"] = true.into();

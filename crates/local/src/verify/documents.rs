@@ -6,7 +6,7 @@ use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_engine::tables::{META_TABLE, contents_name, greatest_id_key, table_name};
-use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId, Value};
+use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId};
 
 use super::Check;
 use crate::Error;
@@ -28,8 +28,8 @@ impl Check<'_> {
         };
         let snapshot = self.snapshot;
         let packing = Packing::to_read(snapshot, name);
-        let all = (Bound::Unbounded, Bound::Unbounded);
-        let mut rows = snapshot.range_past_damage(documents, all, Direction::Ascending)?;
+        let mut rows =
+            snapshot.range_past_damage(documents, store::ALL_KEYS, Direction::Ascending)?;
         let mut undecodable = None;
         rows.visit_all(|id, value| {
             self.read(1)?;
@@ -88,10 +88,9 @@ impl Check<'_> {
         else {
             return Ok(());
         };
-        let all = (Bound::Unbounded, Bound::Unbounded);
         let snapshot = self.snapshot;
         let (mut last, mut count, mut strays) = (None, 0, 0);
-        let mut rows = snapshot.range(apart, all, Direction::Ascending)?;
+        let mut rows = snapshot.range_from(apart, &[])?;
         rows.visit_all(|key, _| {
             self.read(1)?;
             let piece = key.split_last_chunk::<4>();
@@ -120,7 +119,7 @@ impl Check<'_> {
 
     /// Compares the id counter with the greatest stored ids.
     fn greatest_id(&mut self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
-        if let Some((noted, id)) = greater_id(self.snapshot, name, documents)? {
+        if let Some([noted, id]) = greater_id(self.snapshot, name, documents)? {
             let [id, noted] = [&id[..], &noted].map(|id| show_ids(self.snapshot, name, id, 1));
             let detail = format!(
                 "document {id} is there, and the next new one would be given the id after {noted}: \
@@ -138,7 +137,7 @@ pub fn greater_id(
     snapshot: &Snapshot,
     name: &CollectionName,
     documents: TableId,
-) -> Result<Option<(Value, Vec<u8>)>, Error> {
+) -> Result<Option<[Vec<u8>; 2]>, Error> {
     let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {
         return Ok(None);
     };
@@ -158,11 +157,7 @@ pub fn greater_id(
         count += 1;
         // Ids are bytes, and programs may store documents under any.
         greater = key.decode(id).is_ok().then(|| id.to_vec());
-        Ok::<_, Error>(if greater.is_some() || count == LAST_MAX {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        })
+        Ok::<_, Error>(store::continue_if(greater.is_none() && count < LAST_MAX))
     })?;
-    Ok(greater.map(|id| (noted, id)))
+    Ok(greater.map(|id| [noted, id]))
 }

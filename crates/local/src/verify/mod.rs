@@ -150,18 +150,12 @@ fn verify(
 ) -> Result<Vec<Problem>, Error> {
     let mut reporter = listener.reporter();
     reporter.check()?;
-    let progress =
-        |rows, is_complete| VerificationProgress::new(name.to_owned(), rows, is_complete);
+    let progress = |rows, is_complete| VerificationProgress::new(name, rows, is_complete);
     let found = stored.verify_with(&mut |rows| {
         reporter.report(progress(rows, false));
         reporter.flow()
     })?;
-    let snapshot = match stored.snapshot() {
-        Err(error @ (store::Error::Closed | store::Error::DatabaseDeleted(_))) => {
-            return Err(error.into());
-        }
-        snapshot => snapshot?,
-    };
+    let snapshot = stored.snapshot()?;
     let mut check = Check {
         database: name,
         snapshot: &snapshot,
@@ -194,13 +188,9 @@ impl Check<'_> {
             let checked = self.collection(&name);
             self.record_error(Some(&name), None, checked)?;
         }
-        let views = stored_indexes(self.snapshot);
-        let views = match views {
-            Err(error) => self
-                .record_error(None, None, Err(error))
-                .map(|()| Vec::new())?,
-            views => views?,
-        };
+        let mut views = Vec::new();
+        let listed = stored_indexes(self.snapshot).map(|stored| views = stored);
+        self.record_error(None, None, listed)?;
         for view in views {
             let checked = self.view(&*view);
             self.record_error(None, Some(view.name()), checked)?;
@@ -250,11 +240,8 @@ impl Check<'_> {
         let before = self.rows;
         self.rows += rows;
         if before / PROGRESS_ROWS != self.rows / PROGRESS_ROWS {
-            self.reporter.report(VerificationProgress::new(
-                self.database.to_owned(),
-                self.rows,
-                false,
-            ));
+            self.reporter
+                .report(VerificationProgress::new(self.database, self.rows, false));
             self.reporter.check()?;
         }
         Ok(())

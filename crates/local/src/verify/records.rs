@@ -38,8 +38,7 @@ impl Check<'_> {
             let changes = snapshot.find_table(&changes_name(&collection), Scope::Node);
             if let Some(changes) = changes {
                 let from = ChangePosition::default();
-                let each = |_, _: &[u8]| Ok(std::ops::ControlFlow::Continue(()));
-                self.note(changes::visit(snapshot, changes, from, each))?;
+                self.note(changes::count(snapshot, changes, from).map(drop))?;
             }
         }
         Ok(())

@@ -149,14 +149,17 @@ impl BackupWriter<'_> {
             Some(former) => self.changed(source, former)?,
             None => (0, None),
         };
-        let copied = Copier::new(
+        let copied = Copier {
             source,
-            &collections,
-            RunWriter::new(&mut self.dedup),
-            Fallback::new(self.archive, former, kept),
-            &mut self.missing,
+            collections: &collections,
+            run: RunWriter::new(&mut self.dedup),
+            fallback: Fallback::new(self.archive, former, kept),
+            missing: &mut self.missing,
             reporter,
-        )
+            copied: 0,
+            damaged: ChangedKeys::new(source),
+            fits: true,
+        }
         .copy(changed)?;
         let runs = former.iter().flat_map(|former| &former.runs[..kept]);
         let runs = runs.cloned().chain(copied.run).collect();

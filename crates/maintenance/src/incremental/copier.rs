@@ -24,17 +24,17 @@ const PROGRESS_INTERVAL: u64 = 10_000;
 
 /// A database that is being copied.
 pub(super) struct Copier<'a, 'b> {
-    source: &'a Source,
+    pub source: &'a Source,
     /// The primary key layouts, by encoded collection name.
-    collections: &'a BTreeMap<String, KeyLayout>,
-    run: RunWriter<'a, 'b>,
-    fallback: Fallback<'b>,
-    missing: &'a mut Omissions,
-    reporter: ProgressReporter<BackupProgress>,
-    copied: u64,
+    pub collections: &'a BTreeMap<String, KeyLayout>,
+    pub run: RunWriter<'a, 'b>,
+    pub fallback: Fallback<'b>,
+    pub missing: &'a mut Omissions,
+    pub reporter: ProgressReporter<BackupProgress>,
+    pub copied: u64,
     /// The keys of damaged values, and whether all of them fit in memory.
-    damaged: ChangedKeys,
-    fits: bool,
+    pub damaged: ChangedKeys,
+    pub fits: bool,
 }
 
 /// The result of copying a database.
@@ -44,28 +44,7 @@ pub(super) struct CopyResult {
     pub damaged: Option<ChangedKeys>,
 }
 
-impl<'a, 'b> Copier<'a, 'b> {
-    pub fn new(
-        source: &'a Source,
-        collections: &'a BTreeMap<String, KeyLayout>,
-        run: RunWriter<'a, 'b>,
-        fallback: Fallback<'b>,
-        missing: &'a mut Omissions,
-        reporter: ProgressReporter<BackupProgress>,
-    ) -> Self {
-        Self {
-            source,
-            collections,
-            run,
-            fallback,
-            missing,
-            reporter,
-            copied: 0,
-            damaged: ChangedKeys::new(source),
-            fits: true,
-        }
-    }
-
+impl Copier<'_, '_> {
     /// Copies the current values of the changed keys, or everything.
     pub fn copy(mut self, changed: Option<ChangedKeys>) -> Result<CopyResult, Error> {
         match changed {
@@ -152,9 +131,7 @@ impl<'a, 'b> Copier<'a, 'b> {
             {
                 Err(error)
             }
-            Err(error) if error.is_damaged_value() || error.is_damaged_page() => {
-                self.carry_forward(key, &error)
-            }
+            Err(error) if error.is_damaged_data() => self.carry_forward(key, &error),
             value => self.push(key, value?.as_deref()),
         }
     }
@@ -183,7 +160,7 @@ impl<'a, 'b> Copier<'a, 'b> {
 
     fn report(&mut self, is_complete: bool) {
         self.reporter.report(BackupProgress::new(
-            self.source.name().to_owned(),
+            self.source.name(),
             self.copied,
             is_complete,
         ));

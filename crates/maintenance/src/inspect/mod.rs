@@ -339,8 +339,7 @@ impl Inspection {
             .map(|row| {
                 let (id, value) = row?;
                 let id = DocumentId::try_from(&*id)?;
-                let document =
-                    packed::into_document(&self.snapshot, &packing, value.into_vec(), id)?;
+                let document = packed::document(&self.snapshot, &packing, &value, id)?;
                 let (version, contents) = versions::split(&document.contents);
                 Ok(Document {
                     id: id_json(key.as_ref(), &document.header.id),

@@ -261,7 +261,7 @@ impl Repair<'_> {
 
     /// Advances the id counter past all stored documents.
     fn advance_id_counter(&self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
-        let Some((_, greatest)) = greater_id(self.snapshot, name, documents)? else {
+        let Some([_, greatest]) = greater_id(self.snapshot, name, documents)? else {
             return Ok(());
         };
         self.database.transact(|plan| {

@@ -1,6 +1,7 @@
 //! The tree against a model: random batches of edits and cleared ranges, with rows of all sizes, while earlier trees are held.
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 
 use bonsaidb_testkit::seeds::effort;
 use proptest::prelude::*;
@@ -49,13 +50,7 @@ fn commit(btree: &BTreeFile, cleared: &[Span], edits: &Edits) -> Arc<Tree> {
         .iter()
         .map(|(key, value)| Edit::Write(key.clone(), value.as_deref()));
     let packed = &PackedTables([PACKED, PACKED + 1].map(TableId::new).into());
-    let tree = btree
-        .commit_all(Batch {
-            cleared,
-            edits,
-            packed,
-        })
-        .unwrap();
+    let tree = btree.commit_all(cleared, edits, packed).unwrap();
     btree.check_free_list().unwrap();
     tree
 }

@@ -104,7 +104,7 @@ impl MasterKeys {
         prefix[..NUMBER_BYTES].copy_from_slice(&number.to_le_bytes());
         prefix[NUMBER_BYTES..].copy_from_slice(&nonce);
         let tag = key.encrypt_inout_detached(&XNonce::from(nonce), associated, content.into());
-        bytes.extend_from_slice(&tag.expect("no value is that long"));
+        bytes.extend_from_slice(&tag.expect("the cipher takes up to 256 GiB"));
     }
 
     /// Decrypts the output of [`encrypt`](Self::encrypt).

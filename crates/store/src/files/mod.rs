@@ -139,6 +139,7 @@ impl DatabaseFiles {
         let folder = self.folder.create_folder(&self.database);
         self.io("create", &self.database, folder)?;
         let created = self.create_new(content, is_encrypted);
+        // Free the space, in case the disk is full.
         created.inspect_err(|_| self.discard(NEW_FILE))
     }
 

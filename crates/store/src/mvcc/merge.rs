@@ -15,7 +15,6 @@ use super::file_range::FileRange;
 use crate::error::Error;
 use crate::memtable::MemtableRange;
 use crate::rows::{Direction, KeyRange, is_empty_range};
-use crate::value::Value;
 use crate::write_set::{Effect, TableWrites};
 
 /// One source above the stored rows, at its next entry.
@@ -281,9 +280,7 @@ mod tests {
         for effect in layers {
             value = value.under(effect);
         }
-        value
-            .finish(stored.map(<[u8]>::to_vec))
-            .map(Value::into_vec)
+        value.finish(stored.map(<[u8]>::to_vec))
     }
 
     #[test]

@@ -20,7 +20,7 @@ pub trait Read {
     fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error>;
 
     /// Calls `visitor` with the value under `key` and returns whether there is one. A snapshot copies
-    /// nothing for it. `visitor` must not panic.
+    /// nothing for it. No lock is held while `visitor` runs.
     ///
     /// # Errors
     ///
@@ -106,8 +106,17 @@ impl<'a> Entries<'a> {
         }
     }
 
+    /// Collects the next keys, at most `limit`.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Entries::visit`].
+    pub fn keys(self, limit: usize) -> Result<Vec<Vec<u8>>, Error> {
+        self.take(limit).map(|row| Ok(row?.0)).collect()
+    }
+
     /// Calls `visitor` with each key and value until it breaks or fails. A later call resumes after a break. Unlike the
-    /// iterator, this copies nothing. `visitor` must not panic.
+    /// iterator, this copies nothing. No lock is held while `visitor` runs.
     ///
     /// # Errors
     ///

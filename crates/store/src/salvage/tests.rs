@@ -104,7 +104,7 @@ fn entries(folder: &Arc<dyn Folder>) -> Entries {
     for (name, table) in snapshot.tables() {
         for row in snapshot.range(table, all, Direction::Ascending).unwrap() {
             let (key, value) = row.unwrap();
-            entries.insert((name.to_owned(), key), value.into_vec());
+            entries.insert((name.to_owned(), key), value);
         }
     }
     drop(snapshot);

@@ -161,8 +161,10 @@ impl Draft {
             .flat_map(|change| change.writes.tables());
         match self.kind {
             Kind::Transaction => {
-                let listed = listed.map(|(table, _)| table);
-                self.tables().chain(listed).any(is_replicated)
+                // Most append a record, which is found sooner than the first table that is written.
+                let appended = self.appends.iter().map(|append| append.table);
+                let written = self.writes.tables().chain(listed).map(|(table, _)| table);
+                appended.chain(written).any(is_replicated)
             }
             Kind::Foreign(_) => true,
             Kind::Derived | Kind::Internal => false,

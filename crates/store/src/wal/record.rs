@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use super::segment::Format;
 use crate::encryption::{MasterKeys, OVERHEAD_BYTES as ENCRYPTION_BYTES};
-use crate::ids::{LogIndex, Progress, Scope, Sequence, Stream, TableId};
+use crate::ids::{Progress, Scope, Stream, TableId};
 use crate::value::WriteValue;
 use crate::varint;
 use crate::write_set::{Effect, Writes};
@@ -333,6 +333,7 @@ pub(crate) fn for_each_write<'w>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ids::{LogIndex, Sequence};
 
     fn progress(records: u64) -> Progress {
         Progress {

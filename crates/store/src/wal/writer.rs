@@ -485,8 +485,7 @@ mod tests {
     #[test]
     fn a_closed_log_is_not_written_beside_the_next_one() {
         let folder = Arc::new(MemoryFolder::new()) as Arc<dyn Folder>;
-        let retention = Mutex::default();
-        let mut writer = Writer::new(&folder, 4_096, Position::default(), 0);
+        let mut writer = Writer::new(&folder, 4_096, Position::default(), &Arc::default());
         let group = [QueuedRecord {
             lsn: 1,
             stream: Stream(1),
@@ -494,9 +493,9 @@ mod tests {
             content: Encoded::from(b"content".to_vec()),
             is_awaited: true,
         }];
-        assert!(writer.write_group(&group, &retention).is_ok());
+        assert!(writer.write_group(&group).is_ok());
         writer.close();
-        let rejected = writer.write_group(&group, &retention).unwrap_err();
+        let rejected = writer.write_group(&group).unwrap_err();
         assert!(rejected.is_fatal);
         assert!(!folder.exists(&path_of(2)).unwrap());
     }

@@ -12,7 +12,7 @@ use crate::views::entry::Layout;
 use crate::views::entry::after;
 use crate::views::index::Tables;
 use crate::views::reduce_tree::hash::Shape;
-use crate::views::reduce_tree::node::{Difference, Node, Nodes, differences};
+use crate::views::reduce_tree::node::{Node, Nodes, differences};
 use crate::views::reduce_tree::record::{Record, Scope};
 use crate::views::reduce_tree::rows::{Rows, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
@@ -52,14 +52,6 @@ impl DirtyKeys {
     }
 }
 
-/// The dirty keys after the inner trees are updated; terminated and ascending.
-struct HeavyKeys {
-    /// Heavy keys whose reduction changed.
-    changed: Vec<Vec<u8>>,
-    /// Keys that are light now, so the segments around them may have changed.
-    dirty: Vec<Vec<u8>>,
-}
-
 /// The reason that a scan of light keys ended.
 enum StopReason {
     End,
@@ -88,6 +80,15 @@ struct SegmentRange {
     after_heavy: bool,
 }
 
+impl SegmentRange {
+    /// Ends the current segment, and begins the next one at `next`.
+    fn close(&mut self, next: &[u8], update: &TreeUpdate<'_, '_>) -> Result<(), Error> {
+        let closed = self.segment.cut(next, update.shape, &update.reducer)?;
+        self.segments.extend(closed);
+        Ok(())
+    }
+}
+
 impl TreeUpdate<'_, '_> {
     pub fn rows(&self) -> Rows<'_> {
         Rows {
@@ -111,20 +112,23 @@ impl TreeUpdate<'_, '_> {
         root: Option<Record>,
         entries: &[&[u8]],
     ) -> Result<Option<Record>, Error> {
-        let HeavyKeys { mut changed, dirty } = self.heavy_keys(entries)?;
-        let mut dirty = DirtyKeys {
-            keys: dirty,
-            next: 0,
-        };
+        let (mut changed, mut dirty) = self.heavy_keys(entries)?;
         while let Some(key) = dirty.next().cloned() {
             let start = self.segment_before(&key)?;
             let (segments, stop) = self.stretch(start.clone(), &mut dirty)?;
             debug_assert!(dirty.next() != Some(&key), "S1: a segment was not passed");
             let bounds = (&start[..], stop.as_deref());
             let outer = Scope::outer();
-            let found = differences(&self.rows(), &outer, 1, bounds, segments)?;
-            self.write_segments(&found)?;
-            changed.extend(found.into_iter().map(|difference| difference.start));
+            for found in differences(&self.rows(), &outer, 1, bounds, segments)? {
+                if found.was_heavy && !found.record.as_ref().is_some_and(Record::is_heavy) {
+                    self.drop_tree(&found.start)?;
+                }
+                match &found.record {
+                    Some(record) => self.put(outer.row(1, &found.start), record),
+                    None => self.delete(outer.row(1, &found.start)),
+                }
+                changed.push(found.start);
+            }
         }
         // Heavy keys and segments both ascend, and a key can be among both.
         changed.sort_unstable();
@@ -139,8 +143,9 @@ impl TreeUpdate<'_, '_> {
     }
 
     /// Updates the inner trees of dirty heavy keys.
-    fn heavy_keys(&mut self, entries: &[&[u8]]) -> Result<HeavyKeys, Error> {
-        let (mut changed, mut dirty) = (Vec::new(), Vec::new());
+    /// Returns the heavy keys whose record changed, and the keys whose segments must be recomputed.
+    fn heavy_keys(&mut self, entries: &[&[u8]]) -> Result<(Vec<Vec<u8>>, DirtyKeys), Error> {
+        let (mut changed, mut keys) = (Vec::new(), Vec::new());
         let mut rest = entries;
         while let Some(first) = rest.first() {
             let key = key_part(first)?.to_vec();
@@ -150,7 +155,7 @@ impl TreeUpdate<'_, '_> {
             let row = Scope::outer().row(1, &key);
             let stored = self.rows().record(&row)?;
             let Some(stored) = stored.filter(Record::is_heavy) else {
-                dirty.push(key);
+                keys.push(key);
                 continue;
             };
             if self.shape.is_counted {
@@ -167,11 +172,11 @@ impl TreeUpdate<'_, '_> {
                 }
                 Some(_) => {
                     self.drop_tree(&key)?;
-                    dirty.push(key);
+                    keys.push(key);
                 }
             }
         }
-        Ok(HeavyKeys { changed, dirty })
+        Ok((changed, DirtyKeys { keys, next: 0 }))
     }
 
     /// Removes the tree of a heavy key.
@@ -231,7 +236,7 @@ impl TreeUpdate<'_, '_> {
                 }
                 StopReason::Stop(key) => break Some(key),
                 StopReason::Heavy(key) => {
-                    self.close_segment(&mut stretch, Vec::new())?;
+                    stretch.close(&[], self)?;
                     if key != stretch.start && self.is_stop(&key, dirty)? {
                         break Some(key);
                     }
@@ -242,7 +247,7 @@ impl TreeUpdate<'_, '_> {
                 }
             }
         };
-        self.close_segment(&mut stretch, Vec::new())?;
+        stretch.close(&[], self)?;
         Ok((stretch.segments, stop))
     }
 
@@ -256,38 +261,25 @@ impl TreeUpdate<'_, '_> {
         let mut light = LightKey::default();
         for entry in self.rows().entries(from, None)? {
             let (entry, stored) = entry?;
-            if let Some(until) = self.light_entry(&mut light, (&entry, &stored), stretch, dirty)? {
-                return Ok(until);
+            let part = key_part(&entry)?;
+            if *part != *light.key {
+                if !light.key.is_empty() && self.light_key(&light, stretch, dirty)? {
+                    return Ok(StopReason::Stop(light.key));
+                }
+                part.clone_into(&mut light.key);
+                light.values.clear();
+                light.cuts = false;
+            }
+            light.values.push(part, self.rows().values(&stored)?)?;
+            light.cuts = light.cuts || self.shape.cuts(&entry, 1);
+            if light.values.len() as u64 >= self.shape.heavy_min {
+                return Ok(StopReason::Heavy(light.key));
             }
         }
         if !light.key.is_empty() && self.light_key(&light, stretch, dirty)? {
             return Ok(StopReason::Stop(light.key));
         }
         Ok(StopReason::End)
-    }
-
-    /// Consumes one entry. Returns a reason if the scan ends there.
-    fn light_entry(
-        &self,
-        light: &mut LightKey,
-        (entry, stored): (&[u8], &[u8]),
-        stretch: &mut SegmentRange,
-        dirty: &mut DirtyKeys,
-    ) -> Result<Option<StopReason>, Error> {
-        let part = key_part(entry)?;
-        if *part != *light.key {
-            if !light.key.is_empty() && self.light_key(light, stretch, dirty)? {
-                return Ok(Some(StopReason::Stop(std::mem::take(&mut light.key))));
-            }
-            light.key.clear();
-            light.key.extend_from_slice(part);
-            light.values.clear();
-            light.cuts = false;
-        }
-        light.values.push(&light.key, self.rows().values(stored)?)?;
-        light.cuts = light.cuts || self.shape.cuts(entry, 1);
-        let is_heavy = light.values.len() as u64 >= self.shape.heavy_min;
-        Ok(is_heavy.then(|| StopReason::Heavy(std::mem::take(&mut light.key))))
     }
 
     /// Adds a light key to its segment. Returns true instead if the key starts an unchanged segment.
@@ -299,7 +291,7 @@ impl TreeUpdate<'_, '_> {
     ) -> Result<bool, Error> {
         let LightKey { key, values, cuts } = light;
         if (*cuts || stretch.after_heavy) && *key != stretch.start {
-            self.close_segment(stretch, key.clone())?;
+            stretch.close(key, self)?;
             if self.is_stop(key, dirty)? {
                 return Ok(true);
             }
@@ -311,17 +303,6 @@ impl TreeUpdate<'_, '_> {
         let count = values.len() as u64;
         stretch.segment.push(key, count, reduced.as_deref())?;
         Ok(false)
-    }
-
-    /// Ends the segment that is being gathered, if it has any keys; the next one begins at `next`.
-    fn close_segment(&self, stretch: &mut SegmentRange, next: Vec<u8>) -> Result<(), Error> {
-        if stretch.segment.is_empty() {
-            stretch.segment.start = next;
-        } else {
-            let segment = stretch.segment.finish(next, self.shape, &self.reducer)?;
-            stretch.segments.push(segment);
-        }
-        Ok(())
     }
 
     /// Whether the segment at `key` is stored and not dirty. A clean key can start a new segment when its predecessor
@@ -345,25 +326,5 @@ impl TreeUpdate<'_, '_> {
         let scope = Scope::inner(key.to_vec());
         let root = self.propagate(&scope, 0, Vec::new())?.flatten();
         root.ok_or_else(|| Error::damaged("the entries of a view"))
-    }
-
-    /// Writes the changed segments, and drops the inner trees of keys that became light.
-    fn write_segments(&mut self, differences: &[Difference]) -> Result<(), Error> {
-        for Difference {
-            start,
-            record,
-            was_heavy,
-        } in differences
-        {
-            let row = Scope::outer().row(1, start);
-            if *was_heavy && !record.as_ref().is_some_and(Record::is_heavy) {
-                self.drop_tree(start)?;
-            }
-            match record {
-                Some(record) => self.put(row, record),
-                None => self.delete(row),
-            }
-        }
-        Ok(())
     }
 }

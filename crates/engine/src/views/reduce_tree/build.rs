@@ -3,19 +3,15 @@
 //! Each level has one open node. Its first finished node is held back until a second exists, because a lone node is the
 //! root and gets no row (S7). Memory is proportional to the height.
 
-use bonsaidb_store::Entries;
+use std::ops::ControlFlow;
 
 use crate::Error;
-use crate::tables::continue_if;
 use crate::views::entry_values::EntryValues;
 use crate::views::reduce_tree::hash::Shape;
 use crate::views::reduce_tree::node::Node;
 use crate::views::reduce_tree::record::{Record, Scope};
 use crate::views::reduce_tree::rows::{Rows, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
-
-/// The size at which a chunk of entries ends.
-const CHUNK_BYTES: usize = 32 << 10;
 
 /// The key and record of a node.
 pub(super) type Row = (Vec<u8>, Record);
@@ -56,29 +52,26 @@ struct Key {
 impl TreeBuilder<'_> {
     /// Builds the tree over the entries in `rows`, and returns the root.
     pub fn run(&mut self, rows: &Rows<'_>) -> Result<Option<Record>, Error> {
-        let mut entries = rows.entries_to_visit()?;
-        let mut chunk = Chunk::default();
-        chunk.fill(&mut entries)?;
-        let Some((first, _)) = chunk.iter().next() else {
+        let Some((first, _)) = rows.entries(&[], None)?.next().transpose()? else {
             return Ok(None);
         };
         let mut key = Key::default();
-        key.begin(key_part(first)?);
+        key.begin(key_part(&first)?);
         let mut outer = Outer {
             segment: Node::of_results(Vec::new()),
             levels: Levels::new(Scope::outer(), key.part.clone()),
             after_heavy: false,
         };
-        while !chunk.ends.is_empty() {
-            for (entry, stored) in chunk.iter() {
-                if !entry.starts_with(&key.part) {
-                    self.end_key(&mut outer, &mut key)?;
-                    key.begin(key_part(entry)?);
-                }
-                self.entry(&mut key, entry, rows.values(stored)?)?;
+        let mut entries = rows.entries(&[], None)?;
+        entries.bypass_cache();
+        entries.visit(|entry, stored| {
+            if !entry.starts_with(&key.part) {
+                self.end_key(&mut outer, &mut key)?;
+                key.begin(key_part(entry)?);
             }
-            chunk.fill(&mut entries)?;
-        }
+            self.entry(&mut key, entry, rows.values(stored)?)?;
+            Ok::<_, Error>(ControlFlow::Continue(()))
+        })?;
         self.end_key(&mut outer, &mut key)?;
         self.end_segment(&mut outer, &[])?;
         outer.levels.finish(self)
@@ -129,13 +122,10 @@ impl TreeBuilder<'_> {
 
     /// Ends the segment that is being gathered, if it has any keys; the next one begins at `next`.
     fn end_segment(&mut self, outer: &mut Outer, next: &[u8]) -> Result<(), Error> {
-        if outer.segment.is_empty() {
-            outer.segment.start = next.to_vec();
-            return Ok(());
+        match outer.segment.cut(next, self.shape, &self.reducer)? {
+            Some((start, record)) => self.add_segment(outer, &start, record),
+            None => Ok(()),
         }
-        let segment = &mut outer.segment;
-        let (start, record) = segment.finish(next.to_vec(), self.shape, &self.reducer)?;
-        self.add_segment(outer, &start, record)
     }
 
     fn add_segment(
@@ -145,46 +135,8 @@ impl TreeBuilder<'_> {
         record: Record,
     ) -> Result<(), Error> {
         let levels = &mut outer.levels;
-        levels.push(
-            self,
-            0,
-            start,
-            record.count,
-            record.value.as_deref().map(Into::into),
-        )?;
+        levels.push(self, 0, start, record.count, record.values())?;
         (self.take)((Scope::outer().row(1, start), record))
-    }
-}
-
-/// A buffer of entries, which keeps user code out of the scan and avoids an allocation for each.
-#[derive(Default)]
-struct Chunk {
-    bytes: Vec<u8>,
-    /// The end offsets of each key and its value.
-    ends: Vec<(usize, usize)>,
-}
-
-impl Chunk {
-    /// Replaces the entries by those that come next.
-    fn fill(&mut self, entries: &mut Entries<'_>) -> Result<(), Error> {
-        self.bytes.clear();
-        self.ends.clear();
-        entries.visit(|entry, stored| {
-            self.bytes.extend_from_slice(entry);
-            let key_end = self.bytes.len();
-            self.bytes.extend_from_slice(stored);
-            self.ends.push((key_end, self.bytes.len()));
-            Ok(continue_if(self.bytes.len() < CHUNK_BYTES))
-        })
-    }
-
-    fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
-        let mut start = 0;
-        self.ends.iter().map(move |(key_end, end)| {
-            let entry = (&self.bytes[start..*key_end], &self.bytes[*key_end..*end]);
-            start = *end;
-            entry
-        })
     }
 }
 
@@ -246,10 +198,7 @@ impl Levels {
         }
         if build.shape.cuts_in(&self.scope, item, level) {
             let node = &mut self.stored[at].node;
-            if node.is_empty() {
-                node.start = item.to_vec();
-            } else {
-                let finished = node.finish(item.to_vec(), build.shape, &build.reducer)?;
+            if let Some(finished) = node.cut(item, build.shape, &build.reducer)? {
                 self.finished(build, above, finished)?;
             }
         }
@@ -270,13 +219,7 @@ impl Levels {
         above: u8,
         (start, record): Row,
     ) -> Result<(), Error> {
-        self.push(
-            build,
-            above + 1,
-            &start,
-            record.count,
-            record.value.as_deref().map(Into::into),
-        )?;
+        self.push(build, above + 1, &start, record.count, record.values())?;
         let row = (
             self.scope.row(self.scope.lowest_level() + above, &start),
             record,

@@ -203,7 +203,7 @@ impl Expected<'_> {
                 let value = if level == 1 {
                     entry_values(record)
                 } else {
-                    record.value.as_deref().map(Into::into)
+                    record.values()
                 };
                 node.push(key, record.count, value)?;
             }

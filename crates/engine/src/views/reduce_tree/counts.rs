@@ -9,12 +9,13 @@
 
 use std::ops::Bound;
 
-use bonsaidb_store::{Direction, Plan, Read};
+use bonsaidb_store::{Direction, Plan, Read, TableId};
 
+use super::rows::read_meta;
 use crate::Error;
-use crate::views::entry::{Layout, key_part};
+use crate::views::entry::key_part;
 use crate::views::reduce_tree::record::{META, Meta, Record, Scope};
-use crate::views::reduce_tree::rows::{Rows, damaged};
+use crate::views::reduce_tree::rows::damaged;
 use crate::views::reduce_tree::{DirtyLog, Tracking};
 
 /// Count deltas, by terminated key or node start.
@@ -51,30 +52,17 @@ impl Counts {
         if self.0.is_empty() {
             return Ok(0);
         }
-        let (tables, layout) = (dirty_log.tables, Layout::NonUnique);
-        let meta = Rows {
-            reader: plan,
-            tables,
-            layout,
-        }
-        .meta()?
-        .ok_or_else(damaged)?;
+        let tables = dirty_log.tables;
+        let meta = read_meta(plan, tables)?.ok_or_else(damaged)?;
         let (mut changed, mut dirty_count) = (Self::default(), 0);
         self.0.sort_unstable();
         for same in self.0.chunk_by_mut(|one, next| one.0 == next.0) {
-            let (key, delta) = (
-                std::mem::take(&mut same[0].0),
-                same.iter().map(|(_, delta)| delta).sum(),
-            );
+            let key = std::mem::take(&mut same[0].0);
+            let delta = same.iter().map(|(_, delta)| delta).sum();
             let row = Scope::outer().row(1, &key);
-            if let Some(stored) = (Rows {
-                reader: plan,
-                tables,
-                layout,
-            })
-            .record(&row)?
-            .filter(Record::is_heavy)
-            {
+            let stored = plan.get(tables.reduce_tree, &row)?;
+            let stored = stored.map(|bytes| Record::decode(&bytes).ok_or_else(damaged));
+            if let Some(mut stored) = stored.transpose()?.filter(Record::is_heavy) {
                 let record = plus(&stored, delta)?;
                 if record.count >= meta.shape.heavy_min {
                     plan.put(tables.reduce_tree, row, record.encode());
@@ -82,34 +70,19 @@ impl Counts {
                     continue;
                 }
                 // Without a value, it differs from any recomputed record.
-                plan.put(
-                    tables.reduce_tree,
-                    row,
-                    Record {
-                        height: 0,
-                        value: None,
-                        ..stored
-                    }
-                    .encode(),
-                );
+                (stored.height, stored.value) = (0, None);
+                plan.put(tables.reduce_tree, row, stored.encode());
             }
             dirty_log.record(plan, tracking, &key);
             dirty_count += 1;
         }
-        changed
-            .propagate(plan, dirty_log, meta)
-            .map(|()| dirty_count)
+        changed.propagate(plan, tables.reduce_tree, meta)?;
+        Ok(dirty_count)
     }
 
     /// Carries the changes of level 1, which ascend, up to the root.
-    fn propagate(
-        mut self,
-        plan: &mut Plan<'_>,
-        dirty_log: DirtyLog,
-        meta: Meta,
-    ) -> Result<(), Error> {
-        let (Some(root), outer, table) = (&meta.root, Scope::outer(), dirty_log.tables.reduce_tree)
-        else {
+    fn propagate(mut self, plan: &mut Plan<'_>, table: TableId, meta: Meta) -> Result<(), Error> {
+        let (Some(root), outer) = (&meta.root, Scope::outer()) else {
             return Ok(());
         };
         for level in 2..root.height {
@@ -127,11 +100,8 @@ impl Counts {
                 let first = self.0.partition_point(|(item, _)| *item < start);
                 let delta = self.0.drain(first..).map(|(_, delta)| delta).sum();
                 if delta != 0 {
-                    plan.put(
-                        table,
-                        row,
-                        plus(&Record::decode(&stored).ok_or_else(damaged)?, delta)?.encode(),
-                    );
+                    let stored = Record::decode(&stored).ok_or_else(damaged)?;
+                    plan.put(table, row, plus(&stored, delta)?.encode());
                     above.push((start, delta));
                 }
             }
@@ -140,15 +110,8 @@ impl Counts {
         }
         let delta = self.0.iter().map(|(_, delta)| delta).sum();
         if delta != 0 {
-            plan.put(
-                table,
-                META.to_vec(),
-                Meta {
-                    root: Some(plus(root, delta)?),
-                    ..meta
-                }
-                .encode(),
-            );
+            let root = Some(plus(root, delta)?);
+            plan.put(table, META.to_vec(), Meta { root, ..meta }.encode());
         }
         Ok(())
     }

@@ -7,12 +7,13 @@
 //! Transactions append only while the *mark* exists: the row with the empty key, which holds the index from which the
 //! log is complete. The mark is in their read set, so none commits without seeing it.
 
-use bonsaidb_store::{Direction, Plan, Read};
+use bonsaidb_store::{Direction, Entries, Plan, Read};
 
+use super::rows::read_meta;
 use crate::Error;
 use crate::views::entry::bounds;
 use crate::views::index::Tables;
-use crate::views::reduce_tree::record::{META, Meta, Phase};
+use crate::views::reduce_tree::record::Phase;
 use crate::views::reduce_tree::rows::damaged;
 
 /// The key of the mark.
@@ -56,13 +57,10 @@ impl DirtyLog {
             let mark = plan.get_guarded(self.tables.dirty_log, &MARK)?;
             return Ok(mark.map_or(Tracking::Nothing, |_| Tracking::Appended));
         }
-        let Some(meta) = plan.get(self.tables.reduce_tree, &META)? else {
+        let Some(meta) = read_meta(plan, self.tables)?.filter(|meta| meta.phase != Phase::Stale)
+        else {
             return Ok(Tracking::Nothing);
         };
-        let meta = Meta::decode(&meta).ok_or_else(damaged)?;
-        if meta.phase == Phase::Stale {
-            return Ok(Tracking::Nothing);
-        }
         let tracking = if meta.shape.is_counted {
             Tracking::Counted
         } else {
@@ -76,11 +74,8 @@ impl DirtyLog {
         if self.is_eager {
             return Ok(self.mark(reader)?.is_some());
         }
-        let Some(meta) = reader.get(self.tables.reduce_tree, &META)? else {
-            return Ok(false);
-        };
-        let meta = Meta::decode(&meta).ok_or_else(damaged)?;
-        Ok(meta.phase != Phase::Stale)
+        let meta = read_meta(reader, self.tables)?;
+        Ok(meta.is_some_and(|meta| meta.phase != Phase::Stale))
     }
 
     /// Logs a dirty entry.
@@ -115,21 +110,9 @@ impl DirtyLog {
         }
     }
 
-    /// Calls `each` with the unapplied rows in order, until it returns false.
-    fn each(
-        &self,
-        reader: &dyn Read,
-        applied: u64,
-        mut each: impl FnMut(Vec<u8>) -> Result<bool, Error>,
-    ) -> Result<(), Error> {
+    fn rows_after<'r>(&self, reader: &'r dyn Read, applied: u64) -> Result<Entries<'r>, Error> {
         let from = applied.saturating_add(1).to_be_bytes();
-        let range = bounds(&from, None);
-        for row in reader.range(self.tables.dirty_log, range, Direction::Ascending)? {
-            if !each(row?.0)? {
-                break;
-            }
-        }
-        Ok(())
+        Ok(reader.range_from(self.tables.dirty_log, &from)?)
     }
 
     pub(super) fn is_any(&self, reader: &dyn Read, applied: u64) -> Result<bool, Error> {
@@ -138,12 +121,9 @@ impl DirtyLog {
 
     /// Counts the unapplied rows, up to `limit`.
     pub(super) fn count(&self, reader: &dyn Read, applied: u64, limit: u64) -> Result<u64, Error> {
-        let mut count = 0;
-        self.each(reader, applied, |_| {
-            count += 1;
-            Ok(count < limit)
-        })?;
-        Ok(count)
+        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+        let mut rows = self.rows_after(reader, applied)?.take(limit);
+        Ok(rows.try_fold(0, |count, row| row.map(|_| count + 1))?)
     }
 
     /// Returns about `limit` unapplied rows. For an eager view, it never splits a transaction.
@@ -154,21 +134,18 @@ impl DirtyLog {
         limit: usize,
     ) -> Result<DirtyBatch, Error> {
         let mut pending = DirtyBatch::default();
-        self.each(reader, applied, |row| {
+        for row in self.rows_after(reader, applied)? {
+            let (row, _) = row?;
             if pending.rows.len() >= limit {
                 let last = pending.rows.last();
                 if !self.is_eager || last.is_none_or(|last| row.get(..8) != last.get(..8)) {
-                    return Ok(false);
+                    break;
                 }
             }
-            pending.rows.push(row);
-            Ok(true)
-        })?;
-        let entries = pending.rows.iter().map(|row| {
             let entry = row.get(NUMBER_BYTES..).filter(|entry| !entry.is_empty());
-            Ok(entry.ok_or_else(damaged)?.to_vec())
-        });
-        pending.entries = entries.collect::<Result<_, Error>>()?;
+            pending.entries.push(entry.ok_or_else(damaged)?.to_vec());
+            pending.rows.push(row);
+        }
         pending.entries.sort_unstable();
         pending.entries.dedup();
         Ok(pending)

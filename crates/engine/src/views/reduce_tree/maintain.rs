@@ -10,9 +10,10 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bonsaidb_core::schema::{ViewName, view};
-use bonsaidb_store::{Database, Direction, Import, Plan, Read};
+use bonsaidb_store::{Database, Direction, Import, Plan, Read, TableId};
 
 use crate::Error;
+use crate::tables::has_rows_from;
 use crate::views::entry::{Layout, bounds};
 use crate::views::index::Tables;
 use crate::views::reduce_tree::apply::TreeUpdate;
@@ -71,13 +72,6 @@ struct RowBuffer {
     is_begun: bool,
 }
 
-impl RowBuffer {
-    fn push(&mut self, row: Vec<u8>, record: Vec<u8>) {
-        self.bytes += row.len() + record.len();
-        self.rows.push((row, record));
-    }
-}
-
 impl<'a> TreeMaintainer<'a> {
     pub fn new(
         dirty_log: DirtyLog,
@@ -111,6 +105,10 @@ impl<'a> TreeMaintainer<'a> {
             tables: self.dirty_log.tables,
             layout: self.layout,
         }
+    }
+
+    const fn table(&self) -> TableId {
+        self.dirty_log.tables.reduce_tree
     }
 
     /// Returns a reader if the tree is current, or the view is small enough to scan.
@@ -217,13 +215,12 @@ impl<'a> TreeMaintainer<'a> {
             return Ok(());
         };
         let limit = self.dirty_max(&meta);
-        let mut is_too_much = false;
+
         if meta.phase != Phase::Stale && dirty_count.load(Ordering::Relaxed) > limit / 2 {
             dirty_count.store(0, Ordering::Relaxed);
-            is_too_much = self.dirty_log.count(&snapshot, meta.applied, limit + 1)? > limit;
-        }
-        if is_too_much {
-            return self.drop_tree(store, &meta);
+            if self.dirty_log.count(&snapshot, meta.applied, limit + 1)? > limit {
+                return self.drop_tree(store, &meta);
+            }
         }
         if !self.dirty_log.is_eager {
             return Ok(());
@@ -269,9 +266,7 @@ impl<'a> TreeMaintainer<'a> {
             let snapshot = store.snapshot()?;
             let rows = snapshot
                 .range(table, bounds(&[0], Some(&end)), Direction::Ascending)?
-                .take(self.limits.step)
-                .map(|row| row.map(|(row, _)| row))
-                .collect::<Result<Vec<_>, _>>()?;
+                .keys(self.limits.step)?;
             if rows.is_empty() {
                 return Ok(());
             }
@@ -321,7 +316,9 @@ impl<'a> TreeMaintainer<'a> {
             reducer: self.reducer,
             take: &mut |(row, record)| {
                 check()?;
-                gathered.push(row, record.encode());
+                let record = record.encode();
+                gathered.bytes += row.len() + record.len();
+                gathered.rows.push((row, record));
                 if gathered.bytes >= self.limits.gathered_bytes {
                     self.import(store, &mut gathered, &meta(Phase::Stale, None))?;
                 }
@@ -334,11 +331,7 @@ impl<'a> TreeMaintainer<'a> {
         }
         store.derive(|plan| {
             for (row, record) in &gathered.rows {
-                plan.put(
-                    self.dirty_log.tables.reduce_tree,
-                    row.clone(),
-                    record.clone(),
-                );
+                plan.put(self.table(), row.clone(), record.clone());
             }
             let meta = self.put(plan, meta(Phase::Complete, root.clone()));
             #[cfg(debug_assertions)]
@@ -355,10 +348,7 @@ impl<'a> TreeMaintainer<'a> {
         let tables = self.dirty_log.tables;
         let stale = self.rows(reader).meta()?;
         if let Some(stale) = &stale {
-            let is_any = |table, from: &[u8]| {
-                let mut rows = reader.range(table, bounds(from, None), Direction::Ascending)?;
-                Ok::<_, Error>(rows.next().transpose()?.is_some())
-            };
+            let is_any = |table, from| has_rows_from(reader, table, from);
             if stale.phase != Phase::Stale
                 || is_any(tables.reduce_tree, &[META[0] + 1])?
                 || (!self.dirty_log.is_eager && is_any(tables.dirty_log, &[])?)
@@ -394,11 +384,7 @@ impl<'a> TreeMaintainer<'a> {
         }
         let mut rows = Import::default();
         for (row, record) in gathered.rows.drain(..) {
-            rows.put(
-                self.dirty_log.tables.reduce_tree,
-                |bytes| bytes.extend_from_slice(&row),
-                |bytes| bytes.extend_from_slice(&record),
-            );
+            rows.put_slices(self.table(), &row, &record);
         }
         gathered.bytes = 0;
         match store.import(&mut rows)? {
@@ -413,13 +399,8 @@ impl<'a> TreeMaintainer<'a> {
             return Ok(false); // It has to be built.
         };
         if meta.phase == Phase::Stale || !self.is_log_complete(plan, &meta)? {
-            let stale = Meta {
-                phase: Phase::Stale,
-                root: None,
-                ..meta.clone()
-            };
-            if self.clear(plan, meta)? {
-                self.put(plan, stale);
+            if self.clear(plan, meta.clone())? {
+                self.put_stale(plan, Meta { root: None, ..meta });
             }
             return Ok(false);
         }
@@ -445,11 +426,7 @@ impl<'a> TreeMaintainer<'a> {
             if table == tables.dirty_log && self.dirty_log.is_eager {
                 continue; // Transactions own this table.
             }
-            let rows = plan
-                .range(table, bounds(from, None), Direction::Ascending)?
-                .take(left)
-                .map(|row| row.map(|(row, _)| row))
-                .collect::<Result<Vec<_>, _>>()?;
+            let rows = plan.range_from(table, from)?.keys(left)?;
             left -= rows.len();
             for row in rows {
                 plan.delete(table, row);
@@ -509,11 +486,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     fn put(&self, plan: &mut Plan<'_>, meta: Meta) -> Meta {
-        plan.put(
-            self.dirty_log.tables.reduce_tree,
-            META.to_vec(),
-            meta.encode(),
-        );
+        plan.put(self.table(), META.to_vec(), meta.encode());
         meta
     }
 

@@ -91,6 +91,20 @@ impl Node {
         Ok((start, Record { value, ..record }))
     }
 
+    /// Begins the next node at `next`. Returns the finished one, unless it is empty.
+    pub fn cut(
+        &mut self,
+        next: &[u8],
+        shape: &Shape,
+        reducer: &Reducer<'_>,
+    ) -> Result<Option<(Vec<u8>, Record)>, Error> {
+        if self.is_empty() {
+            self.start = next.to_vec();
+            return Ok(None);
+        }
+        self.finish(next.to_vec(), shape, reducer).map(Some)
+    }
+
     /// As [`finish`](Self::finish), where values do not matter.
     pub fn finish_without_value(&mut self, start: Vec<u8>) -> (Vec<u8>, Record) {
         let record = Record {
@@ -122,18 +136,18 @@ pub(super) fn differences(
     (from, to): (&[u8], Option<&[u8]>),
     nodes: Nodes,
 ) -> Result<Vec<Difference>, Error> {
-    let end = to.map_or_else(|| scope.end(level), |to| scope.row(level, to));
+    let added = |(start, record)| Difference {
+        start,
+        record: Some(record),
+        was_heavy: false,
+    };
     let mut differences = Vec::new();
     let mut nodes = nodes.into_iter().peekable();
-    for stored in rows.records(&scope.row(level, from), &end)? {
+    for stored in rows.nodes(scope, level, from, to)? {
         let (row, stored) = stored?;
         let start = scope.item(&row);
-        while let Some((start, record)) = nodes.next_if(|(new, _)| **new < *start) {
-            differences.push(Difference {
-                start,
-                record: Some(record),
-                was_heavy: false,
-            });
+        while let Some(node) = nodes.next_if(|(new, _)| **new < *start) {
+            differences.push(added(node));
         }
         let record = nodes.next_if(|(new, _)| **new == *start);
         let record = record.map(|(_, record)| record);
@@ -145,10 +159,6 @@ pub(super) fn differences(
             });
         }
     }
-    differences.extend(nodes.map(|(start, record)| Difference {
-        start,
-        record: Some(record),
-        was_heavy: false,
-    }));
+    differences.extend(nodes.map(added));
     Ok(differences)
 }

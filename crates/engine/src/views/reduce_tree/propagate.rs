@@ -44,7 +44,12 @@ impl TreeUpdate<'_, '_> {
                 }
                 dirty.push(start);
             }
-            if shrank && let Some(nodes) = self.single_node(scope, level)? {
+            if !shrank {
+                continue;
+            }
+            let nodes = self.rows().nodes(scope, level, &[], None)?.take(2);
+            let nodes = nodes.collect::<Result<Nodes, _>>()?;
+            if nodes.len() < 2 {
                 for above in level..height {
                     self.drop_level(scope, above)?;
                 }
@@ -119,11 +124,7 @@ impl TreeUpdate<'_, '_> {
         let mut node = Node::of_level(level, from.to_vec());
         self.items(scope, level - 1, from, |item, count, value| {
             if *item != *node.start && self.shape.cuts_in(scope, item, level) {
-                if node.is_empty() {
-                    node.start = item.to_vec();
-                } else {
-                    nodes.push(node.finish(item.to_vec(), self.shape, &self.reducer)?);
-                }
+                nodes.extend(node.cut(item, self.shape, &self.reducer)?);
                 if stop(self, item)? {
                     stopped = Some(item.to_vec());
                     return Ok(false);
@@ -137,9 +138,7 @@ impl TreeUpdate<'_, '_> {
             }
             Ok(true)
         })?;
-        if !node.is_empty() {
-            nodes.push(node.finish(Vec::new(), self.shape, &self.reducer)?);
-        }
+        nodes.extend(node.cut(&[], self.shape, &self.reducer)?);
         Ok((nodes, stopped))
     }
 
@@ -175,29 +174,14 @@ impl TreeUpdate<'_, '_> {
                 }
             }
         } else {
-            for node in rows.records(&scope.row(level, from), &scope.end(level))? {
+            for node in rows.nodes(scope, level, from, None)? {
                 let (row, record) = node?;
-                if !each(
-                    scope.item(&row),
-                    record.count,
-                    record.value.as_deref().map(Into::into),
-                )? {
+                if !each(scope.item(&row), record.count, record.values())? {
                     break;
                 }
             }
         }
         Ok(())
-    }
-
-    /// The nodes of `level`, if there is at most one.
-    fn single_node(&self, scope: &Scope, level: u8) -> Result<Option<Nodes>, Error> {
-        let rows = self.rows();
-        let nodes = rows
-            .records(&scope.row(level, &[]), &scope.end(level))?
-            .take(2)
-            .map(|node| node.map(|(row, record)| (scope.item(&row).to_vec(), record)))
-            .collect::<Result<Vec<_>, _>>()?;
-        Ok((nodes.len() < 2).then_some(nodes))
     }
 }
 

@@ -168,10 +168,7 @@ impl Reader<'_> {
                 return Ok(false);
             }
         }
-        let all = EntryRange {
-            start: Vec::new(),
-            end: None,
-        };
+        let all = EntryRange::default();
         Ok(matches(&self.whole(), &|results| self.range(&all, results)))
     }
 
@@ -179,7 +176,7 @@ impl Reader<'_> {
     fn first_nodes(&self, scope: &Scope) -> Result<Vec<BoundedNode>, Error> {
         let nodes = self
             .rows
-            .records(&scope.row(1, &[]), &scope.end(1))?
+            .nodes(scope, 1, &[], None)?
             .take(SAMPLED_NODES + 1);
         let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
         let start = |at: usize| nodes.get(at).map(|(row, _)| scope.item(row).to_vec());
@@ -223,10 +220,11 @@ impl Reader<'_> {
         let (mut level, mut start) = (top, Vec::new());
         if going_up {
             let outer = Scope::outer();
-            let mut segments = self.rows.records(&outer.row(1, from), &outer.end(1))?;
+            let mut segments = self.rows.nodes(&outer, 1, from, None)?;
             let first = segments.next().transpose()?;
             let segment = first.map(|(row, _)| outer.item(&row).to_vec());
-            self.entries(from, earlier(segment.as_deref(), to), results)?;
+            let end = segment.as_deref().into_iter().chain(to).min();
+            self.entries(from, end, results)?;
             match segment {
                 Some(segment) if to.is_none_or(|to| segment[..] < *to) => start = segment,
                 _ => return Ok(()),
@@ -276,10 +274,7 @@ impl Reader<'_> {
         let outer = Scope::outer();
         // A node ends where the next starts, so each is processed one step late.
         let mut pending: Option<(Vec<u8>, Record)> = None;
-        for node in self
-            .rows
-            .records(&outer.row(level, from), &outer.end(level))?
-        {
+        for node in self.rows.nodes(&outer, level, from, None)? {
             let (row, record) = node?;
             let start = outer.item(&row);
             if let Some((before, record)) = pending.take() {
@@ -330,9 +325,8 @@ impl Reader<'_> {
             return self.entries(start, end, results);
         }
         let outer = Scope::outer();
-        let last = end.map_or_else(|| outer.end(level - 1), |end| outer.row(level - 1, end));
         let mut pending: Option<(Vec<u8>, Record)> = None;
-        for node in self.rows.records(&outer.row(level - 1, start), &last)? {
+        for node in self.rows.nodes(&outer, level - 1, start, end)? {
             let (row, record) = node?;
             let next = outer.item(&row);
             if let Some((before, record)) = pending.take() {
@@ -369,9 +363,8 @@ impl Reader<'_> {
             let to = to.map_or_else(|| after(key), |to| [key, to].concat());
             return self.entries(&[key, from].concat(), Some(&to), results);
         }
-        let last = to.map_or_else(|| scope.end(level), |to| scope.row(level, to));
         let mut long: Option<Vec<u8>> = None;
-        for node in self.rows.records(&scope.row(level, from), &last)? {
+        for node in self.rows.nodes(scope, level, from, to)? {
             let (row, record) = node?;
             let start = scope.item(&row);
             if let Some(long) = long.take() {
@@ -408,7 +401,7 @@ impl Reader<'_> {
         let mut key = Vec::new();
         let mut group = Group::new(self.reducer);
         // The reduce function may run during the scan: no lock is held, and panics are caught.
-        self.rows.visit_entries(from, to, |entry, stored| {
+        self.rows.entries(from, to)?.visit(|entry, stored| {
             let part = key_part(entry)?;
             if *part != *key {
                 if !group.is_empty() {
@@ -418,7 +411,7 @@ impl Reader<'_> {
                 key.extend_from_slice(part);
             }
             group.push(&key, self.rows.values(stored)?)?;
-            Ok(ControlFlow::Continue(()))
+            Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
         if !group.is_empty() {
             each(&key, &group.finish(&key)?)?;
@@ -436,8 +429,7 @@ impl Reader<'_> {
         let mut light = Some(range.start.clone());
         if self.meta.is_some() {
             let outer = Scope::outer();
-            let last = to.map_or_else(|| outer.end(1), |to| outer.row(1, to));
-            for segment in self.rows.records(&outer.row(1, &range.start), &last)? {
+            for segment in self.rows.nodes(&outer, 1, &range.start, to)? {
                 let (row, record) = segment?;
                 let start = outer.item(&row);
                 if !record.is_heavy() {
@@ -458,13 +450,5 @@ impl Reader<'_> {
             Some(light) => self.each_key(&light, to, each),
             None => Ok(()),
         }
-    }
-}
-
-/// Returns the earlier of two ends; `None` is unbounded.
-fn earlier<'a>(one: Option<&'a [u8]>, other: Option<&'a [u8]>) -> Option<&'a [u8]> {
-    match (one, other) {
-        (Some(one), Some(other)) => Some(one.min(other)),
-        (one, other) => one.or(other),
     }
 }

@@ -10,6 +10,7 @@
 
 use crate::varint;
 use crate::views::entry::after;
+use crate::views::entry_values::EntryValues;
 use crate::views::reduce_tree::hash::Shape;
 
 /// The key of the meta row.
@@ -40,6 +41,11 @@ pub(super) struct Record {
 impl Record {
     pub const fn is_heavy(&self) -> bool {
         self.height > 0
+    }
+
+    /// Returns the value as the input of a re-reduction, unless it is oversized.
+    pub fn values(&self) -> Option<EntryValues<'_>> {
+        self.value.as_deref().map(Into::into)
     }
 
     pub fn encode(&self) -> Vec<u8> {
@@ -132,17 +138,12 @@ impl Meta {
         let phase = match phase {
             0 => Phase::Stale,
             BUILDING => {
-                let length = varint::split_length(&mut rest)?;
-                rest = rest.get(length..)?;
+                varint::split_bytes(&mut rest)?;
                 Phase::Stale
             }
+            2 if format == FORMAT_WITHOUT_NUMBERS => Phase::Stale,
             2 => Phase::Complete,
             _ => return None,
-        };
-        let phase = if format >= FORMAT {
-            phase
-        } else {
-            Phase::Stale
         };
         let is_shape = (1..=16).contains(&first_bits) && (1..=16).contains(&upper_bits);
         if !is_shape || heavy_min < 2 {
@@ -199,11 +200,7 @@ impl Scope {
     /// The key of the row for the node of `level` that begins at `item`.
     pub fn row(&self, level: u8, item: &[u8]) -> Vec<u8> {
         let tag = if self.is_inner() { INNER } else { 0 };
-        let mut row = Vec::with_capacity(1 + self.key.len() + item.len());
-        row.push(tag + level);
-        row.extend_from_slice(&self.key);
-        row.extend_from_slice(item);
-        row
+        [&[tag + level], &self.key[..], item].concat()
     }
 
     /// The first key after the rows of `level`.

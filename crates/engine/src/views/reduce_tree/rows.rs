@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_store::{Direction, Entries, Read, Value};
+use bonsaidb_store::{Direction, Entries, Read};
 
 use crate::Error;
 use crate::views::entry::{self, EntryRange, Layout, bounds};
@@ -21,9 +21,7 @@ pub(super) struct Rows<'a> {
 
 impl<'a> Rows<'a> {
     pub fn meta(&self) -> Result<Option<Meta>, Error> {
-        let row = self.reader.get(self.tables.reduce_tree, &META)?;
-        row.map(|bytes| Meta::decode(&bytes).ok_or_else(damaged))
-            .transpose()
+        read_meta(self.reader, self.tables)
     }
 
     pub fn record(&self, row: &[u8]) -> Result<Option<Record>, Error> {
@@ -59,6 +57,18 @@ impl<'a> Rows<'a> {
         }))
     }
 
+    /// Returns the rows and records of the nodes of `level` that start in `from..to`.
+    pub fn nodes(
+        &self,
+        scope: &Scope,
+        level: u8,
+        from: &[u8],
+        to: Option<&[u8]>,
+    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, Record), Error>> + use<'a>, Error> {
+        let end = to.map_or_else(|| scope.end(level), |to| scope.row(level, to));
+        self.records(&scope.row(level, from), &end)
+    }
+
     /// The start of the last node of `level` that begins before `item`.
     pub fn start_before(
         &self,
@@ -75,37 +85,12 @@ impl<'a> Rows<'a> {
         Ok(last.map(|(row, _)| scope.item(&row).to_vec()))
     }
 
-    /// The entries in `from..to`.
-    pub fn entries(
-        &self,
-        from: &[u8],
-        to: Option<&[u8]>,
-    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, Value), Error>> + use<'a>, Error> {
-        Ok(self.range(from, to)?.map(|entry| Ok(entry?)))
-    }
-
-    /// Calls `look` with the entries in `from..to`, until it breaks or fails.
-    pub fn visit_entries(
-        &self,
-        from: &[u8],
-        to: Option<&[u8]>,
-        look: impl FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, Error>,
-    ) -> Result<(), Error> {
-        self.range(from, to)?.visit(look)
-    }
-
-    fn range(&self, from: &[u8], to: Option<&[u8]>) -> Result<Entries<'a>, Error> {
+    /// Returns the view entries in `from..to`.
+    pub fn entries(&self, from: &[u8], to: Option<&[u8]>) -> Result<Entries<'a>, Error> {
         let range = bounds(from, to);
         Ok(self
             .reader
             .range(self.tables.entries, range, Direction::Ascending)?)
-    }
-
-    /// Returns a scan of all entries that bypasses the cache.
-    pub fn entries_to_visit(&self) -> Result<Entries<'a>, Error> {
-        let mut entries = self.range(&[], None)?;
-        entries.bypass_cache();
-        Ok(entries)
     }
 
     pub fn has_entry(&self, key: &[u8]) -> Result<bool, Error> {
@@ -136,18 +121,17 @@ impl<'a> Rows<'a> {
         range: &EntryRange,
         direction: Direction,
     ) -> Result<Option<Vec<u8>>, Error> {
-        if range.end.as_ref().is_some_and(|end| *end <= range.start) {
-            return Ok(None);
-        }
-        let first = self
-            .reader
-            .range(self.tables.entries, range.bounds(), direction)?
-            .next()
-            .transpose()?;
-        first
-            .map(|(entry, _)| Ok(key_part(&entry)?.to_vec()))
-            .transpose()
+        let (table, range) = (self.tables.entries, range.bounds());
+        let first = self.reader.range(table, range, direction)?.next();
+        first.map(|row| Ok(key_part(&row?.0)?.to_vec())).transpose()
     }
+}
+
+/// Reads the metadata row of a reduce tree.
+pub(super) fn read_meta(reader: &dyn Read, tables: Tables) -> Result<Option<Meta>, Error> {
+    let decode = |bytes: Vec<u8>| Meta::decode(&bytes).ok_or_else(damaged);
+    let row = reader.get(tables.reduce_tree, &META)?;
+    row.map(decode).transpose()
 }
 
 /// The key of an entry, with its terminator.

@@ -1,9 +1,8 @@
 //! The verification of a reduce tree against its entries, with one node of each level in memory.
 
-use bonsaidb_store::{Direction, Read};
+use bonsaidb_store::Read;
 
 use crate::Error;
-use crate::views::entry::bounds;
 use crate::views::reduce_tree::approx_eq::approx_eq;
 use crate::views::reduce_tree::build::{Row, TreeBuilder};
 use crate::views::reduce_tree::maintain::TreeMaintainer;
@@ -39,17 +38,8 @@ impl TreeMaintainer<'_> {
             (Some(root), Some(stored)) => is_same(stored, root),
             (root, stored) => root.is_some() == stored.is_some(),
         };
-        let nodes = bounds(&[META[0] + 1], None);
-        let nodes = reader.range(
-            self.dirty_log.tables.reduce_tree,
-            nodes,
-            Direction::Ascending,
-        )?;
-        let mut stored = 0;
-        for node in nodes {
-            node?;
-            stored += 1;
-        }
+        let mut nodes = reader.range_from(rows.tables.reduce_tree, &[META[0] + 1])?;
+        let stored = nodes.try_fold(0, |count, node| node.map(|_| count + 1))?;
         Ok(are_same && is_root && stored == count)
     }
 }

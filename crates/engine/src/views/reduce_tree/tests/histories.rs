@@ -96,7 +96,7 @@ fn all(plan: &Plan<'_>, table: TableId) -> super::model::Rows {
     let all = (std::ops::Bound::Unbounded, std::ops::Bound::Unbounded);
     plan.range(table, all, Direction::Ascending)
         .unwrap()
-        .map(|row| row.map(|(row, value)| (row, value.into_vec())).unwrap())
+        .map(Result::unwrap)
         .collect()
 }
 

@@ -363,9 +363,7 @@ fn reduce_tree(database: &Database, maintainer: &TreeMaintainer<'_>) -> Rows {
         all,
         Direction::Ascending,
     );
-    rows.unwrap()
-        .map(|row| row.map(|(row, value)| (row, value.into_vec())).unwrap())
-        .collect()
+    rows.unwrap().map(Result::unwrap).collect()
 }
 
 /// In the old format, the rows of the dirty log had no numbers.
@@ -483,18 +481,13 @@ fn resolve(database: &Database, model: &mut Model, uncertain: Option<Model>) {
     let mut stored = Model::new();
     for entry in entries {
         let (key, value) = entry.unwrap();
-        let decoded = LAYOUT.decode(
-            &view,
-            (&key, &value.into_vec()),
-            Sort::Ascending,
-            |mapping| {
-                stored.insert(
-                    (mapping.key.to_vec(), mapping.source.id.to_vec()),
-                    mapping.value.to_vec(),
-                );
-                Ok(ControlFlow::Continue(()))
-            },
-        );
+        let decoded = LAYOUT.decode(&view, (&key, &value), Sort::Ascending, |mapping| {
+            stored.insert(
+                (mapping.key.to_vec(), mapping.source.id.to_vec()),
+                mapping.value.to_vec(),
+            );
+            Ok(ControlFlow::Continue(()))
+        });
         assert!(decoded.unwrap().is_continue());
     }
     assert!(
