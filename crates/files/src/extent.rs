@@ -62,18 +62,14 @@ impl Extent {
 
     /// Returns the extent without the blocks from `end` on.
     pub fn ending_at(self, end: Boundary) -> Self {
-        let next = if end.number == self.first.number {
-            // Nothing is left, so numbers begin anew.
-            Self::BEGINNING
+        // If nothing is left, the numbers restart.
+        let (first, next) = if end.number == self.first.number {
+            (Self::BEGINNING, Self::BEGINNING)
         } else {
-            end
+            (self.first, end)
         };
         Self {
-            first: if next == Self::BEGINNING {
-                next
-            } else {
-                self.first
-            },
+            first,
             next,
             generation: self.generation.saturating_add(1),
             ..self

@@ -78,10 +78,8 @@ pub(crate) fn folder(path: &str) -> String {
 pub(crate) fn below(text: &str) -> Range<(String, String)> {
     let folders = text.to_prefix_range();
     let key = |folder: &str| Ok::<_, std::convert::Infallible>((folder.to_owned(), String::new()));
-    match folders.map_result(key) {
-        Ok(range) => range,
-        Err(never) => match never {},
-    }
+    let Ok(range) = folders.map_result(key);
+    range
 }
 
 /// Returns the folder and what comes after it.

@@ -7,6 +7,7 @@ use syn::{Data, DeriveInput, Error, Fields, LitStr, Path, Result, Variant};
 
 use crate::arguments::{Once, all, arguments};
 use crate::core_path::actionable_path;
+use crate::definitions::impl_header;
 
 arguments! {
     "action":
@@ -26,11 +27,10 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
         .iter()
         .map(|variant| arms(variant, &actionable));
     let (names, segments): (Vec<_>, Vec<_>) = all(arms)?.into_iter().unzip();
-    let ident = &input.ident;
-    let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
+
+    let header = impl_header(input, &quote!(#actionable::Action));
     Ok(quote! {
-        #[automatically_derived]
-        impl #generics #actionable::Action for #ident #arguments_of_type #bounds {
+        #header {
             fn name(&self) -> #actionable::ActionName {
                 match *self {
                     #(#names)*

@@ -6,7 +6,7 @@ use syn::{DeriveInput, Expr, Path, Result, Type, parse_quote};
 
 use crate::arguments::{Once, Text, arguments};
 use crate::core_path::core_path;
-use crate::definitions::qualified_name;
+use crate::definitions::{impl_header, qualified_name};
 
 arguments! {
     "api":
@@ -26,11 +26,10 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let given = |argument: &Once<Type>, default: Type| argument.get().cloned().unwrap_or(default);
     let response = given(&arguments.response, parse_quote!(()));
     let error = given(&arguments.error, parse_quote!(#core::api::Infallible));
-    let ident = &input.ident;
-    let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
+
+    let header = impl_header(input, &quote!(#core::api::Api));
     Ok(quote! {
-        #[automatically_derived]
-        impl #generics #core::api::Api for #ident #arguments_of_type #bounds {
+        #header {
             type Response = #response;
             type Error = #error;
 

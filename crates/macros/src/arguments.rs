@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`Once<T>`] | `name = value`, at most once |
 //! | [`Flag`] | `name`, `name = true`, `name(true)`, at most once |
-//! | [`List<T>`] | `name = [A, B]`, `name = (A, B)`, `name(A, B)`; repeated lists concatenate |
+//! | [`Vec<T>`] | `name = [A, B]`, `name = (A, B)`, `name(A, B)`; repeated lists concatenate |
 
 use proc_macro2::{Ident, Span, TokenStream};
 use quote::ToTokens;
@@ -272,26 +272,8 @@ impl Slot for Flag {
     }
 }
 
-/// An argument with any number of values.
-pub struct List<T>(Vec<T>);
-
-impl<T> Default for List<T> {
-    fn default() -> Self {
-        Self(Vec::new())
-    }
-}
-
-impl<T> List<T> {
-    pub fn iter(&self) -> std::slice::Iter<'_, T> {
-        self.0.iter()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-}
-
-impl<T: Value> Slot for List<T> {
+/// A list argument: `name = [A, B]` or `name(A, B)`. Repeating it appends.
+impl<T: Value> Slot for Vec<T> {
     fn fill(&mut self, name: &Ident, input: ParseStream) -> Result<()> {
         let has_sign = input.parse::<Option<Token![=]>>()?.is_some();
         let content;
@@ -311,7 +293,7 @@ impl<T: Value> Slot for List<T> {
             ));
         }
         while !content.is_empty() {
-            self.0.push(value(name, &content)?);
+            self.push(value(name, &content)?);
             if !content.is_empty() {
                 content.parse::<Token![,]>()?;
             }
@@ -421,7 +403,7 @@ mod tests {
     use quote::ToTokens;
     use syn::{DeriveInput, Expr, Ident, Result, Type};
 
-    use super::{Flag, List, Number, Once, Text, Unit, read};
+    use super::{Flag, Number, Once, Text, Unit, read};
 
     #[derive(Default)]
     struct Arguments {
@@ -431,8 +413,8 @@ mod tests {
         int: Once<Number>,
         word: Once<Ident>,
         flag: Flag,
-        types: List<Type>,
-        units: List<Unit>,
+        types: Vec<Type>,
+        units: Vec<Unit>,
     }
 
     fn arguments(attributes: &str) -> Result<Arguments> {
@@ -460,7 +442,7 @@ mod tests {
         value.to_string().replace(' ', "")
     }
 
-    fn list<T: ToTokens>(list: &List<T>) -> Vec<String> {
+    fn list<T: ToTokens>(list: &Vec<T>) -> Vec<String> {
         list.iter().map(|value| text(Some(value))).collect()
     }
 

@@ -2,7 +2,7 @@
 
 use proc_macro2::TokenStream;
 use quote::quote;
-use syn::{Expr, Path, Type};
+use syn::{DeriveInput, Expr, Path, Type};
 
 use crate::arguments::Text;
 
@@ -19,6 +19,13 @@ pub fn qualified_name(
         quote!(private(#name))
     };
     quote!(<#name_type as #core::schema::Qualified>::#value)
+}
+
+/// Returns the header of an implementation of `implemented` for the type of `input`.
+pub fn impl_header(input: &DeriveInput, implemented: &TokenStream) -> TokenStream {
+    let ident = &input.ident;
+    let (generics, arguments, bounds) = input.generics.split_for_impl();
+    quote!(#[automatically_derived] impl #generics #implemented for #ident #arguments #bounds)
 }
 
 /// The name of the `&mut Schematic` that is defined, or `_` where there is nothing to define.

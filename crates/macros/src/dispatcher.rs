@@ -7,7 +7,7 @@ use syn::parse::ParseStream;
 use syn::spanned::Spanned;
 use syn::{DeriveInput, Error, Ident, Path, Result, Token, TypePath, token};
 
-use crate::arguments::{List, Once, Slot, arguments};
+use crate::arguments::{Once, Slot, arguments};
 use crate::core_path::actionable_path;
 
 arguments! {
@@ -20,7 +20,7 @@ arguments! {
 #[derive(Default)]
 struct Inputs {
     one: Once<TypePath>,
-    many: List<TypePath>,
+    many: Vec<TypePath>,
 }
 
 impl Slot for Inputs {
@@ -28,7 +28,7 @@ impl Slot for Inputs {
         let is_list =
             input.peek(token::Paren) || (input.peek(Token![=]) && input.peek2(token::Bracket));
         if is_list {
-            self.many.fill(name, input)
+            Slot::fill(&mut self.many, name, input)
         } else {
             self.one.fill(name, input)
         }

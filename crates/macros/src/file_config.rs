@@ -6,7 +6,7 @@ use syn::{DeriveInput, Error, Expr, Path, Result, Type, parse_quote};
 
 use crate::arguments::{Number, Once, Text, arguments};
 use crate::core_path::{core_path, files_path};
-use crate::definitions::qualified_name;
+use crate::definitions::{impl_header, qualified_name};
 
 arguments! {
     "file_config":
@@ -30,11 +30,10 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let block_size = arguments.block_size.get();
     let block_size =
         block_size.map_or_else(|| quote!(#default::BLOCK_SIZE), |given| quote!(#given));
-    let ident = &input.ident;
-    let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
+
+    let header = impl_header(input, &quote!(#files::FileConfig));
     Ok(quote! {
-        #[automatically_derived]
-        impl #generics #files::FileConfig for #ident #arguments_of_type #bounds {
+        #header {
             type Metadata = #metadata;
 
             const BLOCK_SIZE: usize = #block_size;

@@ -4,16 +4,16 @@ use proc_macro2::TokenStream;
 use quote::quote;
 use syn::{DeriveInput, Expr, Path, Result, Type, parse_quote};
 
-use crate::arguments::{List, Once, Text, arguments};
+use crate::arguments::{Once, Text, arguments};
 use crate::core_path::core_path;
-use crate::definitions::{qualified_name, schema_parameter};
+use crate::definitions::{impl_header, qualified_name, schema_parameter};
 
 arguments! {
     "schema":
     name: Once<Text>,
     authority: Once<Expr>,
-    collections: List<Type>,
-    include: List<Type>,
+    collections: Vec<Type>,
+    include: Vec<Type>,
     core: Once<Path>,
 }
 
@@ -28,11 +28,10 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let schema = schema_parameter(arguments.collections.is_empty() && arguments.include.is_empty());
     let collections = arguments.collections.iter();
     let included = arguments.include.iter();
-    let ident = &input.ident;
-    let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
+
+    let header = impl_header(input, &quote!(#core::schema::Schema));
     Ok(quote! {
-        #[automatically_derived]
-        impl #generics #core::schema::Schema for #ident #arguments_of_type #bounds {
+        #header {
             fn schema_name() -> #core::schema::SchemaName {
                 #name
             }

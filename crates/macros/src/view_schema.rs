@@ -6,6 +6,7 @@ use syn::{DeriveInput, Ident, Path, Result, Type, parse_quote};
 
 use crate::arguments::{Flag, Number, Once, arguments};
 use crate::core_path::core_path;
+use crate::definitions::impl_header;
 use crate::derive_lints;
 
 arguments! {
@@ -47,11 +48,10 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
             }
         }
     });
-    let ident = &input.ident;
-    let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
+
+    let header = impl_header(input, &quote!(#core::schema::ViewSchema));
     Ok(quote! {
-        #[automatically_derived]
-        impl #generics #core::schema::ViewSchema for #ident #arguments_of_type #bounds {
+        #header {
             type View = #view;
             type MappedKey<'doc> = #mapped_key;
 

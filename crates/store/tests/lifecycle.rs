@@ -224,6 +224,7 @@ fn the_lock_is_released_when_the_last_handle_is_dropped_or_the_store_closed() {
 fn the_lock_is_held_until_the_thread_is_done_that_closes_first() {
     let temporary = tempfile::tempdir().unwrap();
     let lock = Lock::acquire(temporary.path().join("lock"), Duration::ZERO, false).unwrap();
+    let path = temporary.path().join("lock");
     let folder = Arc::new(crate::gate::GateFolder::default());
     let (store, database) = crate::support::open_with(&folder, small().lock(lock)).unwrap();
     let table = database.table("things").unwrap();

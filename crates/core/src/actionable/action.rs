@@ -1,7 +1,7 @@
 //! Actions: the operations that permissions allow, named by a path such as `Database.Document.Get`.
 
 use std::borrow::Cow;
-use std::fmt::{self, Display, Write};
+use std::fmt::{self, Display};
 use std::ops::ControlFlow;
 
 use serde::{Deserialize, Serialize};
@@ -50,13 +50,7 @@ impl Action for ActionName {
 
 impl Display for ActionName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, segment) in self.0.iter().enumerate() {
-            if index > 0 {
-                f.write_char('.')?;
-            }
-            f.write_str(segment)?;
-        }
-        Ok(())
+        f.write_str(&self.0.join("."))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Resources: the objects of actions, named by a path of identifiers.
 
-use std::fmt::{self, Display, Write};
+use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
@@ -79,14 +79,20 @@ impl From<u64> for ResourceName<'_> {
 
 impl Display for ResourceName<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, segment) in self.0.iter().enumerate() {
-            if index > 0 {
-                f.write_char('.')?;
-            }
-            Display::fmt(segment, f)?;
-        }
-        Ok(())
+        write_joined(f, &self.0, ".")
     }
+}
+
+/// Writes `items` with `separator` between them.
+pub(super) fn write_joined(
+    f: &mut fmt::Formatter<'_>,
+    items: &[impl Display],
+    separator: &str,
+) -> fmt::Result {
+    items.iter().enumerate().try_for_each(|(index, item)| {
+        f.write_str(if index == 0 { "" } else { separator })?;
+        item.fmt(f)
+    })
 }
 
 #[cfg(test)]

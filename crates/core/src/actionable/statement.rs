@@ -5,6 +5,7 @@ use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
+use super::resource::write_joined;
 use super::{Action, ActionNameList, Configuration, ResourceName};
 
 /// Allows actions on resources, and may attach configured values to them.
@@ -111,19 +112,11 @@ impl Display for Statement {
         match &self.actions {
             None => f.write_str("nothing")?,
             Some(ActionNameList::All) => f.write_str("everything")?,
-            Some(ActionNameList::List(names)) => list(f, names)?,
+            Some(ActionNameList::List(names)) => write_joined(f, names, ", ")?,
         }
         f.write_str(" on ")?;
-        list(f, &self.resources)
+        write_joined(f, &self.resources, ", ")
     }
-}
-
-fn list(f: &mut fmt::Formatter<'_>, names: &[impl Display]) -> fmt::Result {
-    for (place, name) in names.iter().enumerate() {
-        let separator = if place == 0 { "" } else { ", " };
-        write!(f, "{separator}{name}")?;
-    }
-    Ok(())
 }
 
 #[cfg(test)]

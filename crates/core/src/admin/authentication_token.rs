@@ -138,9 +138,7 @@ mod login {
             let (id, secret) = text.strip_prefix(TEXT_PREFIX)?.split_once('_')?;
             Some((id.parse().ok()?, SensitiveString(secret.to_owned())))
         }
-    }
 
-    impl AuthenticationToken {
         /// Makes a token for a user or a role. The returned document has the secret, which cannot be read again.
         ///
         /// # Errors

@@ -27,12 +27,8 @@ pub(crate) fn client_key(secret: &str) -> [u8; 32] {
 }
 
 fn parse(verifier: &str) -> Option<[u8; 32]> {
-    let digits = verifier.strip_prefix(PREFIX)?;
-    let mut key = [0; 32];
-    for (at, byte) in key.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(digits.get(2 * at..2 * at + 2)?, 16).ok()?;
-    }
-    Some(key)
+    let digits = verifier.strip_prefix(PREFIX)?.get(..64)?;
+    crate::hex::decode(digits)?.try_into().ok()
 }
 
 pub(crate) fn is_verifier(text: &str) -> bool {

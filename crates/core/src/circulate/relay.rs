@@ -195,11 +195,7 @@ impl Relay {
         };
         for topic in topics {
             if !keep(&topic) {
-                let mut subscribers = self.write();
-                subscribers.unsubscribe(id, &topic);
-                if let Some((_, own)) = subscribers.connected.get_mut(&id) {
-                    own.remove(&topic);
-                }
+                self.write().unsubscribe(id, &topic);
             }
         }
     }
@@ -274,11 +270,7 @@ impl Subscriber {
 
     /// Unsubscribes from the topic with these bytes.
     pub fn unsubscribe_from_raw(&self, topic: &[u8]) {
-        let mut subscribers = self.0.relay.write();
-        subscribers.unsubscribe(self.0.id, topic);
-        if let Some((_, own)) = subscribers.connected.get_mut(&self.0.id) {
-            own.remove(topic);
-        }
+        self.0.relay.write().unsubscribe(self.0.id, topic);
     }
 
     /// Returns the receiving end of the queue.
@@ -296,6 +288,9 @@ impl Subscriber {
 
 impl Subscribers {
     fn unsubscribe(&mut self, id: u64, topic: &[u8]) {
+        if let Some((_, own)) = self.connected.get_mut(&id) {
+            own.remove(topic);
+        }
         if let Some(of_topic) = self.topics.get_mut(topic) {
             of_topic.remove(&id);
             if of_topic.is_empty() {

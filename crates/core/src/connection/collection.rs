@@ -25,10 +25,7 @@ pub struct AsyncCollection<'a, Cn, Cl> {
 #[twin(optional)]
 impl<Cn, Cl> Clone for AsyncCollection<'_, Cn, Cl> {
     fn clone(&self) -> Self {
-        Self {
-            connection: self.connection,
-            collection: PhantomData,
-        }
+        Self { ..*self }
     }
 }
 

@@ -135,13 +135,8 @@ where
     async fn checked_ids(&mut self) -> Result<Range<DocumentId>, Error> {
         let ids = self.ids_after()?;
         if !self.after.is_empty() {
-            let first = Selection::Documents {
-                collection: Cl::collection_name(),
-                ids: ids.clone(),
-                order: self.sort,
-                limit: Some(1),
-                with_contents: true,
-            };
+            let collection = Cl::collection_name();
+            let first = Selection::documents(&collection, ids.clone(), self.sort, Some(1), true);
             stream::first_page_async(self.connection, first, &self.after).await?;
         }
         Ok(ids)
@@ -155,13 +150,8 @@ where
     }
 
     pub(crate) async fn stream_of<T>(mut self, take: NextItem<T>) -> Result<AsyncStream<T>, Error> {
-        let selection = Selection::Documents {
-            collection: Cl::collection_name(),
-            ids: self.ids_after()?,
-            order: self.sort,
-            limit: self.limit,
-            with_contents: true,
-        };
+        let (collection, ids) = (Cl::collection_name(), self.ids_after()?);
+        let selection = Selection::documents(&collection, ids, self.sort, self.limit, true);
         stream::open_async(self.connection, selection, self.after, take).await
     }
 }
@@ -171,13 +161,10 @@ impl<Cn, Cl, PrimaryKey: ?Sized> AsyncList<'_, Cn, Cl, PrimaryKey> {
     /// Moves the builder out from behind a reference.
     pub(crate) fn take(&mut self) -> Self {
         Self {
-            connection: self.connection,
             ids: std::mem::replace(&mut self.ids, Ok(Range::default())),
-            sort: self.sort,
-            limit: self.limit,
             after: std::mem::take(&mut self.after),
-            types: PhantomData,
             running: None,
+            ..*self
         }
     }
 }

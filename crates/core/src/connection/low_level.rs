@@ -356,7 +356,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         PrimaryKey: KeyEncoding<C::PrimaryKey> + PartialEq + 'id + ?Sized,
         C::PrimaryKey: Borrow<PrimaryKey> + PartialEq<PrimaryKey>,
     {
-        let ids = encoded_range::<C, PrimaryKey>(ids.into())?;
+        let ids = ids.into().map_result(DocumentId::new)?;
         self.list_from_collection(ids, order, limit, &C::collection_name())
             .await
     }
@@ -378,7 +378,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         PrimaryKey: KeyEncoding<C::PrimaryKey> + PartialEq + 'id + ?Sized,
         C::PrimaryKey: Borrow<PrimaryKey> + PartialEq<PrimaryKey>,
     {
-        let ids = encoded_range::<C, PrimaryKey>(ids.into())?;
+        let ids = ids.into().map_result(DocumentId::new)?;
         self.list_headers_from_collection(ids, order, limit, &C::collection_name())
             .await
     }
@@ -395,7 +395,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         PrimaryKey: KeyEncoding<C::PrimaryKey> + PartialEq + 'id + ?Sized,
         C::PrimaryKey: Borrow<PrimaryKey> + PartialEq<PrimaryKey>,
     {
-        let ids = encoded_range::<C, PrimaryKey>(ids.into())?;
+        let ids = ids.into().map_result(DocumentId::new)?;
         self.count_from_collection(ids, &C::collection_name()).await
     }
 
@@ -548,17 +548,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         let key = key.map(|key| key.serialized()).transpose()?;
         self.delete_docs_by_name(&view, key, access_policy).await
     }
-}
-
-fn encoded_range<C, PrimaryKey>(
-    ids: RangeRef<'_, C::PrimaryKey, PrimaryKey>,
-) -> Result<Range<DocumentId>, Error>
-where
-    C: schema::Collection,
-    PrimaryKey: KeyEncoding<C::PrimaryKey> + PartialEq + ?Sized,
-    C::PrimaryKey: Borrow<PrimaryKey> + PartialEq<PrimaryKey>,
-{
-    ids.map_result(DocumentId::new::<C::PrimaryKey, PrimaryKey>)
 }
 
 /// The header of the one document a transaction of one operation stored.

@@ -7,7 +7,7 @@ use bonsaidb_macros::twin;
 use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncLowLevelConnection;
-use crate::connection::{LowLevelConnection, ViewQuery};
+use crate::connection::LowLevelConnection;
 #[cfg(feature = "async")]
 use crate::query::AsyncPages;
 use crate::query::{Page, Pages, Selection};
@@ -53,16 +53,9 @@ pub(crate) async fn read_at_once_async<C: AsyncLowLevelConnection + ?Sized>(
             query,
             with_documents,
         } => {
-            let ViewQuery {
-                view,
-                key,
-                after,
-                order,
-                limit,
-                access_policy,
-                skip_unreadable,
-            } = query;
-            if skip_unreadable {
+            let (view, key, after) = (query.view, query.key, query.after);
+            let (order, limit, access_policy) = (query.order, query.limit, query.access_policy);
+            if query.skip_unreadable {
                 return Err(Error::unsupported(
                     "this connection cannot skip unreadable documents",
                 ));

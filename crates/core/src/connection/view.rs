@@ -15,6 +15,7 @@ use crate::connection::{
 };
 use crate::document::{CollectionDocument, OwnedDocument};
 use crate::key::{CompositeKey, IntoPrefixRange, KeyEncoding};
+use crate::mapping::Serialized;
 use crate::schema::reductions::WithCount;
 use crate::schema::view::map::{MappedDocuments, ViewMappings};
 use crate::schema::view::map::{MappedSerializedValue, decoded_value};
@@ -26,11 +27,7 @@ use crate::schema::{SerializedCollection, SerializedView};
 /// A later key filter replaces an earlier one.
 #[must_use]
 #[twin(optional)]
-pub struct AsyncView<'a, Cn, V: SerializedView, Key>
-where
-    V::Key: Borrow<Key> + PartialEq<Key>,
-    Key: PartialEq + ?Sized,
-{
+pub struct AsyncView<'a, Cn, V: SerializedView, Key: ?Sized> {
     connection: &'a Cn,
     /// The key filter; `None` matches all keys.
     pub key: Option<QueryKey<'a, V::Key, Key>>,
@@ -73,11 +70,7 @@ where
     Key: PartialEq + ?Sized,
     Cn: AsyncLowLevelConnection,
 {
-    fn filtered<K>(self, key: QueryKey<'a, V::Key, K>) -> AsyncView<'a, Cn, V, K>
-    where
-        V::Key: Borrow<K> + PartialEq<K>,
-        K: PartialEq + ?Sized,
-    {
+    fn filtered<K: ?Sized>(self, key: QueryKey<'a, V::Key, K>) -> AsyncView<'a, Cn, V, K> {
         AsyncView {
             connection: self.connection,
             key: Some(key),
@@ -179,18 +172,24 @@ where
     const fn is_plain(&self) -> bool {
         self.after.is_empty() && !self.skip_unreadable
     }
+}
 
+#[twin(optional)]
+impl<Cn, V, Key> AsyncView<'_, Cn, V, Key>
+where
+    V: SerializedView,
+    V::Key: Borrow<Key> + PartialEq<Key>,
+    Key: KeyEncoding<V::Key> + PartialEq + ?Sized,
+    Cn: AsyncLowLevelConnection,
+{
     /// Returns the mappings.
     ///
     /// # Errors
     ///
     /// [`Error::ViewNotFound`], [`Error::IncompleteView`], and any error of the view's map function.
-    pub async fn query(self) -> Result<ViewMappings<V>, Error>
-    where
-        Key: KeyEncoding<V::Key>,
-    {
+    pub async fn query(self) -> Result<ViewMappings<V>, Error> {
         if !self.is_plain() {
-            return self.query_in_pages().await;
+            return Serialized::deserialized_mappings::<V>(&self.read_all(false).await?.mappings);
         }
         self.connection
             .query::<V, Key>(self.key, self.sort, self.limit, self.access_policy)
@@ -205,12 +204,9 @@ where
     /// # Errors
     ///
     /// The errors of [`query`](Self::query).
-    pub async fn query_with_docs(self) -> Result<MappedDocuments<OwnedDocument, V>, Error>
-    where
-        Key: KeyEncoding<V::Key>,
-    {
+    pub async fn query_with_docs(self) -> Result<MappedDocuments<OwnedDocument, V>, Error> {
         if !self.is_plain() {
-            return self.query_with_docs_in_pages().await;
+            return self.read_all(true).await?.deserialized::<V>();
         }
         self.connection
             .query_with_docs::<V, Key>(self.key, self.sort, self.limit, self.access_policy)
@@ -226,7 +222,6 @@ where
         self,
     ) -> Result<MappedDocuments<CollectionDocument<V::Collection>, V>, Error>
     where
-        Key: KeyEncoding<V::Key>,
         V::Collection: SerializedCollection,
         <V::Collection as SerializedCollection>::Contents: std::fmt::Debug,
     {
@@ -241,7 +236,6 @@ where
     /// The errors of [`query_with_collection_docs`](Self::query_with_collection_docs).
     pub async fn documents(self) -> Result<Vec<CollectionDocument<V::Collection>>, Error>
     where
-        Key: KeyEncoding<V::Key>,
         V::Collection: SerializedCollection,
     {
         let found = if self.is_plain() {
@@ -281,7 +275,6 @@ where
     /// The errors of [`documents`](Self::documents).
     pub async fn document(self) -> Result<Option<CollectionDocument<V::Collection>>, Error>
     where
-        Key: KeyEncoding<V::Key>,
         V::Collection: SerializedCollection,
     {
         let limit = self.limit.map_or(1, |limit| limit.min(1));
@@ -296,7 +289,6 @@ where
     /// The errors of [`query`](Self::query).
     pub async fn count(self) -> Result<u64, Error>
     where
-        Key: KeyEncoding<V::Key>,
         V::Value: WithCount,
     {
         Ok(self.reduce().await?.count())
@@ -308,10 +300,7 @@ where
     /// # Errors
     ///
     /// The errors of [`query`](Self::query), [`Error::ReduceUnimplemented`].
-    pub async fn reduce(self) -> Result<V::Value, Error>
-    where
-        Key: KeyEncoding<V::Key>,
-    {
+    pub async fn reduce(self) -> Result<V::Value, Error> {
         let query = self.checked_query().await?;
         decoded_value::<V>(&self.connection.reduce_selected(query).await?)
     }
@@ -322,10 +311,7 @@ where
     ///
     /// The errors of [`query`](Self::query), [`Error::ReduceUnimplemented`]; [`Error::InvalidRequest`] with [`after`](Self::after), whose token may
     /// lie within a key.
-    pub async fn reduce_grouped(self) -> Result<GroupedReductions<V>, Error>
-    where
-        Key: KeyEncoding<V::Key>,
-    {
+    pub async fn reduce_grouped(self) -> Result<GroupedReductions<V>, Error> {
         let query = self.checked_query().await?;
         let groups = self.connection.reduce_selected_grouped(query).await?;
         groups
@@ -340,10 +326,7 @@ where
     /// # Errors
     ///
     /// The errors of [`query`](Self::query).
-    pub async fn delete_docs(self) -> Result<u64, Error>
-    where
-        Key: KeyEncoding<V::Key>,
-    {
+    pub async fn delete_docs(self) -> Result<u64, Error> {
         let query = self.checked_query().await?;
         self.connection.delete_selected(query).await
     }

@@ -173,16 +173,11 @@ impl<C: SerializedCollection> CollectionDocument<C> {
         connection: &Cn,
     ) -> Result<(), Error> {
         let id = self.header()?.id;
-        match connection
-            .get_from_collection(id.clone(), &C::collection_name())
-            .await?
-        {
-            Some(document) => {
-                *self = Self::try_from(&document)?;
-                Ok(())
-            }
-            None => Err(Error::DocumentNotFound(C::collection_name(), Box::new(id))),
-        }
+        let name = C::collection_name();
+        let document = connection.get_from_collection(id.clone(), &name).await?;
+        let document = document.ok_or_else(|| Error::DocumentNotFound(name, Box::new(id)))?;
+        *self = Self::try_from(&document)?;
+        Ok(())
     }
 }
 

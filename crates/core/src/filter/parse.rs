@@ -278,16 +278,11 @@ impl<'a> Parser<'a> {
 }
 
 fn path_bytes(path: &[Segment]) -> usize {
-    let name = |segment: &Segment| {
-        if let Segment::Name(name) = segment {
-            name.len()
-        } else {
-            0
-        }
+    let bytes = |segment: &Segment| match segment {
+        Segment::Name(name) => SEGMENT_BYTES + name.len(),
+        Segment::Index(_) => SEGMENT_BYTES,
     };
-    path.iter()
-        .map(|segment| SEGMENT_BYTES + name(segment))
-        .sum()
+    path.iter().map(bytes).sum()
 }
 
 fn segment(key: &Literal) -> Option<Segment> {

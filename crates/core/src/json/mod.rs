@@ -175,7 +175,7 @@ fn probe_path(path: &[Segment], read: for<'de> fn(&Reading<'de>, Json<'de>)) -> 
         });
     let reading = Reading::new(Mode::Probe);
     read(&reading, Json::parse(probe.as_bytes())?);
-    let Some((name, known)) = reading.unknown() else {
+    let Some((name, known)) = reading.unknown.take() else {
         return Ok(());
     };
     let nearest = known
@@ -197,7 +197,7 @@ fn probe_path(path: &[Segment], read: for<'de> fn(&Reading<'de>, Json<'de>)) -> 
 fn read_in<'de>(json: Json<'de>, slot: &mut dyn Slot) -> Result<Reading<'de>, Error> {
     let reading = Reading::new(Mode::Forms);
     let result = slot.read(&reading, json);
-    if reading.has_forms() && !(result.is_ok() && holds_forms(slot, &reading)) {
+    if reading.has_forms.get() && !(result.is_ok() && holds_forms(slot, &reading)) {
         let literal = Reading::new(Mode::Literal);
         if slot.read(&literal, json).is_ok() {
             return Ok(literal);
@@ -208,8 +208,8 @@ fn read_in<'de>(json: Json<'de>, slot: &mut dyn Slot) -> Result<Reading<'de>, Er
 
 /// Returns whether the value has the non-finite numbers and `Some`s that it was read from.
 fn holds_forms(slot: &dyn Slot, reading: &Reading<'_>) -> bool {
-    !reading.has_forms()
-        || rewrite(slot).is_some_and(|again| again.value_forms >= reading.value_forms())
+    !reading.has_forms.get()
+        || rewrite(slot).is_some_and(|again| again.value_forms >= reading.value_forms.get())
 }
 
 /// The JSON of a value that was read, and the counts of its [`Writer`].

@@ -15,9 +15,10 @@ use serde_json::Error;
 use super::node::{Json, Node, Number, is_finite};
 use super::write::VERBATIM;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Mode {
     /// Forms are plain objects.
+    #[default]
     Literal,
     Forms,
     /// With forms. An enum may have two variants, of which a patch has added the second.
@@ -37,6 +38,7 @@ pub(super) enum Step<'de> {
 type Names = &'static [&'static str];
 
 /// The state of reading one value.
+#[derive(Default)]
 pub(super) struct Reading<'de> {
     pub mode: Mode,
     /// The path of the value that is being read, or that has failed.
@@ -44,22 +46,17 @@ pub(super) struct Reading<'de> {
     pub ignored: RefCell<Vec<Vec<Step<'de>>>>,
     /// Whether an object was read as a map. Serde buffers tagged and flattened values so, and drops their unknown fields unseen.
     pub has_maps: Cell<bool>,
-    has_forms: Cell<bool>,
-    value_forms: Cell<usize>,
+    pub has_forms: Cell<bool>,
+    pub value_forms: Cell<usize>,
     /// The name that a probe did not find, and the valid names at that level.
-    unknown: Cell<Option<(String, Names)>>,
+    pub unknown: Cell<Option<(String, Names)>>,
 }
 
 impl<'de> Reading<'de> {
     pub fn new(mode: Mode) -> Self {
         Self {
             mode,
-            path: RefCell::default(),
-            ignored: RefCell::default(),
-            has_maps: Cell::new(false),
-            has_forms: Cell::new(false),
-            value_forms: Cell::new(0),
-            unknown: Cell::new(None),
+            ..Self::default()
         }
     }
 
@@ -85,19 +82,6 @@ impl<'de> Reading<'de> {
         let ignored = self.ignored.borrow();
         let ignored = ignored.iter().filter(|path| filter(path));
         ignored.map(|path| shown(path)).collect()
-    }
-
-    pub fn unknown(&self) -> Option<(String, Names)> {
-        self.unknown.take()
-    }
-
-    pub fn has_forms(&self) -> bool {
-        self.has_forms.get()
-    }
-
-    /// Returns how many forms of non-finite numbers and of `Some` were read.
-    pub fn value_forms(&self) -> usize {
-        self.value_forms.get()
     }
 }
 
@@ -133,17 +117,14 @@ impl<'de> Reader<'_, 'de> {
     fn node(self) -> Result<Node<'de>, Error> {
         let (node, is_form) = self.peek()?;
         if is_form {
-            let Reading {
-                has_forms,
-                value_forms,
-                ..
-            } = self.reading;
             let is_of_value = match &node {
                 Node::Number(text) => !is_finite(text),
                 node => matches!(node, Node::Some(_)),
             };
-            has_forms.set(true);
-            value_forms.set(value_forms.get() + usize::from(is_of_value));
+            self.reading.has_forms.set(true);
+            self.reading
+                .value_forms
+                .update(|count| count + usize::from(is_of_value));
         }
         Ok(node)
     }

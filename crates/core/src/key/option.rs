@@ -67,9 +67,6 @@ where
             });
         };
         let value = value.as_ord_bytes()?;
-        let mut bytes = Vec::with_capacity(1 + value.len());
-        bytes.push(SOME);
-        bytes.extend_from_slice(&value);
-        Ok(Cow::Owned(bytes))
+        Ok(Cow::Owned([&[SOME], &*value].concat()))
     }
 }

@@ -18,14 +18,7 @@ where
 }
 
 /// Returns the range between `prefix` and `end`.
-fn prefix_range<TOwned, TBorrowed>(
-    prefix: &TBorrowed,
-    end: Option<TOwned>,
-) -> RangeRef<'_, TOwned, TBorrowed>
-where
-    TBorrowed: PartialEq + ?Sized,
-    TOwned: Borrow<TBorrowed> + PartialEq<TBorrowed>,
-{
+fn prefix_range<O, B: ?Sized>(prefix: &B, end: Option<O>) -> RangeRef<'_, O, B> {
     RangeRef {
         start: BoundRef::Included(MaybeOwned::Borrowed(prefix)),
         end: end.map_or(BoundRef::Unbounded, |end| {
@@ -49,10 +42,7 @@ fn after_text(prefix: &str) -> Option<String> {
         let next = (last..=char::MAX).nth(1)?;
         Some((start, next))
     })?;
-    let mut end = String::with_capacity(start + next.len_utf8());
-    end.push_str(&prefix[..start]);
-    end.push(next);
-    Some(end)
+    Some(format!("{}{next}", &prefix[..start]))
 }
 
 macro_rules! impl_bytes_prefix {

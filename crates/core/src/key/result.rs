@@ -64,9 +64,6 @@ where
             Ok(value) => (OK, value.as_ord_bytes()?),
             Err(value) => (ERR, value.as_ord_bytes()?),
         };
-        let mut bytes = Vec::with_capacity(1 + value.len());
-        bytes.push(variant);
-        bytes.extend_from_slice(&value);
-        Ok(Cow::Owned(bytes))
+        Ok(Cow::Owned([&[variant], &*value].concat()))
     }
 }

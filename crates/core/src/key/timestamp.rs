@@ -12,8 +12,6 @@ use crate::key::{
     KeyVisitor,
 };
 
-const NANOS_PER_SECOND: u64 = 1_000_000_000;
-
 /// A moment since the Unix epoch, with a resolution of nanoseconds.
 #[derive(Debug, Clone, Copy, Eq, PartialEq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Timestamp {
@@ -54,10 +52,7 @@ impl From<SystemTime> for Timestamp {
         let since_epoch = time
             .duration_since(UNIX_EPOCH)
             .expect("timestamps before the Unix epoch are not supported");
-        Self {
-            seconds: since_epoch.as_secs(),
-            nanos: since_epoch.subsec_nanos(),
-        }
+        Self::MIN + since_epoch
     }
 }
 
@@ -84,16 +79,9 @@ impl Add<Duration> for Timestamp {
     type Output = Self;
 
     fn add(self, duration: Duration) -> Self::Output {
-        let nanos = u64::from(self.nanos) + u64::from(duration.subsec_nanos());
-        let seconds = self
-            .seconds
-            .checked_add(duration.as_secs())
-            .and_then(|seconds| seconds.checked_add(nanos / NANOS_PER_SECOND));
-        let nanos = u32::try_from(nanos % NANOS_PER_SECOND);
-        match (seconds, nanos) {
-            (Some(seconds), Ok(nanos)) => Self { seconds, nanos },
-            _ => Self::MAX,
-        }
+        let sum = Duration::from(self).saturating_add(duration);
+        let (seconds, nanos) = (sum.as_secs(), sum.subsec_nanos());
+        Self { seconds, nanos }
     }
 }
 

@@ -79,10 +79,8 @@ impl<K, V> AsyncBuilder<'_, K, V> {
         Self {
             target: self.target.take(),
             amount: self.amount.clone(),
-            increment: self.increment,
-            saturating: self.saturating,
-            answer: PhantomData,
             running: None,
+            ..*self
         }
     }
 }

@@ -132,19 +132,12 @@ impl Numeric {
     ///
     /// [`Error::NotANumber`] if the amount or the sum is NaN.
     pub fn incremented_by(&self, amount: &Self, saturating: bool) -> Result<Self, Error> {
+        let (signed, unsigned) = (self.as_i64_lossy(saturating), self.as_u64_lossy(saturating));
         Ok(match (amount, saturating) {
-            (Self::Integer(amount), true) => {
-                Self::Integer(self.as_i64_lossy(true).saturating_add(*amount))
-            }
-            (Self::Integer(amount), false) => {
-                Self::Integer(self.as_i64_lossy(false).wrapping_add(*amount))
-            }
-            (Self::UnsignedInteger(amount), true) => {
-                Self::UnsignedInteger(self.as_u64_lossy(true).saturating_add(*amount))
-            }
-            (Self::UnsignedInteger(amount), false) => {
-                Self::UnsignedInteger(self.as_u64_lossy(false).wrapping_add(*amount))
-            }
+            (Self::Integer(amount), true) => signed.saturating_add(*amount).into(),
+            (Self::Integer(amount), false) => signed.wrapping_add(*amount).into(),
+            (Self::UnsignedInteger(amount), true) => unsigned.saturating_add(*amount).into(),
+            (Self::UnsignedInteger(amount), false) => unsigned.wrapping_add(*amount).into(),
             (Self::Float(amount), _) => Self::Float(self.as_f64_lossy() + amount).validate()?,
         })
     }
@@ -157,19 +150,12 @@ impl Numeric {
     ///
     /// [`Error::NotANumber`] if the amount or the difference is NaN.
     pub fn decremented_by(&self, amount: &Self, saturating: bool) -> Result<Self, Error> {
+        let (signed, unsigned) = (self.as_i64_lossy(saturating), self.as_u64_lossy(saturating));
         Ok(match (amount, saturating) {
-            (Self::Integer(amount), true) => {
-                Self::Integer(self.as_i64_lossy(true).saturating_sub(*amount))
-            }
-            (Self::Integer(amount), false) => {
-                Self::Integer(self.as_i64_lossy(false).wrapping_sub(*amount))
-            }
-            (Self::UnsignedInteger(amount), true) => {
-                Self::UnsignedInteger(self.as_u64_lossy(true).saturating_sub(*amount))
-            }
-            (Self::UnsignedInteger(amount), false) => {
-                Self::UnsignedInteger(self.as_u64_lossy(false).wrapping_sub(*amount))
-            }
+            (Self::Integer(amount), true) => signed.saturating_sub(*amount).into(),
+            (Self::Integer(amount), false) => signed.wrapping_sub(*amount).into(),
+            (Self::UnsignedInteger(amount), true) => unsigned.saturating_sub(*amount).into(),
+            (Self::UnsignedInteger(amount), false) => unsigned.wrapping_sub(*amount).into(),
             (Self::Float(amount), _) => Self::Float(self.as_f64_lossy() - amount).validate()?,
         })
     }

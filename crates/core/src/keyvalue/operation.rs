@@ -66,6 +66,17 @@ pub struct SetCommand {
 }
 
 impl SetCommand {
+    /// Returns a command that sets `value` unconditionally, without an expiration.
+    pub fn new(value: impl Into<Value>) -> Self {
+        Self {
+            value: value.into(),
+            expiration: None,
+            keep_existing_expiration: false,
+            check: None,
+            return_previous_value: false,
+        }
+    }
+
     /// Returns the command, with a value that expires after `duration` if there is one.
     #[must_use]
     pub const fn expiring_in(self, duration: Option<Duration>) -> Command {

@@ -63,16 +63,8 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     }
 
     /// Expires the key at `time`, or immediately if that is in the past.
-    pub fn expire_at(self, time: SystemTime) -> Self {
-        let is_representable = time >= SystemTime::UNIX_EPOCH;
-        self.expiring(if is_representable {
-            Timestamp::from(time)
-        } else {
-            Timestamp::MIN
-        })
-    }
-
-    const fn expiring(mut self, at: Timestamp) -> Self {
+    pub fn expire_at(mut self, time: SystemTime) -> Self {
+        let at = Timestamp::from(time.max(SystemTime::UNIX_EPOCH));
         (self.expiration, self.expires_in) = (Some(at), None);
         self
     }
@@ -176,13 +168,9 @@ impl<K, V> AsyncBuilder<'_, K, V> {
         Self {
             target: self.target.take(),
             value: std::mem::replace(&mut self.value, nothing),
-            expiration: self.expiration,
-            expires_in: self.expires_in,
-            keep_existing_expiration: self.keep_existing_expiration,
-            check: self.check,
             expected: self.expected.take(),
-            given: PhantomData,
             running: None,
+            ..*self
         }
     }
 }

@@ -5,9 +5,7 @@ use bonsaidb_macros::twin;
 use crate::Error;
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
-use crate::keyvalue::{
-    Command, KeyCondition, KeyOperation, KeyStatus, KeyTransaction, KeyValue, Output, Value,
-};
+use crate::keyvalue::{Command, KeyOperation, KeyStatus, KeyTransaction, KeyValue, Output, Value};
 
 /// A key of a connection.
 pub(super) struct Target<'a, K> {
@@ -34,14 +32,6 @@ impl<'a, K> Target<'a, K> {
             key: std::mem::take(&mut self.key),
         }
     }
-
-    fn operation(self, command: Command) -> KeyOperation {
-        KeyOperation {
-            namespace: self.namespace,
-            key: self.key,
-            command,
-        }
-    }
 }
 
 #[twin(methods, optional)]
@@ -50,8 +40,12 @@ impl<K> Target<'_, K> {
     where
         K: AsyncKeyValue,
     {
-        let kv = self.kv;
-        kv.execute_key_operation(self.operation(command)).await
+        let operation = KeyOperation {
+            namespace: self.namespace,
+            key: self.key,
+            command,
+        };
+        self.kv.execute_key_operation(operation).await
     }
 
     /// Executes `command` if the key has the value `expected`.
@@ -59,18 +53,11 @@ impl<K> Target<'_, K> {
     where
         K: AsyncKeyValue,
     {
-        let kv = self.kv;
-        let operation = self.operation(command);
-        let transaction = KeyTransaction {
-            namespace: None,
-            conditions: vec![KeyCondition {
-                namespace: operation.namespace.clone(),
-                key: operation.key.clone(),
-                value: Some(expected),
-            }],
-            operations: vec![operation],
-        };
-        let outputs = kv.execute_key_transaction(transaction).await?;
+        let mut transaction = KeyTransaction::new();
+        transaction.namespace = self.namespace;
+        let transaction = transaction.only_if(&self.key, Some(expected));
+        let transaction = transaction.with(self.key, command);
+        let outputs = self.kv.execute_key_transaction(transaction).await?;
         let output = outputs.and_then(|mut outputs| outputs.pop());
         Ok(output.unwrap_or(Output::Status(KeyStatus::NotChanged)))
     }

@@ -100,14 +100,7 @@ impl KeyTransaction {
 
     /// Sets `key` to a number, to bytes, or to a [serialized](Value::serialized) value. It does not expire.
     pub fn set(self, key: impl Into<String>, value: impl Into<Value>) -> Self {
-        let set = SetCommand {
-            value: value.into(),
-            expiration: None,
-            keep_existing_expiration: false,
-            check: None,
-            return_previous_value: false,
-        };
-        self.with(key, Command::Set(set))
+        self.with(key, Command::Set(SetCommand::new(value)))
     }
 
     /// Sets `key` if it is missing, with an optional time to live by the database's clock.
@@ -135,13 +128,8 @@ impl KeyTransaction {
         value: impl Into<Value>,
         duration: Option<Duration>,
     ) -> Self {
-        let set = SetCommand {
-            value: value.into(),
-            expiration: None,
-            keep_existing_expiration: false,
-            check: Some(KeyCheck::OnlyIfVacant),
-            return_previous_value: false,
-        };
+        let mut set = SetCommand::new(value);
+        set.check = Some(KeyCheck::OnlyIfVacant);
         self.with(key, set.expiring_in(duration))
     }
 

@@ -133,20 +133,12 @@ impl<'a> Needs<'a> {
         };
         let document = |action| BonsaiAction::Database(DatabaseAction::Document(action));
         match self {
+            // An empty request needs any permission in the database.
+            _ if self.count() == 0 => Self::Anything.check(Some(session), database),
             Self::Anything => session.check_any_within(
                 &database_resource_name(database),
                 BonsaiAction::of_databases(),
             ),
-            // Otherwise an empty list would need no permission.
-            Self::Documents(_, _, []) | Self::Topics(_, []) => {
-                Self::Anything.check(Some(session), database)
-            }
-            Self::Transaction(transaction) if transaction.operations.is_empty() => {
-                Self::Anything.check(Some(session), database)
-            }
-            Self::Keys(keys) if keys.operations.is_empty() && keys.conditions.is_empty() => {
-                Self::Anything.check(Some(session), database)
-            }
             Self::Action(action, resource) => check(action, resource),
             Self::QueryAndReduce(view) => [ViewAction::Query, ViewAction::Reduce]
                 .map(|action| BonsaiAction::Database(DatabaseAction::View(action)))
@@ -182,25 +174,15 @@ impl<'a> Needs<'a> {
             Self::Transaction(transaction) => {
                 transaction.operations.iter().try_for_each(|operation| {
                     let collection = &operation.collection;
+                    let of = |id| Resource::Document(collection, id);
                     let (action, resource) = match &operation.command {
                         Command::Insert { .. } => {
                             (DocumentAction::Insert, Resource::Collection(collection))
                         }
-                        Command::Update { header, .. } => (
-                            DocumentAction::Update,
-                            Resource::Document(collection, &header.id),
-                        ),
-                        Command::Overwrite { id, .. } => (
-                            DocumentAction::Overwrite,
-                            Resource::Document(collection, id),
-                        ),
-                        Command::Delete { header } => (
-                            DocumentAction::Delete,
-                            Resource::Document(collection, &header.id),
-                        ),
-                        Command::Check { id, .. } => {
-                            (DocumentAction::Get, Resource::Document(collection, id))
-                        }
+                        Command::Update { header, .. } => (DocumentAction::Update, of(&header.id)),
+                        Command::Overwrite { id, .. } => (DocumentAction::Overwrite, of(id)),
+                        Command::Delete { header } => (DocumentAction::Delete, of(&header.id)),
+                        Command::Check { id, .. } => (DocumentAction::Get, of(id)),
                     };
                     check(document(action), resource)
                 })

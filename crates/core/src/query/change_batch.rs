@@ -28,12 +28,7 @@ impl TransactionsAfter {
     ///
     /// [`ChangesError::OtherHistory`], [`ChangesError::Ahead`], [`ChangesError::Trimmed`].
     pub fn check(&self, after: u64) -> Result<(), ChangesError> {
-        let Self {
-            oldest_kept,
-            newest,
-            epoch,
-            ..
-        } = *self;
+        let (oldest_kept, newest, epoch) = (self.oldest_kept, self.newest, self.epoch);
         if (1..epoch).contains(&after) {
             Err(ChangesError::OtherHistory { after })
         } else if after > newest {

@@ -11,11 +11,7 @@ use crate::key::{ByteSource, Key, KeyEncoding, after_bytes};
 
 /// A filter of the entries of a view by their keys.
 #[derive(Debug)]
-pub enum QueryKey<'k, KOwned, KBorrowed = KOwned>
-where
-    KBorrowed: PartialEq + ?Sized,
-    KOwned: Borrow<KBorrowed> + PartialEq<KBorrowed>,
-{
+pub enum QueryKey<'k, KOwned, KBorrowed: ?Sized = KOwned> {
     /// Entries with this key.
     Matches(MaybeOwned<'k, KOwned, KBorrowed>),
     /// Entries with a key in this range.
@@ -37,11 +33,7 @@ pub enum SerializedQueryKey {
     Multiple(Vec<Bytes>),
 }
 
-impl<KOwned, KBorrowed> Clone for QueryKey<'_, KOwned, KBorrowed>
-where
-    KBorrowed: PartialEq + ?Sized,
-    KOwned: Borrow<KBorrowed> + PartialEq<KBorrowed> + Clone,
-{
+impl<KOwned: Clone, KBorrowed: ?Sized> Clone for QueryKey<'_, KOwned, KBorrowed> {
     fn clone(&self) -> Self {
         match self {
             Self::Matches(key) => Self::Matches(key.clone()),

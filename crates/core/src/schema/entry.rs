@@ -153,47 +153,25 @@ where
         let Some(name) = self.name.take() else {
             return Ok(None);
         };
-        let Some(document) = Col::load_async(name, self.connection).await? else {
+        let Some(mut document) = Col::load_async(name, self.connection).await? else {
             return match self.insert {
                 Some(insert) => Ok(Some(Col::push_async(insert.call(), self.connection).await?)),
                 None => Ok(None),
             };
         };
-        match self.update {
-            Some(update) => {
-                update_found_async(document, update, self.retry_limit, self.connection).await
+        while let Some(update) = &mut self.update {
+            update.update(&mut document.contents);
+            match document.update_async(self.connection).await {
+                Ok(()) => break,
+                Err(Error::DocumentConflict(..)) if self.retry_limit > 0 => self.retry_limit -= 1,
+                Err(error) => return Err(error),
             }
-            None => Ok(Some(document)),
-        }
-    }
-}
-
-/// Updates `document`, reloading it after each of at most `retries` conflicts.
-#[twin(optional)]
-async fn update_found_async<Cn, Col, EU>(
-    mut document: CollectionDocument<Col>,
-    mut update: EU,
-    mut retries: usize,
-    connection: &Cn,
-) -> Result<Option<CollectionDocument<Col>>, Error>
-where
-    Cn: AsyncConnection,
-    Col: SerializedCollection,
-    EU: EntryUpdate<Col>,
-{
-    loop {
-        update.update(&mut document.contents);
-        match document.update_async(connection).await {
-            Ok(()) => return Ok(Some(document)),
-            Err(Error::DocumentConflict(..)) if retries > 0 => {
-                retries -= 1;
-                match Col::get_async(&document.header.id, connection).await? {
-                    Some(reloaded) => document = reloaded,
-                    None => return Ok(None),
-                }
+            match Col::get_async(&document.header.id, self.connection).await? {
+                Some(reloaded) => document = reloaded,
+                None => return Ok(None),
             }
-            Err(error) => return Err(error),
         }
+        Ok(Some(document))
     }
 }
 

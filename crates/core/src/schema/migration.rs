@@ -11,7 +11,7 @@ use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::{Bound, Connection, DamagedDocument, Page, Range, Selection, Sort};
-use crate::document::{CollectionDocument, DocumentId, OwnedDocument};
+use crate::document::{CollectionDocument, DocumentId};
 use crate::schema::{SerializedCollection, versions};
 use crate::transaction::Transaction;
 
@@ -116,15 +116,25 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
             return Ok(false);
         };
         let next = Bound::Excluded(last.clone());
-        let mut outcome = Outcome::<Cl>::default();
+        let (mut step, mut transaction) = (Migrated::default(), Transaction::new());
         for document in &documents {
-            outcome.add(document)?;
+            if versions::split(&document.contents).0 == Cl::version() {
+                step.current += 1;
+                continue;
+            }
+            match CollectionDocument::<Cl>::try_from(document) {
+                Ok(document) => {
+                    document.update_in_transaction(&mut transaction)?;
+                    step.converted += 1;
+                }
+                Err(error) => step.add_unreadable(document.header.id.deserialize().ok(), error),
+            }
         }
         for DamagedDocument { id, error, .. } in damaged {
-            outcome.add_unreadable(&id, error);
+            step.add_unreadable(id.deserialize().ok(), error);
         }
         let shards = self.connection.count_shards().await?;
-        for transaction in outcome.transaction.split_by_shard(shards) {
+        for transaction in transaction.split_by_shard(shards) {
             let written = self.connection.apply_transaction(transaction).await;
             if let Err(Error::DocumentConflict(..) | Error::DocumentNotFound(..)) = written {
                 self.limit = self.limit.div_ceil(4);
@@ -134,19 +144,14 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
         }
         self.next = next;
         self.limit = STEP_MAX.min(2 * self.limit);
-        self.migrated.add(outcome.migrated);
+        self.migrated.add(step);
         Ok(true)
     }
 
     /// Reads the next batch.
     async fn read(&self, ids: Range<DocumentId>) -> Result<Page, Error> {
-        let selection = Selection::Documents {
-            collection: Cl::collection_name(),
-            ids,
-            order: Sort::Ascending,
-            limit: Some(self.limit),
-            with_contents: true,
-        };
+        let (collection, limit) = (Cl::collection_name(), Some(self.limit));
+        let selection = Selection::documents(&collection, ids, Sort::Ascending, limit, true);
         let mut pages = self.connection.read_in_pages(selection).await?;
         let (mut read, mut bytes) = (Page::default(), 0);
         while bytes < STEP_BYTES
@@ -163,46 +168,6 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
     }
 }
 
-/// The result of one step, once its transaction commits.
-struct Outcome<Cl: SerializedCollection> {
-    transaction: Transaction,
-    migrated: Migrated<Cl::PrimaryKey>,
-}
-
-impl<Cl: SerializedCollection> Default for Outcome<Cl> {
-    fn default() -> Self {
-        Self {
-            transaction: Transaction::new(),
-            migrated: Migrated::default(),
-        }
-    }
-}
-
-impl<Cl: SerializedCollection> Outcome<Cl> {
-    fn add(&mut self, document: &OwnedDocument) -> Result<(), Error> {
-        let (version, _) = versions::split(&document.contents);
-        if version == Cl::version() {
-            self.migrated.current += 1;
-            return Ok(());
-        }
-        match CollectionDocument::<Cl>::try_from(document) {
-            Ok(document) => {
-                document.update_in_transaction(&mut self.transaction)?;
-                self.migrated.converted += 1;
-            }
-            Err(error) => self.add_unreadable(&document.header.id, error),
-        }
-        Ok(())
-    }
-
-    fn add_unreadable(&mut self, id: &DocumentId, error: Error) {
-        self.migrated.unreadable += 1;
-        if let Ok(id) = id.deserialize::<Cl::PrimaryKey>() {
-            self.migrated.errors.push((id, error));
-        }
-    }
-}
-
 impl<PrimaryKey> Migrated<PrimaryKey> {
     fn add(&mut self, step: Self) {
         self.converted += step.converted;
@@ -210,5 +175,10 @@ impl<PrimaryKey> Migrated<PrimaryKey> {
         self.unreadable += step.unreadable;
         let room = ERRORS_MAX.saturating_sub(self.errors.len());
         self.errors.extend(step.errors.into_iter().take(room));
+    }
+
+    fn add_unreadable(&mut self, id: Option<PrimaryKey>, error: Error) {
+        self.unreadable += 1;
+        self.errors.extend(id.map(|id| (id, error)));
     }
 }

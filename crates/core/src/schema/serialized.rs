@@ -13,7 +13,7 @@ use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::{self, Connection, RangeRef};
-use crate::document::{CollectionDocument, CollectionHeader, Document, DocumentId, Header};
+use crate::document::{CollectionDocument, Document, DocumentId};
 use crate::key::{IntoPrefixRange, KeyEncoding};
 use crate::schema::contents::serialize_for;
 #[cfg(feature = "async")]
@@ -185,9 +185,7 @@ pub trait SerializedCollection: Collection {
         connection
             .get_multiple::<Self, PrimaryKey, DocumentIds, I>(ids)
             .await?
-            .iter()
-            .map(CollectionDocument::try_from)
-            .collect()
+            .collection_documents()
     }
 
     /// Lists the documents with ids in `ids`.
@@ -481,14 +479,10 @@ fn unreadable(error: &str) -> Error {
 fn push_all_transaction<C: SerializedCollection>(
     contents: impl IntoIterator<Item = C::Contents>,
 ) -> Result<(Transaction, Vec<C::Contents>), Error> {
-    let mut transaction = Transaction::new();
-    let contents = contents
-        .into_iter()
-        .map(|contents| {
-            transaction.push(Operation::push_serialized::<C>(&contents)?);
-            Ok(contents)
-        })
-        .collect::<Result<_, Error>>()?;
+    let (mut transaction, contents) = (Transaction::new(), Vec::from_iter(contents));
+    for contents in &contents {
+        transaction.push(Operation::push_serialized::<C>(contents)?);
+    }
     Ok((transaction, contents))
 }
 
@@ -497,18 +491,12 @@ fn pushed_documents<C: SerializedCollection>(
     results: Vec<OperationResult>,
     contents: Vec<C::Contents>,
 ) -> Result<Vec<CollectionDocument<C>>, Error> {
-    let headers = results.into_iter().filter_map(|result| match result {
-        OperationResult::DocumentUpdated { header, .. } => Some(header),
-        _ => None,
-    });
-    headers
-        .zip(contents)
-        .map(|(Header { id, revision }, contents)| {
-            let id = DocumentId::deserialize::<C::PrimaryKey>(&id)?;
-            Ok(CollectionDocument {
-                header: CollectionHeader { id, revision },
-                contents,
-            })
-        })
-        .collect()
+    let mut documents = Vec::with_capacity(contents.len());
+    for (result, contents) in results.into_iter().zip(contents) {
+        if let OperationResult::DocumentUpdated { header, .. } = result {
+            let header = header.try_into()?;
+            documents.push(CollectionDocument { header, contents });
+        }
+    }
+    Ok(documents)
 }

@@ -103,18 +103,10 @@ async fn replace_async<Config: FileLayout, D: AsyncConnection>(
     mut transaction: Transaction,
     database: &D,
 ) -> Result<bool, Error> {
-    let Header { id, revision } = stored.header;
-    let header = Header {
-        id: id.clone(),
-        revision,
-    };
-    transaction.push(Operation::update(
-        Config::blocks_name(),
-        header,
-        extent.to_bytes(),
-    ));
+    let id = stored.header.id.clone();
+    let update = Operation::update(Config::blocks_name(), stored.header, extent.to_bytes());
     // First, so that a conflict is found before anything else.
-    transaction.operations.rotate_right(1);
+    transaction.operations.insert(0, update);
     match database.apply_transaction(transaction).await {
         Ok(_) => Ok(true),
         Err(error) if is_conflict_on(&error, &id) => Ok(false),

@@ -1,6 +1,5 @@
 //! The collection of file entries: paths and metadata. Entries and [blocks](super::Blocks) change independently.
 
-use std::fmt::{self, Debug};
 use std::marker::PhantomData;
 
 use bonsaidb_core::Error;
@@ -46,17 +45,6 @@ impl<Config: FileLayout> Clone for Entry<Config> {
             created_at: self.created_at,
             metadata: self.metadata.clone(),
         }
-    }
-}
-
-impl<Config: FileLayout> Debug for Entry<Config> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Entry")
-            .field("folder", &self.folder)
-            .field("name", &self.name)
-            .field("created_at", &self.created_at)
-            .field("metadata", &self.metadata)
-            .finish()
     }
 }
 

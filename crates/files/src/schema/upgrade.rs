@@ -41,22 +41,13 @@ pub(crate) fn begin<Config: FileLayout>() -> Box<dyn Upgrade> {
 
 impl<Config: FileLayout> Files<Config> {
     fn entry(&mut self, id: DocumentId, contents: &[u8]) -> Result<Upgraded, Error> {
-        let EntryV05::<Config> {
-            path,
-            name,
-            created_at,
-            metadata,
-        } = bonsaidb_core::serialization::from_slice(contents)?;
-        let mut folder = path.unwrap_or_default();
-        if !folder.ends_with('/') {
-            folder.push('/');
-        }
+        let old: EntryV05<Config> = bonsaidb_core::serialization::from_slice(contents)?;
         self.extents.insert(id.deserialize()?, Extent::empty());
         let entry = Entry::<Config> {
-            folder,
-            name,
-            created_at,
-            metadata,
+            folder: crate::path::folder(&old.path.unwrap_or_default()),
+            name: old.name,
+            created_at: old.created_at,
+            metadata: old.metadata,
         };
         Ok((Config::files_name(), id, Entry::serialize(&entry)?))
     }

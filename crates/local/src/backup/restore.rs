@@ -224,11 +224,8 @@ impl RestoreWriter<'_> {
         };
         let bytes = row.len() + entry.bytes();
         let command = Command::Set(SetCommand {
-            value: entry.value,
             expiration: entry.expiration,
-            keep_existing_expiration: false,
-            check: None,
-            return_previous_value: false,
+            ..SetCommand::new(entry.value)
         });
         self.keys.operations.push(KeyOperation {
             namespace: (!namespace.is_empty()).then(|| namespace.to_owned()),

@@ -22,7 +22,8 @@ pub struct Handler<'a> {
     protection: Protection,
     /// Whether the variant's field is a request for another dispatcher.
     is_subaction: bool,
-    fields: Vec<Field<'a>>,
+    fields: Vec<Ident>,
+    types: Vec<&'a Type>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -35,12 +36,6 @@ enum Protection {
     Custom,
 }
 
-/// A field of the variant, as an argument of the handler.
-struct Field<'a> {
-    name: Ident,
-    ty: &'a Type,
-}
-
 impl<'a> Handler<'a> {
     pub fn of(variant: &'a Variant) -> Result<Self> {
         let given = Arguments::read(&variant.attrs)?;
@@ -49,20 +44,19 @@ impl<'a> Handler<'a> {
             protection_of(variant, given.protection.get(), is_subaction),
             check_subaction(variant, is_subaction),
         )?;
-        let named = |(index, field): (usize, &'a syn::Field)| Field {
-            name: match (&field.ident, variant.fields.len()) {
+        let named =
+            |(index, field): (usize, &'a syn::Field)| match (&field.ident, variant.fields.len()) {
                 (Some(name), _) => name.clone(),
                 (None, 1) => format_ident!("value"),
                 (None, _) => format_ident!("value_{index}"),
-            },
-            ty: &field.ty,
-        };
+            };
         Ok(Self {
             name: format_ident!("{}Handler", variant.ident.unraw()),
             variant,
             protection,
             is_subaction,
             fields: variant.fields.iter().enumerate().map(named).collect(),
+            types: variant.fields.iter().map(|field| &field.ty).collect(),
         })
     }
 
@@ -71,8 +65,7 @@ impl<'a> Handler<'a> {
         let Self { name, variant, .. } = self;
         let (request, ident) = (&requests.input.ident, &variant.ident);
         let (_, arguments, _) = requests.input.generics.split_for_impl();
-        let fields = self.fields.iter().map(|field| &field.name);
-        let values = self.fields.iter().map(|field| &field.name);
+        let fields = &self.fields;
         let pattern = match &variant.fields {
             Fields::Named(_) => quote!({ #(#fields),* }),
             Fields::Unnamed(_) => quote!((#(#fields),*)),
@@ -81,7 +74,7 @@ impl<'a> Handler<'a> {
         let permissions = permissions();
         quote! {
             #request::#ident #pattern => {
-                <Self as #name #arguments>::handle(self, #permissions, #(#values),*).await
+                <Self as #name #arguments>::handle(self, #permissions, #(#fields),*).await
             }
         }
     }
@@ -114,7 +107,7 @@ impl<'a> Handler<'a> {
     /// The items that name the dispatcher of the inner request.
     fn inner_dispatcher(&self, requests: &Requests<'_>) -> TokenStream {
         let (actionable, result_type) = (requests.actionable, &requests.result_type);
-        let inner = self.fields.iter().map(|field| field.ty);
+        let inner = &self.types;
         quote! {
             /// The dispatcher of the inner request.
             type Dispatcher: #actionable::Dispatcher<#(#inner)*, Result = #result_type>;
@@ -132,8 +125,7 @@ impl<'a> Handler<'a> {
             dispatcher,
         } = requests;
         let (_, arguments, _) = input.generics.split_for_impl();
-        let name = &self.name;
-        let (fields, types): (Vec<_>, Vec<_>) = self.fields.iter().map(|f| (&f.name, f.ty)).unzip();
+        let (name, fields, types) = (&self.name, &self.fields, &self.types);
         let permissions = permissions();
         let answers = self.handler_method(requests);
         let error = quote!(<Self as #dispatcher #arguments>::Error);
@@ -213,8 +205,7 @@ impl<'a> Handler<'a> {
     fn handler_method(&self, requests: &Requests<'_>) -> TokenStream {
         let (actionable, result_type) = (requests.actionable, &requests.result_type);
         let (_, arguments, _) = requests.input.generics.split_for_impl();
-        let name = &self.name;
-        let (fields, types): (Vec<_>, Vec<_>) = self.fields.iter().map(|f| (&f.name, f.ty)).unzip();
+        let (name, fields, types) = (&self.name, &self.fields, &self.types);
         let permissions = permissions();
         let (method, doc) = match self.protection {
             Protection::None => (quote!(handle), "Answers the request."),

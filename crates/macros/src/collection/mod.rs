@@ -13,7 +13,7 @@ use syn::{DeriveInput, Error, Expr, Path, Result, Type, TypePath, parse_quote};
 use self::index::Index;
 use self::natural_id::NaturalId;
 use self::versions::Versions;
-use crate::arguments::{Flag, List, Once, Text, Unit, arguments};
+use crate::arguments::{Flag, Once, Text, Unit, arguments};
 use crate::core_path::core_path;
 use crate::definitions::{qualified_name, schema_parameter};
 use crate::derive_lints;
@@ -22,9 +22,9 @@ arguments! {
     "collection":
     authority: Once<Expr>,
     name: Once<Text>,
-    views: List<Unit>,
+    views: Vec<Unit>,
     serialization: Once<TypePath>,
-    previous: List<Type>,
+    previous: Vec<Type>,
     encryption_key: Once<Expr>,
     encryption_required: Flag,
     encryption_optional: Flag,
@@ -141,7 +141,7 @@ fn listed(
     let ident = &input.ident;
     let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
     let mut views = Vec::new();
-    for view in arguments.views.iter() {
+    for view in &arguments.views {
         let view = view.as_type()?.to_token_stream();
         let is_new = |other: &TokenStream| other.to_string() != view.to_string();
         if views.iter().all(is_new) {

@@ -8,7 +8,8 @@ use syn::spanned::Spanned;
 use syn::{DeriveInput, Error, Path, Result, Type, TypePath, parse_quote};
 
 use super::natural_id::NaturalId;
-use crate::arguments::{List, Once};
+use crate::arguments::Once;
+use crate::definitions::impl_header;
 
 pub struct Versions<'a> {
     /// The number of leading `_` placeholders.
@@ -19,8 +20,8 @@ pub struct Versions<'a> {
 
 impl<'a> Versions<'a> {
     /// Validates the list, if there is one.
-    pub fn find(previous: &'a List<Type>, serialization: &Once<TypePath>) -> Result<Option<Self>> {
-        let Some(first) = previous.iter().next() else {
+    pub fn find(previous: &'a [Type], serialization: &Once<TypePath>) -> Result<Option<Self>> {
+        let Some(first) = previous.first() else {
             return Ok(None);
         };
         let word = serialization
@@ -40,7 +41,7 @@ impl<'a> Versions<'a> {
         Err(Error::new_spanned(first, message))
     }
 
-    fn of(previous: &'a List<Type>) -> Result<Self> {
+    fn of(previous: &'a [Type]) -> Result<Self> {
         let is_forgotten = |version: &&Type| matches!(version, Type::Infer(_));
         let retired = previous.iter().take_while(is_forgotten).count();
         let types = previous.iter().skip(retired).collect::<Vec<_>>();
@@ -51,7 +52,7 @@ impl<'a> Versions<'a> {
             ));
         }
         let many = |_| Error::new_spanned(types.last(), "there are more than 65,534 versions");
-        u16::try_from(previous.iter().count() + 1).map_err(many)?;
+        u16::try_from(previous.len() + 1).map_err(many)?;
         let retired = u16::try_from(retired).map_err(many)?;
         Ok(Self { retired, types })
     }
@@ -75,8 +76,6 @@ impl<'a> Versions<'a> {
         format: Option<&TypePath>,
         natural_id: Option<&NaturalId>,
     ) -> TokenStream {
-        let ident = &input.ident;
-        let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
         let versioned = quote!(#core::schema::versions::Versioned);
         let format = format.map_or_else(
             || parse_quote!(#core::serialization::DefaultFormat),
@@ -84,9 +83,9 @@ impl<'a> Versions<'a> {
         );
         let natural_id = natural_id.map(|id| id.function(input, core));
         let conversions = self.conversions(input, core, &format);
+        let header = impl_header(input, &quote!(#core::schema::SerializedCollection));
         quote! {
-            #[automatically_derived]
-            impl #generics #core::schema::SerializedCollection for #ident #arguments_of_type #bounds {
+            #header {
                 type Contents = Self;
                 type Format = #versioned<#format>;
 
@@ -103,8 +102,6 @@ impl<'a> Versions<'a> {
 
     /// Generates the conversion chain. A missing conversion is reported at the type that needs it.
     fn conversions(&self, input: &DeriveInput, core: &Path, format: &TypePath) -> TokenStream {
-        let ident = &input.ident;
-        let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
         let versions = quote!(#core::schema::versions);
         let stored = Ident::new("stored", Span::call_site());
         let convert = |previous: &Type, next: &TokenStream| quote_spanned!(previous.span()=> #versions::convert::<#previous, #next>);
@@ -122,9 +119,9 @@ impl<'a> Versions<'a> {
         });
         let body =
             conversion.unwrap_or_else(|| quote!(::core::result::Result::Err(#stored.retired())));
+        let header = impl_header(input, &quote!(#versions::Previous<#format>));
         quote! {
-            #[automatically_derived]
-            impl #generics #versions::Previous<#format> for #ident #arguments_of_type #bounds {
+            #header {
                 fn convert(
                     #stored: #versions::Stored<'_, #format>,
                 ) -> ::core::result::Result<Self, #versions::VersionError> {

@@ -3,7 +3,7 @@
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
 use syn::ext::IdentExt;
-use syn::{Member, Type};
+use syn::{Fields, Member, Type};
 
 use super::Derived;
 use super::implementation::{decoded_type, encoded_type};
@@ -68,6 +68,13 @@ impl Derived<'_> {
         quote!(decoder.decode::<#ty>()?)
     }
 
+    /// Returns the braced initializers that decode `fields` in order.
+    pub fn decode_fields(&self, fields: &Fields) -> TokenStream {
+        let members = fields.members();
+        let values = fields.iter().map(|field| self.decode_field(&field.ty));
+        quote!({ #(#members: #values),* })
+    }
+
     /// A statement that reports a field's type to the `visitor`.
     pub fn describe_field(&self, ty: &Type) -> TokenStream {
         let core = self.core;
@@ -75,12 +82,10 @@ impl Derived<'_> {
     }
 
     /// An expression for the layouts of fields.
-    pub fn fields_layout<'f>(
-        &self,
-        fields: impl Iterator<Item = (Member, &'f Type)>,
-    ) -> TokenStream {
+    pub fn fields_layout(&self, fields: &Fields) -> TokenStream {
         let core = self.core;
-        let fields = fields.map(|(member, ty)| {
+        let fields = fields.members().zip(fields).map(|(member, field)| {
+            let ty = &field.ty;
             let name = match member {
                 Member::Named(name) => name.unraw().to_string(),
                 Member::Unnamed(place) => place.index.to_string(),

@@ -5,7 +5,7 @@ use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
 use syn::ext::IdentExt;
 use syn::punctuated::Punctuated;
-use syn::{Attribute, DataEnum, Ident, Member, Meta, Result, Token, Type, Variant, parse_quote};
+use syn::{Attribute, DataEnum, Ident, Meta, Result, Token, Type, Variant, parse_quote};
 
 use super::Derived;
 use super::implementation::Implementation;
@@ -127,8 +127,9 @@ fn composite(key: &Derived, data: &DataEnum, repr: &Type) -> Implementation {
     });
     let decoded = variants.map(|(position, variant)| {
         let discriminant = discriminant(position);
-        let variant = decode_variant(key, variant);
-        quote!(#discriminant => #variant,)
+        let (name, ident) = (&key.input.ident, &variant.ident);
+        let fields = key.decode_fields(&variant.fields);
+        quote!(#discriminant => #name::#ident #fields,)
     });
     let discriminant = key.decode_field(repr);
     let unknown = unknown_discriminant(key);
@@ -164,8 +165,7 @@ fn layout(key: &Derived, data: &DataEnum, repr: &Type) -> TokenStream {
     let variants = data.variants.iter().enumerate().map(|(position, variant)| {
         let name = variant.ident.unraw().to_string();
         let discriminant = discriminant(position);
-        let fields = variant.fields.members().zip(&variant.fields);
-        let fields = key.fields_layout(fields.map(|(member, field)| (member, &field.ty)));
+        let fields = key.fields_layout(&variant.fields);
         quote!(#core::key::KeyVariant::new::<#repr>(#name, &#discriminant, #fields))
     });
     quote! {
@@ -178,43 +178,18 @@ fn layout(key: &Derived, data: &DataEnum, repr: &Type) -> TokenStream {
 
 fn encode_variant(key: &Derived, variant: &Variant, discriminant: &TokenStream) -> TokenStream {
     let (name, ident) = (&key.input.ident, &variant.ident);
-    let bindings: Vec<(Member, Ident)> = variant
-        .fields
-        .members()
-        .map(|member| {
-            let binding = match &member {
-                Member::Named(name) => format_ident!("field_{}", name.unraw()),
-                Member::Unnamed(index) => format_ident!("field_{}", index.index),
-            };
-            (member, binding)
-        })
-        .collect();
-    let patterns = bindings
-        .iter()
-        .map(|(member, binding)| quote!(#member: #binding));
-    let fields = bindings
-        .iter()
-        .zip(&variant.fields)
-        .map(|((_, binding), field)| key.encode_field(&field.ty, binding));
+    let members = variant.fields.members();
+    let bindings = members
+        .clone()
+        .map(|member| format_ident!("field_{}", member));
+    let fields = bindings.clone().zip(&variant.fields);
+    let fields = fields.map(|(binding, field)| key.encode_field(&field.ty, &binding));
     quote! {
-        #name::#ident { #(#patterns),* } => {
+        #name::#ident { #(#members: #bindings),* } => {
             #discriminant
             #(#fields)*
         }
     }
-}
-
-fn decode_variant(key: &Derived, variant: &Variant) -> TokenStream {
-    let (name, ident) = (&key.input.ident, &variant.ident);
-    let fields = variant
-        .fields
-        .members()
-        .zip(&variant.fields)
-        .map(|(member, field)| {
-            let value = key.decode_field(&field.ty);
-            quote!(#member: #value)
-        });
-    quote!(#name::#ident { #(#fields),* })
 }
 
 fn describe_variant(key: &Derived, variant: &Variant) -> Vec<TokenStream> {

@@ -8,14 +8,11 @@ use super::Derived;
 use super::implementation::{Implementation, decoded_type};
 
 pub fn expand(key: &Derived, fields: &Fields, name: Option<&LitStr>) -> TokenStream {
-    let mut members: Vec<(Member, &Field)> = fields.members().zip(fields).collect();
-    let implementation = match (members.pop(), members.is_empty()) {
-        (None, _) => unit(key),
-        (Some((member, field)), true) => transparent(key, &member, field),
-        (Some(last), false) => {
-            members.push(last);
-            composite(key, &members, name)
-        }
+    let members: Vec<(Member, &Field)> = fields.members().zip(fields).collect();
+    let implementation = match &members[..] {
+        [] => unit(key),
+        [(member, field)] => transparent(key, member, field),
+        _ => composite(key, fields, name),
     };
     implementation.expand(key)
 }
@@ -55,25 +52,18 @@ fn transparent(key: &Derived, member: &Member, field: &Field) -> Implementation 
     }
 }
 
-fn composite(key: &Derived, members: &[(Member, &Field)], name: Option<&LitStr>) -> Implementation {
+fn composite(key: &Derived, fields: &Fields, name: Option<&LitStr>) -> Implementation {
     let core = key.core;
     let name = name.map_or_else(
         || quote!(::core::any::type_name::<Self>()),
         |name| quote!(#name),
     );
-    let count = members.len();
-    let descriptions = members
-        .iter()
-        .map(|(_, field)| key.describe_field(&field.ty));
-    let encoded = members
-        .iter()
-        .map(|(member, field)| key.encode_field(&field.ty, &quote!(&self.#member)));
-    let decoded = members.iter().map(|(member, field)| {
-        let value = key.decode_field(&field.ty);
-        quote!(#member: #value)
-    });
-    let fields = members.iter();
-    let layout = key.fields_layout(fields.map(|(member, field)| (member.clone(), &field.ty)));
+    let count = fields.len();
+    let descriptions = fields.iter().map(|field| key.describe_field(&field.ty));
+    let members = fields.members().zip(fields);
+    let encoded =
+        members.map(|(member, field)| key.encode_field(&field.ty, &quote!(&self.#member)));
+    let (decoded, layout) = (key.decode_fields(fields), key.fields_layout(fields));
     let can_own_bytes = key.can_own_bytes;
     Implementation {
         error: key.composite_error(),
@@ -89,6 +79,6 @@ fn composite(key: &Derived, members: &[(Member, &Field)], name: Option<&LitStr>)
         layout: quote!(#core::key::KeyLayout::Composite(#layout)),
         encode: key.encode_composite(&quote!(#(#encoded)*)),
         can_own_bytes: quote!(#can_own_bytes),
-        decode: key.decode_composite(&quote!(Self { #(#decoded),* })),
+        decode: key.decode_composite(&quote!(Self #decoded)),
     }
 }

@@ -44,11 +44,10 @@ impl Permissions {
     /// If several of them configure the same key for the same resource, the last one is kept.
     #[must_use]
     pub fn merged<'a>(permissions: impl IntoIterator<Item = &'a Self>) -> Self {
-        let mut tree = Tree::default();
-        for permissions in permissions {
-            tree.extend(permissions.tree.statements());
-        }
-        Self::compiled(tree)
+        let all = permissions
+            .into_iter()
+            .flat_map(|one| one.tree.statements());
+        Self::from(all.collect::<Vec<_>>())
     }
 
     /// Checks that `action` is allowed on the resource.
@@ -110,13 +109,6 @@ impl Permissions {
     ) -> Option<&Configuration> {
         self.tree.configuration(resource_name.as_ref(), key)
     }
-
-    fn compiled(mut tree: Tree) -> Self {
-        tree.compile();
-        Self {
-            tree: Arc::new(tree),
-        }
-    }
 }
 
 /// Compares the compiled statements per resource, ignoring their order.
@@ -156,9 +148,8 @@ impl From<Statement> for Permissions {
 
 impl From<Vec<Statement>> for Permissions {
     fn from(statements: Vec<Statement>) -> Self {
-        let mut tree = Tree::default();
-        tree.extend(statements);
-        Self::compiled(tree)
+        let tree = Arc::new(Tree::new(statements));
+        Self { tree }
     }
 }
 

@@ -104,12 +104,14 @@ impl Tree {
         by_resource.collect()
     }
 
-    /// Adds `statements`. Call [`compile`](Self::compile) afterwards.
-    pub fn extend(&mut self, statements: impl IntoIterator<Item = Statement>) {
+    /// Compiles `statements`. Of two values for a configuration key, the later one wins.
+    /// Compiles `statements`. Of two values for a configuration key, the later one wins.
+    pub fn new(statements: Vec<Statement>) -> Self {
+        let mut tree = Self::default();
         for statement in statements {
             for resource in &statement.resources {
-                let at = self.node_for(resource);
-                let node = &mut self.nodes[at];
+                let at = tree.node_for(resource);
+                let node = &mut tree.nodes[at];
                 if let Some(actions) = &statement.actions {
                     node.allowed.extend(actions.clone());
                 }
@@ -118,13 +120,10 @@ impl Tree {
                 }
             }
         }
-    }
-
-    /// Makes the tree ready for checks.
-    pub fn compile(&mut self) {
-        for node in &mut self.nodes {
+        for node in &mut tree.nodes {
             node.allowed.compile();
         }
+        tree
     }
 
     /// Returns the first `Some` that `visit` returns for a node that covers `resource`.

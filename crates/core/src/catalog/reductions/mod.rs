@@ -146,22 +146,19 @@ fn display<T: Display>(value: Option<&T>, f: &mut fmt::Formatter<'_>) -> fmt::Re
 }
 
 macro_rules! impl_tuple {
-    ($($field:ident.$index:tt),+) => {
-        impl<$($field: Reduction),+> Reduction for ($($field,)+) {
+    ($($field:ident.$index:tt),*) => {
+        impl<A: Reduction, $($field: Reduction),*> Reduction for (A, $($field,)*) {
             fn append(&mut self, next: &Self) {
-                $(self.$index.append(&next.$index);)+
+                self.0.append(&next.0);
+                $(self.$index.append(&next.$index);)*
             }
 
             fn shape() -> Shape {
-                Shape::Tuple(vec![$($field::shape()),+])
+                Shape::Tuple(vec![A::shape(), $($field::shape()),*])
             }
         }
-    };
-}
 
-macro_rules! impl_with_count {
-    ($($others:ident)*) => {
-        impl<$($others),*> WithCount for (Count, $($others,)*) {
+        impl<$($field),*> WithCount for (Count, $($field,)*) {
             fn count(&self) -> u64 {
                 self.0.get()
             }
@@ -169,23 +166,14 @@ macro_rules! impl_with_count {
     };
 }
 
-impl_with_count!();
-impl_with_count!(B);
-impl_with_count!(B C);
-impl_with_count!(B C D);
-impl_with_count!(B C D E);
-impl_with_count!(B C D E F);
-impl_with_count!(B C D E F G);
-impl_with_count!(B C D E F G H);
-
-impl_tuple!(A.0);
-impl_tuple!(A.0, B.1);
-impl_tuple!(A.0, B.1, C.2);
-impl_tuple!(A.0, B.1, C.2, D.3);
-impl_tuple!(A.0, B.1, C.2, D.3, E.4);
-impl_tuple!(A.0, B.1, C.2, D.3, E.4, F.5);
-impl_tuple!(A.0, B.1, C.2, D.3, E.4, F.5, G.6);
-impl_tuple!(A.0, B.1, C.2, D.3, E.4, F.5, G.6, H.7);
+impl_tuple!();
+impl_tuple!(B.1);
+impl_tuple!(B.1, C.2);
+impl_tuple!(B.1, C.2, D.3);
+impl_tuple!(B.1, C.2, D.3, E.4);
+impl_tuple!(B.1, C.2, D.3, E.4, F.5);
+impl_tuple!(B.1, C.2, D.3, E.4, F.5, G.6);
+impl_tuple!(B.1, C.2, D.3, E.4, F.5, G.6, H.7);
 
 #[cfg(test)]
 mod tests {

@@ -10,13 +10,11 @@ use super::View;
 use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::{AsyncLowLevelConnection, AsyncStream};
-use crate::connection::{LowLevelConnection, QueryKey, Selection, Stream, ViewQuery, stream};
-use crate::document::OwnedDocument;
+use crate::connection::{LowLevelConnection, QueryKey, Stream, ViewQuery, stream};
 use crate::key::KeyEncoding;
 use crate::query::stream::{NextItem, Source, position};
 use crate::schema::view::map::{
-    MappedDocuments, MappedSerializedDocuments, MappingWithCollectionDocument, MappingWithDocument,
-    Serialized, ViewMapping, ViewMappings,
+    MappedSerializedDocuments, MappingWithCollectionDocument, MappingWithDocument, ViewMapping,
 };
 use crate::schema::{SerializedCollection, SerializedView};
 
@@ -107,10 +105,7 @@ where
         take: NextItem<T>,
     ) -> Result<AsyncStream<T>, Error> {
         let query = self.to_query()?;
-        let selection = Selection::Mappings {
-            query,
-            with_documents,
-        };
+        let selection = query.select(self.sort, self.limit, with_documents);
         stream::open_async(self.connection, selection, self.after, take).await
     }
 
@@ -136,37 +131,18 @@ where
     pub(super) async fn checked_query(&self) -> Result<ViewQuery, Error> {
         let query = self.to_query()?;
         if query.after.is_some() {
-            let first = Selection::Mappings {
-                query: ViewQuery {
-                    limit: Some(1),
-                    ..query.clone()
-                },
-                with_documents: false,
-            };
+            let first = query.clone().select(self.sort, Some(1), false);
             stream::first_page_async(self.connection, first, &self.after).await?;
         }
         Ok(query)
-    }
-
-    pub(super) async fn query_in_pages(self) -> Result<ViewMappings<V>, Error> {
-        let found = self.read_all(false).await?;
-        Serialized::deserialized_mappings::<V>(&found.mappings)
-    }
-
-    pub(super) async fn query_with_docs_in_pages(
-        self,
-    ) -> Result<MappedDocuments<OwnedDocument, V>, Error> {
-        self.read_all(true).await?.deserialized::<V>()
     }
 
     pub(super) async fn read_all(
         self,
         with_documents: bool,
     ) -> Result<MappedSerializedDocuments, Error> {
-        let selection = Selection::Mappings {
-            query: self.to_query()?,
-            with_documents,
-        };
+        let query = self.to_query()?;
+        let selection = query.select(self.sort, self.limit, with_documents);
         let (mut next, mut pages) =
             stream::first_page_async(self.connection, selection, &self.after).await?;
         let mut found = MappedSerializedDocuments::default();

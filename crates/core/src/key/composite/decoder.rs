@@ -74,12 +74,17 @@ where
         &mut self,
         length: Option<usize>,
     ) -> Result<ByteSource<'key, '_>, CompositeKeyError> {
-        if let Some(length) = length {
-            return self.take_fixed(length);
+        let (start, rest) = (self.offset, &self.bytes[self.offset..]);
+        let found = length.or_else(|| rest.iter().position(|&byte| byte == 0));
+        let found = found.filter(|found| *found <= rest.len());
+        let end = start + found.ok_or_else(|| io::Error::from(ErrorKind::UnexpectedEof))?;
+        // A field of variable length is escaped, and has a terminator.
+        self.offset = end + usize::from(length.is_none());
+        let field = self.slice(start..end);
+        match length {
+            Some(_) => Ok(field),
+            None => self.null_handling.decode_nulls_if_needed(field),
         }
-        let escaped = self.take_terminated()?;
-        self.null_handling
-            .decode_nulls_if_needed(self.slice(escaped))
     }
 
     /// Returns the number of bytes consumed.
@@ -97,30 +102,8 @@ where
             Ok(())
         } else {
             let message = "bytes left after the last field of a composite key";
-            Err(CompositeKeyError::from(io::Error::new(
-                ErrorKind::InvalidData,
-                message,
-            )))
+            Err(io::Error::new(ErrorKind::InvalidData, message).into())
         }
-    }
-
-    fn take_fixed(&mut self, length: usize) -> Result<ByteSource<'key, '_>, CompositeKeyError> {
-        if self.bytes.len() - self.offset < length {
-            return Err(end_of_key());
-        }
-        let field = self.offset..self.offset + length;
-        self.offset = field.end;
-        Ok(self.slice(field))
-    }
-
-    fn take_terminated(&mut self) -> Result<Range<usize>, CompositeKeyError> {
-        let length = self.bytes[self.offset..]
-            .iter()
-            .position(|&byte| byte == 0)
-            .ok_or_else(end_of_key)?;
-        let field = self.offset..self.offset + length;
-        self.offset = field.end + 1;
-        Ok(field)
     }
 
     fn slice(&self, range: Range<usize>) -> ByteSource<'key, '_> {
@@ -130,8 +113,4 @@ where
             ByteSource::Owned(bytes) => ByteSource::Ephemeral(&bytes[range]),
         }
     }
-}
-
-fn end_of_key() -> CompositeKeyError {
-    CompositeKeyError::from(io::Error::from(ErrorKind::UnexpectedEof))
 }

@@ -64,10 +64,10 @@ pub struct AllowNullBytes;
 pub struct DenyNullBytes;
 
 macro_rules! impl_null_handler {
-    ($($handler:ident => $check:expr),+ $(,)?) => {$(
+    ($($handler:ident $(=> $check:expr)?),+ $(,)?) => {$(
         impl CompositeKeyNullHandler for $handler {
             fn handle_nulls(&self, encoded: &mut Cow<'_, [u8]>) -> Result<(), CompositeKeyError> {
-                $check(encoded)?;
+                $($check(encoded)?;)?
                 if needs_escape(encoded) {
                     let mut escaped = Vec::with_capacity(encoded.len() + 8);
                     append_escaped(encoded, &mut escaped);
@@ -92,7 +92,7 @@ macro_rules! impl_null_handler {
                 field: Cow<'_, [u8]>,
                 key: &mut Vec<u8>,
             ) -> Result<(), CompositeKeyError> {
-                $check(&field)?;
+                $($check(&field)?;)?
                 append_escaped(&field, key);
                 Ok(())
             }
@@ -101,14 +101,9 @@ macro_rules! impl_null_handler {
 }
 
 impl_null_handler! {
-    EscapeNullBytes => accept,
-    AllowNullBytes => accept,
+    EscapeNullBytes,
+    AllowNullBytes,
     DenyNullBytes => deny_nulls,
-}
-
-#[allow(clippy::unnecessary_wraps)] // the other check can fail
-fn accept(_: &[u8]) -> Result<(), CompositeKeyError> {
-    Ok(())
 }
 
 fn deny_nulls(field: &[u8]) -> Result<(), CompositeKeyError> {

@@ -13,11 +13,7 @@ use crate::key::{Key, KeyEncoding};
 /// A range of values that are owned or borrowed.
 #[derive(Debug)]
 #[must_use]
-pub struct RangeRef<'a, TOwned, TBorrowed = TOwned>
-where
-    TBorrowed: PartialEq + ?Sized,
-    TOwned: Borrow<TBorrowed> + PartialEq<TBorrowed>,
-{
+pub struct RangeRef<'a, TOwned, TBorrowed: ?Sized = TOwned> {
     /// The lower bound.
     pub start: BoundRef<'a, TOwned, TBorrowed>,
     /// The upper bound.
@@ -27,11 +23,7 @@ where
 /// One end of a range of values that are owned or borrowed.
 #[derive(Debug)]
 #[must_use]
-pub enum BoundRef<'a, TOwned, TBorrowed = TOwned>
-where
-    TBorrowed: PartialEq + ?Sized,
-    TOwned: Borrow<TBorrowed> + PartialEq<TBorrowed>,
-{
+pub enum BoundRef<'a, TOwned, TBorrowed: ?Sized = TOwned> {
     /// The range has no end on this side.
     Unbounded,
     /// An inclusive bound.
@@ -151,11 +143,7 @@ where
     }
 }
 
-impl<TOwned, TBorrowed> Clone for RangeRef<'_, TOwned, TBorrowed>
-where
-    TBorrowed: PartialEq + ?Sized,
-    TOwned: Borrow<TBorrowed> + PartialEq<TBorrowed> + Clone,
-{
+impl<TOwned: Clone, TBorrowed: ?Sized> Clone for RangeRef<'_, TOwned, TBorrowed> {
     fn clone(&self) -> Self {
         Self {
             start: self.start.clone(),
@@ -164,11 +152,7 @@ where
     }
 }
 
-impl<TOwned, TBorrowed> Clone for BoundRef<'_, TOwned, TBorrowed>
-where
-    TBorrowed: PartialEq + ?Sized,
-    TOwned: Borrow<TBorrowed> + PartialEq<TBorrowed> + Clone,
-{
+impl<TOwned: Clone, TBorrowed: ?Sized> Clone for BoundRef<'_, TOwned, TBorrowed> {
     fn clone(&self) -> Self {
         match self {
             Self::Unbounded => Self::Unbounded,

@@ -23,18 +23,7 @@ mod sealed {
 
 /// A primitive integer that can be the value of a [`VarInt`].
 pub trait VariableInteger:
-    sealed::Sealed
-    + Variable
-    + Copy
-    + Eq
-    + Ord
-    + Hash
-    + Debug
-    + Display
-    + Default
-    + Send
-    + Sync
-    + 'static
+    sealed::Sealed + Variable + Copy + Ord + Hash + Debug + Display + Default + Send + Sync + 'static
 {
 }
 

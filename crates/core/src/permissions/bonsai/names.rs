@@ -157,14 +157,7 @@ fn identifier(text: &str) -> Identifier<'static> {
     if let Ok(number) = text.parse::<u64>() {
         return Identifier::from(number);
     }
-    let digits = text
-        .strip_prefix('$')
-        .filter(|digits| digits.len().is_multiple_of(2));
-    let bytes = digits.and_then(|digits| {
-        let pairs = (0..digits.len()).step_by(2);
-        let bytes = pairs.map(|at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok());
-        bytes.collect::<Option<Vec<_>>>()
-    });
+    let bytes = text.strip_prefix('$').and_then(crate::hex::decode);
     bytes.map_or_else(|| Identifier::from(text.to_owned()), Identifier::from)
 }
 

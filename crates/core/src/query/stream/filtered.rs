@@ -56,12 +56,8 @@ impl<T, F> Filtered<AsyncStream<T>, F> {
 impl<T, F: FnMut(&T) -> bool> Filtered<AsyncStream<T>, F> {
     /// Returns the next item that passes the filter. This method is cancel safe.
     pub async fn next(&mut self) -> Option<Result<T, Error>> {
-        loop {
-            let item = self.stream.next().await?;
-            if passes(&item, &mut self.filter) {
-                return Some(item);
-            }
-        }
+        std::future::poll_fn(|context| futures_core::Stream::poll_next(Pin::new(self), context))
+            .await
     }
 }
 

@@ -3,7 +3,7 @@
 //! no other history, list or query accepts the token. All parts are hexadecimal. An empty token is the beginning.
 
 use std::cmp::Ordering;
-use std::fmt::{self, Display, Write};
+use std::fmt::{self, Display};
 
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
@@ -63,17 +63,12 @@ pub(crate) enum Token {
 
 impl Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (kind, id, key) = match self {
-            Self::Document(id) => ('d', id, None),
-            Self::Mapping(Position { key, id, taken }) => ('m', id, Some((key, taken))),
-        };
-        f.write_char(kind)?;
-        hex::write(f, id)?;
-        key.map_or(Ok(()), |(key, taken)| {
-            f.write_char('.')?;
-            hex::write(f, key)?;
-            write!(f, ".{taken:x}")
-        })
+        match self {
+            Self::Document(id) => write!(f, "d{}", hex::encode(id)),
+            Self::Mapping(Position { key, id, taken }) => {
+                write!(f, "m{}.{}.{taken:x}", hex::encode(id), hex::encode(key))
+            }
+        }
     }
 }
 
@@ -114,19 +109,12 @@ pub(crate) fn ids_after(
     let id = id.and_then(|id| hex::decode(id.strip_prefix('d')?));
     let id = id.and_then(|id| DocumentId::try_from(&id[..]).ok());
     let id = id.ok_or_else(|| invalid(token, "list"))?;
-    let end = match order {
-        Sort::Ascending => &ids.start,
-        Sort::Descending => &ids.end,
-    };
-    let is_inside = match (end, order) {
-        (Bound::Unbounded, _) => true,
-        (Bound::Included(end) | Bound::Excluded(end), Sort::Ascending) => id >= *end,
-        (Bound::Included(end) | Bound::Excluded(end), Sort::Descending) => id <= *end,
-    };
-    Ok(match order {
-        _ if !is_inside => ids,
-        Sort::Ascending => ids.after(id),
-        Sort::Descending => ids.before(id),
+    // A token from before the range must not widen it.
+    Ok(match (order, &ids.start, &ids.end) {
+        (Sort::Ascending, Bound::Included(start) | Bound::Excluded(start), _) if id < *start => ids,
+        (Sort::Descending, _, Bound::Included(end) | Bound::Excluded(end)) if id > *end => ids,
+        (Sort::Ascending, ..) => ids.after(id),
+        (Sort::Descending, ..) => ids.before(id),
     })
 }
 

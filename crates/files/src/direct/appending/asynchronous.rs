@@ -12,7 +12,7 @@ use bonsaidb_core::connection::AsyncConnection;
 use tokio::io::AsyncWrite;
 use tokio::runtime::Handle;
 
-use super::WriteBuffer;
+use super::{WriteBuffer, default_buffer_size};
 use crate::direct::{Async, File, changes};
 use crate::layout::FileLayout;
 
@@ -42,7 +42,7 @@ where
     pub(crate) fn new(file: &'a mut File<Async<D>, Config>) -> Self {
         Self {
             file,
-            buffer: WriteBuffer::new::<Config>(),
+            buffer: WriteBuffer::new(default_buffer_size::<Config>()),
             appending: Mutex::new(None),
         }
     }
@@ -54,10 +54,7 @@ where
     /// Those of the flush, which leave the size unchanged.
     pub async fn set_buffer_size(&mut self, size_in_bytes: usize) -> io::Result<()> {
         poll_fn(|context| self.poll_append(context)).await?;
-        self.buffer = WriteBuffer {
-            bytes: Vec::new(),
-            size: size_in_bytes.max(1),
-        };
+        self.buffer = WriteBuffer::new(size_in_bytes);
         Ok(())
     }
 

@@ -30,10 +30,10 @@ struct WriteBuffer {
 }
 
 impl WriteBuffer {
-    fn new<Config: FileLayout>() -> Self {
+    fn new(size: usize) -> Self {
         Self {
             bytes: Vec::new(),
-            size: default_buffer_size::<Config>(),
+            size: size.max(1),
         }
     }
 
@@ -87,7 +87,7 @@ impl<'a, Config: FileLayout, D: Connection + Clone> BufferedAppend<'a, Config, D
     pub(super) fn new(file: &'a mut File<Blocking<D>, Config>) -> Self {
         Self {
             file,
-            buffer: WriteBuffer::new::<Config>(),
+            buffer: WriteBuffer::new(default_buffer_size::<Config>()),
         }
     }
 
@@ -98,10 +98,7 @@ impl<'a, Config: FileLayout, D: Connection + Clone> BufferedAppend<'a, Config, D
     /// Those of the flush, which leave the size unchanged.
     pub fn set_buffer_size(&mut self, size_in_bytes: usize) -> io::Result<()> {
         self.flush()?;
-        self.buffer = WriteBuffer {
-            bytes: Vec::new(),
-            size: size_in_bytes.max(1),
-        };
+        self.buffer = WriteBuffer::new(size_in_bytes);
         Ok(())
     }
 }

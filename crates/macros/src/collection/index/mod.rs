@@ -115,11 +115,7 @@ impl<'a> Index<'a> {
     }
 
     fn field(&self, name: &Ident) -> &'a Field {
-        let found = self
-            .fields
-            .iter()
-            .find(|found| found.ident.as_ref() == Some(name));
-        found.expect("looked up when the index was read")
+        field_named(self.fields, name).expect("looked up when the index was read")
     }
 
     fn type_of(&self, field: &Ident) -> &'a Type {

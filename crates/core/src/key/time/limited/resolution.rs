@@ -20,14 +20,8 @@ pub trait TimeResolution: Debug + Send + Sync {
         + for<'k> Key<'k>
         + Display
         + Hash
-        + Eq
-        + PartialEq
         + Ord
-        + PartialOrd
-        + Clone
         + Copy
-        + Send
-        + Sync
         + Debug
         + Default;
 

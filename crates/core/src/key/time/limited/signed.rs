@@ -3,6 +3,8 @@
 use std::iter::Sum;
 use std::time::Duration;
 
+use crate::key::time::text::nanos;
+
 const NANOS_PER_SECOND: u128 = 1_000_000_000;
 
 /// A duration with a direction.
@@ -23,9 +25,6 @@ impl SignedDuration {
 
     /// Returns the number of nanoseconds, which fits with some thirty bits to spare.
     pub(super) fn as_nanos(self) -> i128 {
-        let nanos = |duration: Duration| {
-            i128::try_from(duration.as_nanos()).expect("a duration has fewer than 2^94 nanoseconds")
-        };
         match self {
             Self::Positive(duration) => nanos(duration),
             Self::Negative(duration) => -nanos(duration),
