@@ -16,9 +16,7 @@ use bonsaidb_local::Database;
 use bonsaidb_local::config::{
     Builder, CompactionProgress, StorageConfiguration, VerificationProgress,
 };
-use bonsaidb_store::{
-    Direction, DiskFolder, Error, Options, Plan, Read, Scope, Store, TableId, Value,
-};
+use bonsaidb_store::{Direction, DiskFolder, Error, Options, Plan, Read, Scope, Store, TableId};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -89,7 +87,7 @@ fn table(plan: &Plan<'_>, name: &str) -> TableId {
 }
 
 /// A row of a table: the first one whose key begins with `prefix`.
-fn row(plan: &Plan<'_>, table: TableId, prefix: &[u8]) -> (Vec<u8>, Value) {
+fn row(plan: &Plan<'_>, table: TableId, prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
     let range = (Bound::Included(prefix), Bound::Unbounded);
     let mut rows = plan.range(table, range, Direction::Ascending).unwrap();
     rows.next().unwrap().unwrap()

@@ -442,7 +442,7 @@ mod tests {
         value.to_string().replace(' ', "")
     }
 
-    fn list<T: ToTokens>(list: &Vec<T>) -> Vec<String> {
+    fn list<T: ToTokens>(list: &[T]) -> Vec<String> {
         list.iter().map(|value| text(Some(value))).collect()
     }
 

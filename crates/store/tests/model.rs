@@ -107,7 +107,7 @@ fn transact(database: &Database, model: &mut Model, counts: &mut Counts, random:
                 }
                 5 | 6 => {
                     if random.below(2) == 0 {
-                        let read = plan.get_for_max_merge(table, &key)?.map(Into::into);
+                        let read = plan.get_for_max_merge(table, &key)?;
                         assert_eq!(read, content.get(&key).cloned());
                     }
                     let raised = content.entry(key.clone()).or_default();

@@ -99,7 +99,7 @@ pub fn put(database: &Database, table: TableId, key: &[u8], value: &[u8]) -> Log
 
 pub fn get(database: &Database, table: TableId, key: &[u8]) -> Option<Vec<u8>> {
     let snapshot = database.snapshot().unwrap();
-    snapshot.get(table, key).unwrap().map(Into::into)
+    snapshot.get(table, key).unwrap()
 }
 
 pub fn entries(

@@ -97,7 +97,6 @@ impl ReplicaHandle {
 }
 
 /// A snapshot at its sender or its receiver.
-#[derive(Debug)]
 pub(crate) enum SnapshotData {
     Outgoing(Box<RaftSnapshot>),
     Incoming(Box<SnapshotReceiver>),

@@ -192,7 +192,7 @@ fn log_and_memory_stay_bounded_with_an_idle_group_and_a_dead_follower() {
                 let replica = node.replica();
                 let entries = replica.entries();
                 let kept = entries.last().index.as_u64() - entries.purged().index.as_u64();
-                assert!(kept < 70, "{entries:?}");
+                assert!(kept < 70, "{kept} entries");
             }
         }
         assert_eq!(cluster.history.acknowledged.len(), 400);

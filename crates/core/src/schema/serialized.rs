@@ -13,7 +13,7 @@ use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::{self, Connection, RangeRef};
-use crate::document::{CollectionDocument, Document, DocumentId};
+use crate::document::{CollectionDocument, Document, DocumentId, OwnedDocuments};
 use crate::key::{IntoPrefixRange, KeyEncoding};
 use crate::schema::contents::serialize_for;
 #[cfg(feature = "async")]

@@ -49,7 +49,7 @@ impl Cursor {
             && let Some(documents) = snapshot.find_table(&table_name(collection), Scope::Replicated)
         {
             snapshot
-                .range_from(documents, &from)?
+                .range_from(documents, from)?
                 .visit_all(|_, _| add(1))?;
         }
         if is_lazy && let Some(log) = snapshot.find_table(&changes_name(collection), Scope::Node) {

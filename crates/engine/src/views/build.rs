@@ -212,7 +212,7 @@ fn put_rows(
     }
     if let Some(unreadable) = emissions.unreadable() {
         rows.put(tables.skipped, key, |bytes| {
-            skipped::push(unreadable, bytes)
+            skipped::push(unreadable, bytes);
         });
     }
 }

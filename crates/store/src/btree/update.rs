@@ -71,10 +71,11 @@ pub(super) fn update(
     batch: Batch<'_, '_>,
     pages: &mut PageWriter<'_>,
 ) -> Result<(Commit, Vec<Range<u64>>), Abort> {
+    let edits = batch.edits;
     let mut update = Update {
         tree,
         cleared: batch.cleared,
-        edits: (batch.edits as &mut dyn Iterator<Item = _>).peekable(),
+        edits: (edits as &mut dyn Iterator<Item = _>).peekable(),
         builder: Builder::new(pages, batch.packed),
         replaced: Vec::new(),
         rows: tree.commit.rows,
