@@ -90,10 +90,10 @@ async fn execute_storage_command(command: StorageCommand, target: &Target) -> Re
         }
         (command, Target::Local(storage)) => command.execute_on_async(storage).await?,
         (StorageCommand::Admin(command), Target::Remote { client, .. }) => {
-            command.execute_async(client).await?
+            command.execute_async(client).await?;
         }
         (StorageCommand::Schema(command), Target::Remote { client, .. }) => {
-            command.execute_async(client).await?
+            command.execute_async(client).await?;
         }
     }
     Ok(())

@@ -56,7 +56,7 @@ impl ControlSocket {
             match read_hello(stream).await? {
                 #[cfg(feature = "cluster")]
                 (bonsaidb_cluster::rpc::IDENTITY, stream) => {
-                    admin::serve(stream, cluster, storage).await
+                    admin::serve(stream, cluster, storage).await;
                 }
                 (_, stream) => lock(&clients).as_ref()?.send(stream).ok()?,
             }

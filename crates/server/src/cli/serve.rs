@@ -218,7 +218,7 @@ impl Serve {
             cluster.stop().await;
             ended
         };
-        Ok(serving.await.map(drop)?)
+        serving.await.map(drop)
     }
 
     /// Selects the certificate. Creates a self-signed one if there is none and ACME is not used.

@@ -47,7 +47,7 @@ pub struct Cluster {
 impl Cluster {
     /// Starts the node, if the storage is part of a cluster.
     #[boxed]
-    pub async fn open(
+    pub(crate) async fn open(
         storage: &AsyncStorage,
         selector: Selector,
         keeps_vault_key_elsewhere: bool,
@@ -77,7 +77,7 @@ impl Cluster {
     }
 
     /// Waits until the server's own database is readable, which takes a leader.
-    pub async fn wait_until_readable(&self, storage: &AsyncStorage) -> Result<(), Error> {
+    pub(crate) async fn wait_until_readable(&self, storage: &AsyncStorage) -> Result<(), Error> {
         let read = || async {
             let hosted = storage.create_database::<Hosted>(HOSTED, true).await?;
             Ok(hosted.last_transaction_id().await?)
@@ -86,7 +86,7 @@ impl Cluster {
     }
 
     /// Repeats a step of a server's start until the cluster is available, or this node stops: a leader can be lost at any moment.
-    pub async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T, Error>
+    pub(crate) async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,
     {
@@ -116,7 +116,7 @@ impl Cluster {
     }
 
     /// Bootstraps a cluster with this server as its only node.
-    pub async fn bootstrap(
+    pub(crate) async fn bootstrap(
         &self,
         storage: &AsyncStorage,
         address: &str,
