@@ -39,6 +39,8 @@ mod simulation;
 mod status;
 mod tasks;
 
+use bonsaidb_store::sync::lock;
+
 pub use error::Error;
 pub use member::{Invitation, Member, Mode, NodeId};
 #[doc(hidden)] // for the control socket of a server
@@ -49,13 +51,6 @@ pub use placement::{
     Goal, Hours, Labels, Load, Move, PlacementPolicy, Plan, Replicas, SelectNodes, Settings,
 };
 pub use status::{DatabaseStatus, NodeStatus, ReplicaStatus, Status};
-
-/// Locks a mutex, and ignores poisoning: every holder leaves the value consistent.
-fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex
-        .lock()
-        .unwrap_or_else(std::sync::PoisonError::into_inner)
-}
 
 fn random<const N: usize>() -> std::io::Result<[u8; N]> {
     let mut bytes = [0; N];

@@ -53,21 +53,18 @@ pub(crate) struct PeerTable(Mutex<BTreeMap<NodeId, PeerState>>);
 
 impl PeerTable {
     pub fn newest_lineage(&self) -> Lineage {
-        let peers = lock(&self.0);
-        let lineages = peers.values().map(|peer| &peer.heartbeat.lineage);
-        lineages
-            .max_by_key(|lineage| lineage.id())
-            .cloned()
-            .unwrap_or_default()
+        self.newest(|heartbeat| &heartbeat.lineage, |lineage| lineage.id())
     }
 
     pub fn newest_members(&self) -> Members {
+        self.newest(|heartbeat| &heartbeat.members, |members| members.version)
+    }
+
+    /// The greatest of what the peers' heartbeats have.
+    fn newest<T: Clone + Default, K: Ord>(&self, of: fn(&Heartbeat) -> &T, key: fn(&&T) -> K) -> T {
         let peers = lock(&self.0);
-        let members = peers.values().map(|peer| &peer.heartbeat.members);
-        members
-            .max_by_key(|members| members.version)
-            .cloned()
-            .unwrap_or_default()
+        let all = peers.values().map(|peer| of(&peer.heartbeat));
+        all.max_by_key(key).cloned().unwrap_or_default()
     }
 
     /// Whether the last heartbeat to a node failed.

@@ -142,11 +142,7 @@ fn check_sizes(route: &Route, request: &Request) -> Result<(), Problem> {
         BODY_BYTES_MAX
     };
     if request.body.len() > limit {
-        return Err(Problem::new(
-            413,
-            "body-too-long",
-            format!("the body of this request has up to {} KiB", limit >> 10),
-        ));
+        return Err(Problem::body_too_long(limit));
     }
     Ok(())
 }
@@ -170,12 +166,7 @@ fn for_anonymous(problem: Problem, storage: &AsyncStorage, access: Access<'_>) -
     {
         return problem;
     }
-    let detail = format!("log in: {}", problem.detail);
-    Problem {
-        status: 401,
-        detail,
-        ..problem
-    }
+    problem.asking_for_login()
 }
 
 async fn handle(

@@ -57,14 +57,8 @@ impl Collection {
     pub fn find(database: &AsyncDatabase, text: &str) -> Result<Self, Problem> {
         let schematic = database.schematic();
         let name = schematic.collections().find(|name| is_called(name, text));
-        match name {
-            Some(name) => Ok(Self::of(schematic, name)),
-            None => Err(not_found(
-                "collection",
-                text,
-                schematic.collections().map(short),
-            )),
-        }
+        let missing = || not_found("collection", text, schematic.collections().map(short));
+        Ok(Self::of(schematic, name.ok_or_else(missing)?))
     }
 
     pub fn of(schematic: &Schematic, name: &CollectionName) -> Self {

@@ -67,10 +67,8 @@ impl Request {
     #[must_use]
     pub fn with_query(mut self, name: &str, value: &str) -> Self {
         let separator = if self.target.contains('?') { '&' } else { '?' };
-        self.target.push(separator);
-        self.target.extend(utf8_percent_encode(name, ENCODED));
-        self.target.push('=');
-        self.target.extend(utf8_percent_encode(value, ENCODED));
+        let [name, value] = [name, value].map(|text| utf8_percent_encode(text, ENCODED));
+        self.target = format!("{}{separator}{name}={value}", self.target);
         self
     }
 

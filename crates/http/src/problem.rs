@@ -52,6 +52,19 @@ impl Problem {
         }
     }
 
+    /// The problem of a body that has more than `limit` bytes.
+    pub(crate) fn body_too_long(limit: usize) -> Self {
+        let detail = format!("the body of this request has up to {} KiB", limit >> 10);
+        Self::new(413, "body-too-long", detail)
+    }
+
+    /// Turns a denial into a request to log in.
+    pub(crate) fn asking_for_login(mut self) -> Self {
+        self.status = 401;
+        self.detail.insert_str(0, "log in: ");
+        self
+    }
+
     /// Returns 400 Bad Request.
     pub(crate) fn invalid(detail: impl Into<String>) -> Self {
         Self::new(400, "invalid-request", detail)

@@ -1,7 +1,7 @@
 //! The id of a storage, in a file that also serves as its lock.
 
 use std::fmt::{self, Debug, Display};
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -66,11 +66,7 @@ impl StorageId {
 
 /// Writes the id in place, because replacing the file would lose its lock.
 fn write(file: &Path, id: u64) -> io::Result<()> {
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .open(file)?;
+    let mut file = fs::File::create(file)?;
     file.write_all(id.to_string().as_bytes())?;
     file.sync_all()
 }

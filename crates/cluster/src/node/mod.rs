@@ -21,6 +21,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::time::sleep;
 
 use self::services::{JOIN_TIMEOUT, Services};
+use crate::error::refused;
 use crate::node_file::NodeFile;
 use crate::tasks::POLL_INTERVAL;
 use crate::{Error, Invitation, Member, NodeId, Status, lock};
@@ -103,16 +104,14 @@ impl Node {
         let (services, mut last_lease) = (&self.services, Instant::now());
         loop {
             if let Some(name) = services.groups.failed().first() {
-                return Err(Error::Refused(format!(
-                    "this node cannot write database `{name}`"
-                )));
+                return refused(format!("this node cannot write database `{name}`"));
             }
             for running in services.groups.running() {
                 if let Some(error) = &*lock(&running.snapshot_error) {
                     let name = &running.database;
-                    return Err(Error::Refused(format!(
+                    return refused(format!(
                         "the copy of database `{name}` cannot be written: {error}. `serve` tries again"
-                    )));
+                    ));
                 }
             }
             if services.groups.holds_lease() {

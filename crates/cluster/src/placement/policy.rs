@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::error::refused;
 use crate::{Error, Mode, NodeId};
 
 /// The labels of a node, such as `region` = `eu`.
@@ -110,9 +111,7 @@ impl FromStr for Replicas {
         match text.parse() {
             Ok(count @ 1..) => Ok(Self::Count(count)),
             _ if text == "all" => Ok(Self::All),
-            _ => Err(Error::Refused(
-                "write a number from 1 on, or `all`".to_owned(),
-            )),
+            _ => refused("write a number from 1 on, or `all`"),
         }
     }
 }

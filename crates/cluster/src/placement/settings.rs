@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Replicas;
 use crate::Error;
+use crate::error::refused;
 
 const DAY_MINUTES: u64 = 24 * 60;
 
@@ -81,9 +82,7 @@ impl FromStr for Hours {
                     to_minute,
                 })
             }
-            _ => Err(Error::Refused(
-                "write two times of the day in UTC, as in 22:00-04:30".to_owned(),
-            )),
+            _ => refused("write two times of the day in UTC, as in 22:00-04:30"),
         }
     }
 }

@@ -160,9 +160,8 @@ fn push_entry(entry: RaftEntry, contents: &mut Vec<u8>) -> io::Result<EntryHeade
 
 fn take_entry(head: &EntryHeader, contents: &mut &[u8]) -> io::Result<RaftEntry> {
     let damaged = || io::Error::other("an entry that cannot be read");
-    let taken = contents.split_at_checked(head.length as usize);
-    let (content, rest) = taken.ok_or_else(damaged)?;
-    *contents = rest;
+    let content = contents.split_off(..head.length as usize);
+    let content = content.ok_or_else(damaged)?;
     raft_entry(Entry {
         id: entry_at(head.position),
         content: match head.kind {

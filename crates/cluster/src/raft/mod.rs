@@ -97,10 +97,7 @@ fn log_id(id: EntryId) -> Option<LogId> {
 }
 
 pub(crate) fn entry_id(id: Option<&LogId>) -> EntryId {
-    id.map_or_else(EntryId::default, |id| EntryId {
-        term: id.leader_id.term,
-        index: LogIndex::from(id.index + 1),
-    })
+    entry_at(id.map_or((0, 0), |id| (id.leader_id.term, id.index + 1)))
 }
 
 /// Converts an entry of openraft for the store.

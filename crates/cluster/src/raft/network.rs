@@ -86,8 +86,7 @@ impl Peer {
             self.stream = Some(stream);
             decode(&response)
         };
-        let response = timeout(time, response).await;
-        let response = response.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        let response = async { timeout(time, response).await? }.await;
         response.map_err(|error| RPCError::Unreachable(Unreachable::new(&error)))
     }
 }
@@ -139,10 +138,8 @@ impl RaftNetworkV2<Types> for Peer {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> RpcResult<VoteResponse<Types>> {
-        let voted = self
-            .call::<VoteResult>(Request::Vote(request), RPC_TIMEOUT * 2)
-            .await?;
-        Ok(voted.into())
+        let result: VoteResult = self.call(Request::Vote(request), RPC_TIMEOUT * 2).await?;
+        Ok(result.into())
     }
 
     async fn pre_vote(
@@ -150,10 +147,8 @@ impl RaftNetworkV2<Types> for Peer {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> RpcResult<VoteResponse<Types>> {
-        let voted = self
-            .call::<VoteResult>(Request::PreVote(request), RPC_TIMEOUT)
-            .await?;
-        Ok(voted.into())
+        let result: VoteResult = self.call(Request::PreVote(request), RPC_TIMEOUT).await?;
+        Ok(result.into())
     }
 
     async fn full_snapshot(
@@ -187,10 +182,10 @@ impl RaftNetworkV2<Types> for Peer {
         request: TransferLeaderRequest<Types>,
         _: RPCOption,
     ) -> RpcResult<TransferLeaderResponse<Types>> {
-        let handed = self
-            .call::<TransferResult>(Request::TransferLeader(request), RPC_TIMEOUT)
+        let result: TransferResult = self
+            .call(Request::TransferLeader(request), RPC_TIMEOUT)
             .await?;
-        Ok(handed.into())
+        Ok(result.into())
     }
 }
 

@@ -14,7 +14,7 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
-use bonsaidb_store::{EntryId, LogIndex, RaftSnapshotMeta, Sequence, SnapshotReceiver};
+use bonsaidb_store::{RaftSnapshotMeta, Sequence, SnapshotReceiver};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
 use serde::{Deserialize, Serialize};
@@ -194,9 +194,7 @@ async fn fill(
 /// Passes a complete snapshot to openraft, and returns this node's vote.
 async fn install(raft: &Raft, header: SnapshotHeader, copy: SnapshotReceiver) -> io::Result<Vote> {
     let last = id_at(header.last);
-    let ((term, index), members) = header.members;
-    let index = LogIndex::from(index);
-    let members = Some((EntryId { term, index }, members));
+    let members = Some((super::entry_at(header.members.0), header.members.1));
     let snapshot = Snapshot {
         meta: Meta {
             last_log_id: last,

@@ -1,10 +1,10 @@
 //! openraft's state machine, which applies committed entries and snapshots to a replica.
 
 use std::io;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 
 use bonsaidb_store::{
-    Entry, Error, Plan, Proposal, RaftSnapshot, Replica, SnapshotReceiver, Store,
+    Entry, Error, Plan, Proposal, RaftSnapshot, Replica, SnapshotReceiver, Store, sync,
 };
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
@@ -62,7 +62,7 @@ impl ReplicaHandle {
 
     /// Runs `work` while the replica cannot be replaced.
     pub fn with<T>(&self, work: impl FnOnce(&Replica) -> T) -> T {
-        work(&self.replica.read().unwrap_or_else(PoisonError::into_inner))
+        work(&sync::read(&self.replica))
     }
 
     /// Starts to receive a snapshot into a separate file.
@@ -89,7 +89,7 @@ impl ReplicaHandle {
     fn install(&self, copy: SnapshotReceiver) -> Result<(), Error> {
         // Frees the old replica only after the lock is released, since runtime threads wait for the lock.
         let _old = self.get();
-        let mut replica = self.replica.write().unwrap_or_else(PoisonError::into_inner);
+        let mut replica = sync::write(&self.replica);
         self.store.install(copy)?;
         *replica = Self::replica(&self.store, &self.name, &self.propose)?;
         Ok(())

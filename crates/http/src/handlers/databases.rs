@@ -6,8 +6,8 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::{
     AsyncConnection, AsyncLowLevelConnection, AsyncStorageConnection, HasSchema, Range,
 };
-use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName, view};
-use bonsaidb_local::{self as local, AsyncDatabase, Storage};
+use bonsaidb_core::schema::{SchemaName, ViewName, view};
+use bonsaidb_local::{self as local, Storage};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -87,18 +87,6 @@ impl FileStatistics {
     }
 }
 
-async fn count(
-    database: &AsyncDatabase,
-    collection: &CollectionName,
-    is_brief: bool,
-) -> Result<Option<u64>, Error> {
-    if is_brief {
-        return Ok(None);
-    }
-    let count = database.count_from_collection(Range::default(), collection);
-    Ok(Some(count.await?))
-}
-
 /// Describes the collections and views of a database. With `brief`, documents are not counted, which takes a while if there are many.
 pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
     let database = context.database().await?;
@@ -119,12 +107,14 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
     };
     for name in names {
         let collection = Collection::of(schematic, name);
-        let documents = match count(&database, name, is_brief).await {
-            Ok(documents) => json!(documents),
-            // The session may still count other collections.
-            Err(Error::PermissionDenied(_)) => Value::Null,
-            Err(error) => return Err(error.into()),
-        };
+        let mut documents = Value::Null;
+        if !is_brief {
+            match database.count_from_collection(Range::default(), name).await {
+                // The session may still count other collections.
+                Err(Error::PermissionDenied(_)) => {}
+                count => documents = count?.into(),
+            }
+        }
         let views = schematic.views_in_collection(name).map(|view| {
             let behind = stored.as_ref().map(|stored| {
                 let behind = stored.behind.get(&view.view_name()).copied();

@@ -63,14 +63,13 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response,
     let (name, contents) = (collection.name.clone(), document.contents);
     let conditions = ["if-match", "if-none-match"].map(|name| context.request.header(name));
     let operation = match conditions {
-        [Some(_), None] => Operation::update(
-            name,
-            target
-                .header(expected(context.request))
-                .await
-                .map_err(precondition_failed)?,
-            contents,
-        ),
+        [Some(_), None] => {
+            let header = target.stored().await.map_err(precondition_failed)?.header;
+            target.check(expected(context.request), &header)?;
+            let update = Operation::update(name, header, contents);
+            let updated = apply(database, collection, update, 200, &document.ignored).await;
+            return updated.map_err(precondition_failed);
+        }
         [None, Some("*")] => Operation::insert(name, Some(id.clone()), contents),
         [None, None] => Operation::overwrite(name, id.clone(), contents),
         _ => {
@@ -79,15 +78,7 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response,
             ));
         }
     };
-    apply(database, collection, operation, 200, &document.ignored)
-        .await
-        .map_err(|problem| {
-            if conditions[0].is_some() {
-                precondition_failed(problem)
-            } else {
-                problem
-            }
-        })
+    apply(database, collection, operation, 200, &document.ignored).await
 }
 
 /// Applies a JSON merge patch (RFC 7396).
@@ -116,14 +107,11 @@ pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
 }
 
 /// Reports a conflict between the check and the write as a failed precondition.
-fn precondition_failed(problem: Problem) -> Problem {
-    let status = if problem.revision.is_some() || problem.kind == "urn:bonsaidb:document-not-found"
-    {
-        412
-    } else {
-        problem.status
-    };
-    Problem { status, ..problem }
+fn precondition_failed(mut problem: Problem) -> Problem {
+    if problem.revision.is_some() || problem.kind == "urn:bonsaidb:document-not-found" {
+        problem.status = 412;
+    }
+    problem
 }
 
 /// The revision that a change expects.
@@ -159,12 +147,6 @@ impl DocumentRef {
         Ok(document.await?.ok_or_else(missing)?)
     }
 
-    async fn header(&self, revision: Option<&str>) -> Result<Header, Problem> {
-        let header = self.stored().await?.header;
-        self.check(revision, &header)?;
-        Ok(header)
-    }
-
     /// Reads, modifies and writes the document. Retries after a conflict, unless a revision is expected.
     async fn change(
         &self,
@@ -174,27 +156,19 @@ impl DocumentRef {
         let mut tries = 0;
         loop {
             tries += 1;
-            let if_expected = |problem| {
-                if revision.is_some() {
-                    precondition_failed(problem)
-                } else {
-                    problem
-                }
+            let if_expected = |problem| match revision {
+                Some(_) => precondition_failed(problem),
+                None => problem,
             };
             let document = self.stored().await.map_err(if_expected)?;
             self.check(revision, &document.header)?;
             let operation = change(document)?;
             let outcome = apply(&self.database, &self.collection, operation, 200, &[]).await;
-            match outcome {
-                Err(problem) if problem.status == 409 && problem.revision.is_some() => {
-                    if revision.is_some() {
-                        return Err(precondition_failed(problem));
-                    }
-                    if tries == ATTEMPTS_MAX {
-                        return Err(problem);
-                    }
-                }
-                outcome => return outcome.map_err(if_expected),
+            let is_conflict =
+                |problem: &Problem| problem.status == 409 && problem.revision.is_some();
+            let may_retry = revision.is_none() && tries < ATTEMPTS_MAX;
+            if !(may_retry && outcome.as_ref().is_err_and(is_conflict)) {
+                return outcome.map_err(if_expected);
             }
         }
     }

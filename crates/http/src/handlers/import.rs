@@ -132,11 +132,8 @@ async fn find_existing(
         .iter()
         .filter_map(|document| document.parsed.id.clone());
     let ids = ids.collect::<Vec<_>>();
-    let existing_ids = database.get_multiple_from_collection(&ids, name).await?;
-    Ok(existing_ids
-        .into_iter()
-        .map(|document| document.header.id)
-        .collect())
+    let found = database.get_multiple_from_collection(&ids, name).await?;
+    Ok(found.into_iter().map(|found| found.header.id).collect())
 }
 
 /// Names the line whose document could not be stored.

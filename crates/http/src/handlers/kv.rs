@@ -184,11 +184,8 @@ pub async fn set(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
         }
     };
     let set = SetCommand {
-        value,
-        expiration: None,
-        keep_existing_expiration: false,
         check,
-        return_previous_value: false,
+        ..SetCommand::new(value)
     };
     let command = set.expiring_in(ttl.map(Duration::from_secs));
     match execute_in(&context, namespace, command).await? {

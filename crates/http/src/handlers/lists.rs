@@ -131,12 +131,11 @@ impl Pagination {
             _ => items.stopped_at(),
         };
         let mut body = br#"{"items":["#.to_vec();
-        for (index, item) in read.iter().enumerate() {
-            if index > 0 {
-                body.push(b',');
-            }
+        for item in &read {
             body.extend_from_slice(&item.json);
+            body.push(b',');
         }
+        body.pop_if(|last| *last == b',');
         body.push(b']');
         if let Some(cursor) = next {
             let after = format!(
@@ -221,10 +220,7 @@ pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>
     match (key, prefix, from, to) {
         (Some(key), None, None, None) => {
             let key = layout.parse(&key)?;
-            Ok(Range {
-                start: Bound::Included(key.clone()),
-                end: Bound::Included(key),
-            })
+            Ok((key.clone()..=key).into())
         }
         (None, Some(prefix), None, None) => Ok(layout.parse_prefix(&prefix)?),
         (None, None, from, to) => {
@@ -273,13 +269,8 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
         take_filter(query, &collection)?,
         pagination.read_limit(context.request),
     );
-    let selection = Selection::Documents {
-        collection: collection.name.clone(),
-        ids,
-        order: pagination.order,
-        limit: limit.filter(|_| filter.is_none()),
-        with_contents: true,
-    };
+    let scanned = limit.filter(|_| filter.is_none());
+    let selection = Selection::documents(&collection.name, ids, pagination.order, scanned, true);
     let pages = pagination.read(&database, selection).await?;
     let documents = Documents { collection, pages };
     let Some(filter) = filter else {

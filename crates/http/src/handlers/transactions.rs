@@ -105,28 +105,18 @@ async fn operation(
     let id = step.id.map(|id| collection.id_from_json(id.into()));
     let id = id.transpose()?;
     let needed = |what: &str| Problem::invalid(format!("`{command}` needs `{what}`"));
-    let document = match step.doc {
-        Some(doc) => Some(collection.read(doc.get().as_bytes())?),
-        None => None,
-    };
-    ignored.extend(
-        document
-            .iter()
-            .flat_map(|document| document.ignored.clone()),
-    );
+    let document = step.doc.map(|doc| collection.read(doc.get().as_bytes()));
+    let document = document.transpose()?.ok_or_else(|| needed("doc"));
+    if let Ok(document) = &document {
+        ignored.clone_from(&document.ignored);
+    }
     let name = collection.name.clone();
     if command == "insert" {
-        let document = document.ok_or_else(|| needed("doc"))?;
-        return Ok(Operation::insert(
-            name,
-            id.or(document.id),
-            document.contents,
-        ));
+        return document.map(|new| Operation::insert(name, id.or(new.id), new.contents));
     }
     let id = id.ok_or_else(|| needed("id"))?;
     if command == "overwrite" {
-        let document = document.ok_or_else(|| needed("doc"))?;
-        return Ok(Operation::overwrite(name, id, document.contents));
+        return Ok(Operation::overwrite(name, id, document?.contents));
     }
     let stored = database.get_from_collection(id.clone(), &name).await?;
     let missing = || Error::DocumentNotFound(name.clone(), Box::new(id.clone()));
@@ -138,10 +128,7 @@ async fn operation(
         return Err(Error::DocumentConflict(name, Box::new(header)).into());
     }
     Ok(match command {
-        "update" => {
-            let document = document.ok_or_else(|| needed("doc"))?;
-            Operation::update(name, header, document.contents)
-        }
+        "update" => Operation::update(name, header, document?.contents),
         "delete" => Operation::delete(name, header),
         _ => Operation {
             collection: name,

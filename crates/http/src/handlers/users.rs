@@ -50,14 +50,12 @@ struct Fields {
 
 impl Fields {
     fn check(&self) -> Result<(), Problem> {
-        if self
-            .password
-            .as_ref()
-            .is_some_and(|password| password.is_empty())
-        {
-            return Err(Error::invalid_json("`password` is empty").into());
+        if let Some(password) = &self.password {
+            if password.is_empty() {
+                return Err(Error::invalid_json("`password` is empty").into());
+            }
+            check_length(password)?;
         }
-        self.password.as_ref().map_or(Ok(()), check_length)?;
         self.name.as_deref().map_or(Ok(()), named::check)
     }
 }

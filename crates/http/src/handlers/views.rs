@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
-    AccessPolicy, AsyncLowLevelConnection, Page, Position, Selection, SerializedQueryKey, ViewQuery,
+    AccessPolicy, AsyncLowLevelConnection, Page, Position, SerializedQueryKey, ViewQuery,
 };
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::map::Serialized;
@@ -45,14 +45,8 @@ pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Res
         let mut body = vec![b'['];
         for some in groups.chunks(GROUPS_AT_ONCE) {
             for group in some {
-                body.extend_from_slice(
-                    format!(
-                        r#"{{"key":{},"value":{}}},"#,
-                        view.key_json(&group.key),
-                        view.value_json(&group.value)
-                    )
-                    .as_bytes(),
-                );
+                let (key, value) = (view.key_json(&group.key), view.value_json(&group.value));
+                body.extend_from_slice(format!(r#"{{"key":{key},"value":{value}}},"#).as_bytes());
             }
             if body.len() > GROUPS_BYTES_MAX {
                 return Err(Problem::invalid(
@@ -68,21 +62,10 @@ pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Res
     let with_documents = query.take_flag("docs")?;
     let mut pagination = Pagination::take(context.request, query)?;
     let after = pagination.after.as_deref().map(position).transpose()?;
-    let query = ViewQuery {
-        after: after.clone(),
-        order: pagination.order,
-        limit: pagination.read_limit(context.request),
-        ..selected
-    };
-    let pages = pagination
-        .read(
-            &database,
-            Selection::Mappings {
-                query,
-                with_documents,
-            },
-        )
-        .await?;
+    selected.after.clone_from(&after);
+    let limit = pagination.read_limit(context.request);
+    let selection = selected.select(pagination.order, limit, with_documents);
+    let pages = pagination.read(&database, selection).await?;
     let mappings = Mappings {
         collection,
         view,

@@ -38,21 +38,19 @@ impl Source {
     /// Returns the source of the route with this path pattern, or `None` if it cannot be live.
     pub fn of(pattern: &str, names: &[String]) -> Option<Self> {
         let name = |index: usize| names.get(index).cloned();
-        let documents = |database, collection, id| Self::Documents {
+        let documents = |database| Self::Documents {
             database,
-            collection,
-            id,
+            collection: name(1),
+            id: name(2).filter(|_| pattern.ends_with("{id}")),
         };
         match pattern {
             "/db" | "/users" | "/groups" | "/roles" | "/tokens" | "/can" => {
-                Some(documents(ADMIN_DATABASE_NAME.to_owned(), None, None))
+                Some(documents(ADMIN_DATABASE_NAME.to_owned()))
             }
             "/db/{database}"
             | "/db/{database}/docs/{collection}"
-            | "/db/{database}/views/{collection}/{view}" => {
-                Some(documents(name(0)?, name(1), None))
-            }
-            "/db/{database}/docs/{collection}/{id}" => Some(documents(name(0)?, name(1), name(2))),
+            | "/db/{database}/views/{collection}/{view}"
+            | "/db/{database}/docs/{collection}/{id}" => name(0).map(documents),
             "/db/{database}/kv" | "/db/{database}/kv/{key}" => {
                 Some(Self::KeyValue { database: name(0)? })
             }

@@ -137,31 +137,13 @@ impl Route {
     }
 }
 
-macro_rules! verb {
-    (Get) => {
-        "GET"
-    };
-    (Post) => {
-        "POST"
-    };
-    (Put) => {
-        "PUT"
-    };
-    (Patch) => {
-        "PATCH"
-    };
-    (Delete) => {
-        "DELETE"
-    };
-}
-
 macro_rules! routes {
     ($($method:ident $path:literal $needs:ident $summary:literal => $function:path $({ $($fact:ident: $value:expr),* })?;)*) => {
         /// All routes.
         pub const ROUTES: &[Route] = &[$(Route {
-            method: Method::$method,
+            method: $method,
             path: $path,
-            operation: concat!(verb!($method), " ", $path),
+            operation: concat!(stringify!($method), " ", $path),
             summary: $summary,
             needs: needs::$needs,
             spec: RouteSpec { $($($fact: $value,)*)? ..DEFAULT_SPEC },
@@ -170,141 +152,147 @@ macro_rules! routes {
     };
 }
 
+const GET: Method = Method::Get;
+const POST: Method = Method::Post;
+const PUT: Method = Method::Put;
+const PATCH: Method = Method::Patch;
+const DELETE: Method = Method::Delete;
+
 routes! {
-    Get "/login" PUBLIC "Get the caller's identity" => login::whoami {
+GET "/login" PUBLIC "Get the caller's identity" => login::whoami {
         response: r#"{"user?": "ada", "role?": "clerk", "first?": true}"#
     };
-    Post "/login" PUBLIC "Log in" => login::log_in {
+POST "/login" PUBLIC "Log in" => login::log_in {
         query: &[COOKIE], body: r#"{"username": "ada", "password": "correct horse"}"#, response: LOGGED_IN, errors: &[429]
     };
-    Delete "/login" PUBLIC "Log out" => login::log_out;
-    Post "/login/first" PUBLIC "Create the first administrator" => login::complete_setup {
+DELETE "/login" PUBLIC "Log out" => login::log_out;
+POST "/login/first" PUBLIC "Create the first administrator" => login::complete_setup {
         body: r#"{"secret": "secret", "username": "ada", "password": "correct horse"}"#, response: LOGGED_IN
     };
-    Post "/login/password" PUBLIC "Change the caller's password" => login::change_password {
+POST "/login/password" PUBLIC "Change the caller's password" => login::change_password {
         query: &[COOKIE], body: r#"{"password": "correct horse", "new": "battery staple"}"#, response: LOGGED_IN, errors: &[429]
     };
-    Post "/login/ticket" PUBLIC "Get a ticket for one request" => login::ticket {
+POST "/login/ticket" PUBLIC "Get a ticket for one request" => login::ticket {
         response: r#"{"ticket": "secret"}"#
     };
-    Get "/db" LIST_DATABASES "List the databases" => databases::list {
+GET "/db" LIST_DATABASES "List the databases" => databases::list {
         response: r#"[{"name": "notes", "schema": "private.notes"}]"#
     };
-    Post "/db" CREATE_DATABASE "Create a database; with `shards`, over so many shards" => databases::create {
+POST "/db" CREATE_DATABASE "Create a database; with `shards`, over so many shards" => databases::create {
         body: r#"{"name": "notes", "schema": "private.notes"}"#, errors: &[404, 409]
     };
-    Get "/db/{database}" DESCRIBE "Describe a database: its collections and views" => databases::describe {
+GET "/db/{database}" DESCRIBE "Describe a database: its collections and views" => databases::describe {
         query: &[BRIEF], response: DATABASE
     };
-    Delete "/db/{database}" DELETE_DATABASE "Delete a database" => databases::delete {
+DELETE "/db/{database}" DELETE_DATABASE "Delete a database" => databases::delete {
         query: &[CONFIRM]
     };
-    Get "/db/{database}/docs/{collection}" LIST "List documents" => lists::list {
+GET "/db/{database}/docs/{collection}" LIST "List documents" => lists::list {
         query: &[RANGE, PAGE, FILTER], response: DOCUMENTS, returns_ndjson: true
     };
-    Post "/db/{database}/docs/{collection}" ADD "Add a document, or one for each line" => documents::add {
+POST "/db/{database}/docs/{collection}" ADD "Add a document, or one for each line" => documents::add {
         query: &[IMPORT], body: DOCUMENT, accepts_ndjson: true, status: 201, response: WRITTEN, returns_etag: true, errors: &[405, 409]
     };
-    Get "/db/{database}/docs/{collection}/{id}" GET "Get a document" => documents::get {
+GET "/db/{database}/docs/{collection}/{id}" GET "Get a document" => documents::get {
         headers: &[IF_CHANGED], response: DOCUMENT, returns_etag: true
     };
-    Put "/db/{database}/docs/{collection}/{id}" PUT "Store a document" => documents::put {
+PUT "/db/{database}/docs/{collection}/{id}" PUT "Store a document" => documents::put {
         headers: &[IF_MATCH, IF_NONE_MATCH], body: DOCUMENT, response: WRITTEN, returns_etag: true, errors: &[405, 409, 412]
     };
-    Patch "/db/{database}/docs/{collection}/{id}" UPDATE "Change fields of a document" => documents::patch {
+PATCH "/db/{database}/docs/{collection}/{id}" UPDATE "Change fields of a document" => documents::patch {
         headers: &[IF_MATCH], body: r#"{"..": {"color": "red"}}"#, response: WRITTEN, returns_etag: true, errors: &[405, 409, 412]
     };
-    Delete "/db/{database}/docs/{collection}/{id}" DELETE "Delete a document" => documents::delete {
+DELETE "/db/{database}/docs/{collection}/{id}" DELETE "Delete a document" => documents::delete {
         headers: &[IF_MATCH], errors: &[409, 412]
     };
-    Get "/db/{database}/views/{collection}/{view}" QUERY "Query a view" => views::query {
+GET "/db/{database}/views/{collection}/{view}" QUERY "Query a view" => views::query {
         query: &[RANGE, PAGE, OF_VIEW], response: MAPPINGS, returns_ndjson: true
     };
-    Post "/db/{database}/transaction" CHANGE "Apply a transaction" => transactions::apply {
+POST "/db/{database}/transaction" CHANGE "Apply a transaction" => transactions::apply {
         body: CHANGES, response: r#"[{"|": [{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}, null]}]"#, errors: &[405, 409]
     };
-    Get "/db/{database}/kv" USE_KV "List keys" => kv::list {
+GET "/db/{database}/kv" USE_KV "List keys" => kv::list {
         query: &[KEYS, NAMESPACE], response: r#"{"items": [{"..": "greeting"}], "after": {"..": "greeting"}}"#
     };
-    Get "/db/{database}/kv/{key}" USE_KV "Get the value of a key" => kv::get {
+GET "/db/{database}/kv/{key}" USE_KV "Get the value of a key" => kv::get {
         query: &[NAMESPACE], response: r#"{"..": "hello"}"#
     };
-    Put "/db/{database}/kv/{key}" USE_KV "Set the value of a key" => kv::set {
+PUT "/db/{database}/kv/{key}" USE_KV "Set the value of a key" => kv::set {
         query: &[NAMESPACE, TIME_TO_LIVE], headers: &[IF_NONE_MATCH], body: r#"{"..": "hello"}"#, errors: &[412]
     };
-    Post "/db/{database}/kv/{key}" USE_KV "Increment a key" => kv::add {
+POST "/db/{database}/kv/{key}" USE_KV "Increment a key" => kv::add {
         query: &[NAMESPACE], body: "1.5", response: "1.5"
     };
-    Delete "/db/{database}/kv/{key}" USE_KV "Delete a key" => kv::delete {
+DELETE "/db/{database}/kv/{key}" USE_KV "Delete a key" => kv::delete {
         query: &[NAMESPACE]
     };
-    Post "/db/{database}/compact" COMPACT "Compact a database" => maintenance::compact;
-    Get "/db/{database}/events" FOLLOW "Follow messages and changes" => events::follow {
+POST "/db/{database}/compact" COMPACT "Compact a database" => maintenance::compact;
+GET "/db/{database}/events" FOLLOW "Follow messages and changes" => events::follow {
         query: &[FEED], headers: &[LAST_EVENT], errors: &[410], response: r#"{"..": {"transaction": 7}}"#, returns_ndjson: true
     };
-    Post "/db/{database}/topics/{topic}" PUBLISH "Publish a message" => events::publish {
+POST "/db/{database}/topics/{topic}" PUBLISH "Publish a message" => events::publish {
         body: r#"{"..": {"text": "hello"}}"#
     };
-    Post "/call/{api}" PUBLIC "Call a custom API" => calls::call {
+POST "/call/{api}" PUBLIC "Call a custom API" => calls::call {
         body: r#"{"..": {"order": 1}}"#, response: r#"{"..": true}"#
     };
-    Get "/users" READ_ACCOUNTS "List users, with their groups and roles" => users::list {
+GET "/users" READ_ACCOUNTS "List users, with their groups and roles" => users::list {
         response: r#"[{"name": "ada", "groups": ["readers"], "roles": ["clerk"], "password": true}]"#
     };
-    Post "/users" CREATE_USER "Create a user" => users::create {
+POST "/users" CREATE_USER "Create a user" => users::create {
         body: r#"{"name": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, status: 201, response: r#"{"name": "ada"}"#, errors: &[404, 409]
     };
-    Patch "/users/{user}" CHANGE_USER "Change a user: each field replaces what the user has" => users::change {
+PATCH "/users/{user}" CHANGE_USER "Change a user: each field replaces what the user has" => users::change {
         body: r#"{"name?": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, errors: &[409]
     };
-    Delete "/users/{user}" DELETE_USER "Delete a user" => users::delete;
-    Get "/groups" READ_ACCOUNTS "List groups, with their permission statements" => groups::list {
+DELETE "/users/{user}" DELETE_USER "Delete a user" => users::delete;
+GET "/groups" READ_ACCOUNTS "List groups, with their permission statements" => groups::list {
         response: r#"[{"name": "readers", "statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}]"#
     };
-    Put "/groups/{group}" CHANGE_ACCOUNTS "Create a group, or replace its permission statements" => groups::put {
+PUT "/groups/{group}" CHANGE_ACCOUNTS "Create a group, or replace its permission statements" => groups::put {
         body: r#"{"statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}"#, errors: &[409]
     };
-    Delete "/groups/{group}" CHANGE_ACCOUNTS "Delete a group" => groups::delete;
-    Get "/roles" READ_ACCOUNTS "List roles, with their groups" => groups::list_roles {
+DELETE "/groups/{group}" CHANGE_ACCOUNTS "Delete a group" => groups::delete;
+GET "/roles" READ_ACCOUNTS "List roles, with their groups" => groups::list_roles {
         response: r#"[{"name": "clerk", "groups": ["readers"]}]"#
     };
-    Put "/roles/{role}" CHANGE_ACCOUNTS "Create a role, or replace its groups" => groups::put_role {
+PUT "/roles/{role}" CHANGE_ACCOUNTS "Create a role, or replace its groups" => groups::put_role {
         body: r#"{"groups": ["readers"]}"#, errors: &[409]
     };
-    Delete "/roles/{role}" CHANGE_ACCOUNTS "Delete a role" => groups::delete_role;
-    Get "/tokens" READ_ACCOUNTS "List authentication tokens" => tokens::list {
+DELETE "/roles/{role}" CHANGE_ACCOUNTS "Delete a role" => groups::delete_role;
+GET "/tokens" READ_ACCOUNTS "List authentication tokens" => tokens::list {
         response: r#"[{"id": "7", "created": "2031-03-20T04:31:47Z", "expires?": "2031-03-21T04:31:48Z", "user?": {"..": "ada"}, "role?": {"..": null}}]"#
     };
-    Post "/tokens" CHANGE_ACCOUNTS "Create a token for a user or a role. It is not shown again" => tokens::create {
+POST "/tokens" CHANGE_ACCOUNTS "Create a token for a user or a role. It is not shown again" => tokens::create {
         body: r#"{"|": [{"user": "ada", "expires_in?": 86400}, {"role": "clerk", "expires_in?": 86400}]}"#, status: 201, response: r#"{"id": "7", "token": "bdb_7_secret"}"#, errors: &[404]
     };
-    Delete "/tokens/{id}" CHANGE_ACCOUNTS "Delete a token" => tokens::delete;
-    Get "/can" READ_ACCOUNTS "Check a user's permission, and list the statements that grant it" => permissions::can {
+DELETE "/tokens/{id}" CHANGE_ACCOUNTS "Delete a token" => tokens::delete;
+GET "/can" READ_ACCOUNTS "Check a user's permission, and list the statements that grant it" => permissions::can {
         query: &[PERMISSION_CHECK], response: r#"{"allowed": true, "by": [{"group": "readers", "role?": "clerk", "statement": {"..": {}}}]}"#, errors: &[404]
     };
-    Get "/actions" PUBLIC "List the names of actions" => permissions::actions {
+GET "/actions" PUBLIC "List the names of actions" => permissions::actions {
         response: r#"["Database.Document.Get"]"#
     };
-    Get "/tasks" MAINTAIN "List background tasks and their results" => tasks::list {
+GET "/tasks" MAINTAIN "List background tasks and their results" => tasks::list {
         response: TASKS, errors: &[404]
     };
-    Post "/tasks" MAINTAIN "Start a compaction, verification or backup in the background" => tasks::begin {
+POST "/tasks" MAINTAIN "Start a compaction, verification or backup in the background" => tasks::begin {
         body: TASK_REQUEST, status: 202, response: TASK, errors: &[404, 429]
     };
-    Delete "/tasks/{id}" MAINTAIN "Cancel a task, or remove a finished one" => tasks::cancel;
-    Get "/openapi.json" PUBLIC "Get the `OpenAPI` 3.1 description" => openapi::describe {
+DELETE "/tasks/{id}" MAINTAIN "Cancel a task, or remove a finished one" => tasks::cancel;
+GET "/openapi.json" PUBLIC "Get the `OpenAPI` 3.1 description" => openapi::describe {
         response: r#"{"..": {}}"#
     };
-    Get "/status" LIST_DATABASES "Get the server's status: databases, disk and slow requests" => status::show {
+GET "/status" LIST_DATABASES "Get the server's status: databases, disk and slow requests" => status::show {
         response: STATUS
     };
-    Get "/problems" MAINTAIN "Verify all databases, and list the damage" => maintenance::verify {
+GET "/problems" MAINTAIN "Verify all databases, and list the damage" => maintenance::verify {
         response: r#"[{"database": "notes", "collection": {"..": "notes"}, "view": {"..": null}, "detail": "document 42 is damaged"}]"#
     };
-    Post "/backup" LIST_DATABASES "Copy all databases to a folder of the server's machine" => maintenance::back_up {
+POST "/backup" LIST_DATABASES "Copy all databases to a folder of the server's machine" => maintenance::back_up {
         body: r#"{"path": "/backups/notes"}"#
     };
-    Post "/restore" CREATE_DATABASE "Restore the databases of a backup" => maintenance::restore {
+POST "/restore" CREATE_DATABASE "Restore the databases of a backup" => maintenance::restore {
         body: r#"{"path": "/backups/notes"}"#, errors: &[404, 409]
     };
 }

@@ -88,23 +88,20 @@ impl Needs {
         collection: Option<&str>,
     ) -> Result<(), Error> {
         let within = database.map_or_else(bonsaidb_resource_name, database_resource_name);
+        let any_of =
+            |actions: &[_], within| session.check_any_within(&within, actions.iter().copied());
         match (self, collection) {
             (Self::Nothing, _) => Ok(()),
             (Self::Anything, _) => session.check_any_within(
                 &within,
                 BonsaiAction::of_databases().chain([Server(ServerAction::ListDatabases)]),
             ),
-            (Self::InAdmin(actions), _) => session.check_any_within(
-                &database_resource_name(ADMIN_DATABASE_NAME),
-                actions.iter().copied(),
-            ),
-            (Self::OneOf(actions), None) => {
-                session.check_any_within(&within, actions.iter().copied())
+            (Self::InAdmin(actions), _) => {
+                any_of(actions, database_resource_name(ADMIN_DATABASE_NAME))
             }
+            (Self::OneOf(actions), None) => any_of(actions, within),
             (Self::OneOf(actions), Some(name)) => {
-                let check = |name: String| {
-                    session.check_any_within(&within.clone().and(name), actions.iter().copied())
-                };
+                let check = |name: String| any_of(actions, within.clone().and(name));
                 let private = check(format!("private.{name}"));
                 if name.contains('.') {
                     private.or_else(|_| check(name.to_owned()))

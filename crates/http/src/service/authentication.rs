@@ -54,7 +54,7 @@ impl<'a> Authenticator<'a> {
             let (scheme, token) = text.split_once(' ').unwrap_or_default();
             if !scheme.eq_ignore_ascii_case("bearer") {
                 let detail = "write `Authorization: Bearer`, and a token behind it";
-                return Err(Problem::new(401, "invalid-credentials", detail));
+                return Err(refused(detail));
             }
             let found = sessions.find_bearer(anonymous, token.trim()).await?;
             if found.is_none() {

@@ -60,12 +60,8 @@ pub(super) async fn read(
         SMALL_BYTES
     };
     let RequestBody { mut body, size } = request.into_body();
-    let too_long = || {
-        let detail = format!("the body of this request has up to {} KiB", limit >> 10);
-        Problem::new(413, "body-too-long", detail)
-    };
     if size.lower() > limit as u64 {
-        return Err(too_long());
+        return Err(Problem::body_too_long(limit));
     }
     let read = async {
         let mut read = Vec::new();
@@ -73,16 +69,13 @@ pub(super) async fn read(
         // Reserve everything at once: partial reservations could deadlock.
         let announced = size.exact().and_then(|length| usize::try_from(length).ok());
         while let Some(frame) = body.frame().await {
-            let frame = frame.map_err(|error| {
-                let detail = format!("the body: {error}");
-                Problem::new(400, "invalid-request", detail)
-            })?;
+            let frame = frame.map_err(|error| Problem::invalid(format!("the body: {error}")))?;
             let Ok(part) = frame.into_data() else {
                 continue;
             };
             let length = read.len() + part.remaining();
             if length > limit {
-                return Err(too_long());
+                return Err(Problem::body_too_long(limit));
             }
             if let Some(quota) = quota.filter(|_| length > SMALL_BYTES && memory.is_none()) {
                 memory = Some(

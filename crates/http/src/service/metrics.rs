@@ -53,7 +53,7 @@ impl Http {
         if let Some(time) = begun.end(outcome)
             && labels.operation != CALL
         {
-            metrics.add_slow(SlowRequest {
+            metrics.slow.add(SlowRequest {
                 ended_at: SystemTime::now(),
                 protocol: Protocol::Http,
                 operation: labels.operation,
@@ -91,19 +91,12 @@ impl Http {
         headers: &HeaderMap,
     ) -> Response<HttpBody> {
         let site = Origin::of(headers, host, &self.settings.origins);
-        let pending = async {
-            caller.admit(&self.server).await?;
-            Authenticator::find(self, caller, headers, (host, &site), None).await
-        };
         let response = async {
-            let auth = pending.await?;
+            caller.admit(&self.server).await?;
+            let auth = Authenticator::find(self, caller, headers, (host, &site), None).await?;
             let response = self.render_metrics(auth.storage()).await;
             response.map_err(|problem| match problem.status {
-                403 if auth.session.is_none() => Problem {
-                    status: 401,
-                    detail: format!("log in: {}", problem.detail),
-                    ..problem
-                },
+                403 if auth.session.is_none() => problem.asking_for_login(),
                 _ => problem,
             })
         };

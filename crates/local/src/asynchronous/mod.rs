@@ -113,11 +113,9 @@ impl AsyncStorage {
         username: &str,
         password: SensitiveString,
     ) -> Result<Option<u64>, crate::Error> {
-        let (storage, username) = (self.storage.clone(), username.to_owned());
-        offload(&self.runtime, move || {
-            storage.create_first_administrator(&username, password)
-        })
-        .await
+        let username = username.to_owned();
+        self.block(move |storage| storage.create_first_administrator(&username, password))
+            .await
     }
 
     /// Returns a database by its name alone, for servers: they know schemas by name and not by type.
@@ -138,7 +136,6 @@ impl AsyncStorage {
     }
 
     /// Does something with the storage where it may block.
-    #[cfg(feature = "cli")]
     pub(crate) async fn block<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Storage) -> Result<T, crate::Error> + Send + 'static,
@@ -153,8 +150,7 @@ impl AsyncStorage {
     ///
     /// Those of [`Storage::health`].
     pub async fn health(&self) -> Result<Health, crate::Error> {
-        let storage = self.storage.clone();
-        offload(&self.runtime, move || storage.health()).await
+        self.block(Storage::health).await
     }
 
     /// Returns the counters and sizes. See [`Storage::statistics`].
@@ -163,8 +159,7 @@ impl AsyncStorage {
     ///
     /// Those of [`Storage::statistics`].
     pub async fn statistics(&self) -> Result<Statistics, crate::Error> {
-        let storage = self.storage.clone();
-        offload(&self.runtime, move || storage.statistics()).await
+        self.block(Storage::statistics).await
     }
 
     /// Copies all databases to another place. See [`Storage::backup`].
@@ -177,8 +172,7 @@ impl AsyncStorage {
         &self,
         location: L,
     ) -> Result<(), crate::Error> {
-        let storage = self.storage.clone();
-        offload(&self.runtime, move || storage.backup(&location)).await
+        self.block(move |storage| storage.backup(&location)).await
     }
 
     /// Restores all databases of a backup. See [`Storage::restore`].
@@ -205,11 +199,8 @@ impl AsyncStorage {
         location: L,
         options: RestoreOptions,
     ) -> Result<(), crate::Error> {
-        let storage = self.storage.clone();
-        offload(&self.runtime, move || {
-            storage.restore_with(&location, &options)
-        })
-        .await
+        self.block(move |storage| storage.restore_with(&location, &options))
+            .await
     }
 
     /// Reads all databases, and returns what is wrong. See [`Storage::verify`].
@@ -218,8 +209,7 @@ impl AsyncStorage {
     ///
     /// Those of [`Storage::verify`].
     pub async fn verify(&self) -> Result<Vec<Problem>, crate::Error> {
-        let storage = self.storage.clone();
-        offload(&self.runtime, move || storage.verify()).await
+        self.block(Storage::verify).await
     }
 
     /// Returns a handle limited to `effective_permissions`, or `None` if this one already acts

@@ -42,16 +42,10 @@ impl Grants {
 
 impl PartialEq for Grants {
     fn eq(&self, other: &Self) -> bool {
-        let headers = |grants: &Self| {
-            let groups = grants.groups.as_ref()?;
-            let headers = groups.iter().map(|group| &group.header);
-            Some(
-                headers
-                    .map(|header| (header.id, header.revision))
-                    .collect::<Vec<_>>(),
-            )
+        let headers = |groups: &Vec<CollectionDocument<PermissionGroup>>| {
+            groups.iter().map(|group| group.header).collect::<Vec<_>>()
         };
-        headers(self) == headers(other)
+        self.groups.as_ref().map(headers) == other.groups.as_ref().map(headers)
     }
 }
 

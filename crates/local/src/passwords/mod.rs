@@ -209,10 +209,8 @@ impl Passwords {
     fn calibrate(&self, timed: &TimedArgonParams) -> Result<Params, Error> {
         let mut iterations = ITERATIONS_MIN;
         loop {
-            let mut params = ParamsBuilder::new();
-            params.m_cost(timed.ram_per_hasher / 1024);
-            params.p_cost(timed.lanes).t_cost(iterations);
-            let params = params.build().map_err(failed)?;
+            let params = Params::new(timed.ram_per_hasher / 1024, iterations, timed.lanes, None);
+            let params = params.map_err(failed)?;
             let (begin, mut hash) = (Instant::now(), [0; Params::DEFAULT_OUTPUT_LEN]);
             let argon = self.argon(params.clone());
             let hashed = argon.hash_password_into(b"measured", b"as it would be", &mut hash);

@@ -73,10 +73,8 @@ pub fn listed_shards(
     let query = ViewQuery::new(&ByName.view_name(), Some(keys), AccessPolicy::UpdateBefore);
     let found = Access::new(admin).select(query.select(Sort::Ascending, None, false))?;
     let shards = found.mappings.into_iter().filter_map(|mapping| {
-        Some((
-            name::shard(std::str::from_utf8(&mapping.key).ok()?)?,
-            mapping.source,
-        ))
+        let part = name::shard(str::from_utf8(&mapping.key).ok()?)?;
+        Some((part, mapping.source))
     });
     Ok(shards.collect())
 }

@@ -7,10 +7,6 @@ use bonsaidb_core::schema::view::ViewUpdatePolicy;
 
 use super::name;
 
-fn refusal(text: String) -> Error {
-    Error::unsupported(text)
-}
-
 /// Fails unless a database of this schema can have so many shards.
 pub(crate) fn check_schema(
     database: &str,
@@ -18,12 +14,12 @@ pub(crate) fn check_schema(
     shards: u16,
 ) -> Result<(), Error> {
     if !(1..=SHARDS_MAX).contains(&shards) {
-        return Err(refusal(format!(
+        return Err(Error::unsupported(format!(
             "database `{database}` cannot have {shards} shards: choose 1 to {SHARDS_MAX}"
         )));
     }
     if shards > 1 && !super::SHARDING {
-        return Err(refusal(format!(
+        return Err(Error::unsupported(format!(
             "database `{database}` has {shards} shards: turn on the feature `shards` of `bonsaidb`"
         )));
     }
@@ -31,7 +27,7 @@ pub(crate) fn check_schema(
         .views()
         .find(|view| shards > 1 && view.update_policy() == ViewUpdatePolicy::Unique);
     unique.map_or(Ok(()), |view| {
-        Err(refusal(format!(
+        Err(Error::unsupported(format!(
             "sharded database `{database}` cannot have the unique view `{}`, because no shard sees the keys of the others: \
              make the key the primary key, or keep the collection in a database without shards",
             view.view_name()
@@ -48,7 +44,7 @@ pub(crate) fn check_not_shard(database: &str) -> Result<(), Error> {
 }
 
 pub(crate) fn other_count(database: &str, stored: u16, wanted: u16) -> Error {
-    refusal(format!(
+    Error::unsupported(format!(
         "the number of shards of database `{database}` is {stored} and cannot become {wanted}: \
          create another database, and restore a backup into it"
     ))
@@ -56,13 +52,13 @@ pub(crate) fn other_count(database: &str, stored: u16, wanted: u16) -> Error {
 
 #[doc(hidden)]
 pub fn no_history(database: &str) -> Error {
-    refusal(format!(
+    Error::unsupported(format!(
         "database `{database}` has no state after one transaction, because each shard numbers its own: restore a whole backup"
     ))
 }
 
 pub(crate) fn incomplete_backup(database: &str, missing: &str) -> Error {
-    refusal(format!(
+    Error::unsupported(format!(
         "the backup lacks part `{missing}` of database `{database}`: restore it together with those of other nodes (`backups restore --with`), or name what to restore (`RestoreOptions::only`)"
     ))
 }

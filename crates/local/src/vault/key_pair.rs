@@ -44,11 +44,7 @@ pub struct P256PrivateKey(Zeroizing<Vec<u8>>);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct P256PublicKey(Vec<u8>);
 
-fn unserializable(error: &serialization::Error) -> Error {
-    Error::Encryption(format!("the vault key is damaged: {error}"))
-}
-
-fn unusable(error: &hpke::HpkeError) -> Error {
+fn unusable(error: impl fmt::Display) -> Error {
     Error::Encryption(format!("the vault key is damaged: {error}"))
 }
 
@@ -68,7 +64,7 @@ impl KeyPair {
     ///
     /// [`Error::Encryption`].
     pub fn to_bytes(&self) -> Result<Zeroizing<Vec<u8>>, Error> {
-        let bytes = serialization::to_vec(self).map_err(|error| unserializable(&error))?;
+        let bytes = serialization::to_vec(self).map_err(unusable)?;
         Ok(Zeroizing::new(bytes))
     }
 
@@ -78,11 +74,10 @@ impl KeyPair {
     ///
     /// [`Error::Encryption`] if the bytes are not those of a pair.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Error> {
-        let pair =
-            serialization::from_slice::<Self>(bytes).map_err(|error| unserializable(&error))?;
+        let pair = serialization::from_slice::<Self>(bytes).map_err(unusable)?;
         let Self::P256 { private, public } = &pair;
         let private = <DhP256HkdfSha256 as Kem>::PrivateKey::from_bytes(&private.0);
-        let derived = DhP256HkdfSha256::sk_to_pk(&private.map_err(|error| unusable(&error))?);
+        let derived = DhP256HkdfSha256::sk_to_pk(&private.map_err(unusable)?);
         if *derived.to_bytes() != *public.0 {
             let detail = "the halves of the vault key do not belong together";
             return Err(Error::Encryption(detail.to_owned()));
@@ -115,7 +110,7 @@ impl PublicKey {
     ///
     /// [`Error::Encryption`].
     pub fn to_bytes(&self) -> Result<Vec<u8>, Error> {
-        serialization::to_vec(self).map_err(|error| unserializable(&error))
+        serialization::to_vec(self).map_err(unusable)
     }
 
     /// Reads a public key.
@@ -124,11 +119,10 @@ impl PublicKey {
     ///
     /// [`Error::Encryption`] if the bytes are not those of one.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Error> {
-        let key =
-            serialization::from_slice::<Self>(bytes).map_err(|error| unserializable(&error))?;
+        let key = serialization::from_slice::<Self>(bytes).map_err(unusable)?;
         let Self::P256(public) = &key;
         let read = <DhP256HkdfSha256 as Kem>::PublicKey::from_bytes(&public.0);
-        read.map_err(|error| unusable(&error))?;
+        read.map_err(unusable)?;
         Ok(key)
     }
 
@@ -138,12 +132,12 @@ impl PublicKey {
         let (encapsulated, encrypted) =
             hpke::single_shot_seal::<ChaCha20Poly1305, HkdfSha256, DhP256HkdfSha256>(
                 &OpModeS::Base,
-                &public.map_err(|error| unusable(&error))?,
+                &public.map_err(unusable)?,
                 purpose,
                 content,
                 &[],
             )
-            .map_err(|error| unusable(&error))?;
+            .map_err(unusable)?;
         Ok([encapsulated.to_bytes().as_slice(), &encrypted].concat())
     }
 }

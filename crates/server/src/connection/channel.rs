@@ -214,18 +214,10 @@ impl Channel {
 
     /// Sends messages under flow control until their source ends.
     async fn forward(&self, id: u32, mut messages: Messages) {
-        loop {
-            if self.await_credit(id, Duration::MAX).await.is_err() {
-                break;
-            }
-            let Some(message) = self
-                .quota
-                .current()
-                .with_capacity(pin!(messages.next()))
-                .await
-            else {
-                break;
-            };
+        while self.await_credit(id, Duration::MAX).await.is_ok()
+            && let quota = self.quota.current()
+            && let Some(message) = quota.with_capacity(pin!(messages.next())).await
+        {
             if self.push(id, message).await.is_err() {
                 return;
             }
@@ -255,8 +247,7 @@ impl Channel {
     pub(super) async fn await_credit(&self, id: u32, timeout: Duration) -> Result<(), Error> {
         let mut since = None;
         loop {
-            let room = self.credit.notified();
-            tokio::pin!(room);
+            let mut room = pin!(self.credit.notified());
             room.as_mut().enable();
             if !self
                 .driver

@@ -111,7 +111,7 @@ impl Connection {
             .observe(&state.storage, (&reply).into())
             .await;
         if let Some(time) = timer.end(&reply).filter(|_| !may_wait) {
-            state.metrics.add_slow(SlowRequest {
+            state.metrics.slow.add(SlowRequest {
                 ended_at: SystemTime::now(),
                 protocol: self.protocol(),
                 operation: name,

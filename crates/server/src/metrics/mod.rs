@@ -209,11 +209,6 @@ impl Metrics {
             .copied()
             .zip(read_all(&self.connections))
     }
-
-    /// Adds a request to the slow-request log.
-    pub fn add_slow(&self, request: SlowRequest) {
-        self.slow.add(request);
-    }
 }
 
 fn read_all<const N: usize>(counters: &[AtomicU64; N]) -> [u64; N] {

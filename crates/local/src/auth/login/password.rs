@@ -94,21 +94,15 @@ pub fn begin(
         address: accounts.client_address,
         has_succeeded: false,
     };
-    let own = found
+    let mut hash = found
         .as_ref()
         .and_then(|user| user.contents.argon_hash.clone());
-    let is_real = own.is_some();
+    let is_real = hash.is_some();
     // Use another user's hash as a decoy. Without one, a new hash is computed.
-    let hash = match own {
-        None => {
-            let users = User::all(&admin).limit(DECOY_USERS_MAX).query()?;
-            let mut hashes = users
-                .into_iter()
-                .filter_map(|user| user.contents.argon_hash);
-            hashes.next()
-        }
-        own => own,
-    };
+    if !is_real {
+        let users = User::all(&admin).limit(DECOY_USERS_MAX).query()?;
+        hash = users.into_iter().find_map(|user| user.contents.argon_hash);
+    }
     Ok(Login::Password(PasswordLogin {
         user: found,
         result: None,
