@@ -16,7 +16,7 @@ use crate::epoch::{EpochId, Lineage};
 use crate::member::GroupMembers;
 use crate::mesh::{decode, encode};
 use crate::placement::{FailoverRecord, Layout, Listing, NodeRecord, Placement};
-use crate::{Error, Mode, NodeId, Settings};
+use crate::{Mode, NodeId, Result, Settings};
 
 /// The group id of `_admin`. Other groups have the catalog ids of their databases.
 pub(crate) const ADMIN_GROUP: u64 = u64::MAX;
@@ -46,7 +46,7 @@ pub(crate) struct Catalog {
 
 impl Catalog {
     /// Reads the local replica of `_admin`, in time linear in the number of databases.
-    pub fn read(storage: &Storage) -> Result<Self, Error> {
+    pub fn read(storage: &Storage) -> Result<Self> {
         let admin = storage.store().database(ADMIN_DATABASE_NAME)?;
         let (writes_of_others, snapshot) = (admin.writes_of_others(), admin.snapshot()?);
         let mut catalog = Self {

@@ -2,6 +2,8 @@
 
 use std::io;
 
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
 /// An error of a node.
 #[derive(thiserror::Error, Debug)]
 #[non_exhaustive]

@@ -17,7 +17,7 @@ use crate::protocol::PeerRequest;
 use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, LEASE};
 use crate::tasks::RETRY_INTERVAL;
-use crate::{Error, NodeId, lock};
+use crate::{NodeId, Result, lock};
 
 /// Failures of this duration are not explained by an election.
 const ISOLATED_AFTER: Duration = Duration::from_secs(4);
@@ -91,7 +91,7 @@ impl Leases {
     }
 
     /// Waits until each node has applied this node's `_admin`, or its lease has expired.
-    pub async fn await_admin_applied(&self) -> Result<(), Error> {
+    pub async fn await_admin_applied(&self) -> Result<()> {
         let admin = self.groups.admin()?;
         let (index, term) = (admin.group.applied()?, admin.group.term());
         let others = admin

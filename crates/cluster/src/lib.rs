@@ -42,6 +42,7 @@ mod tasks;
 use bonsaidb_store::sync::lock;
 
 pub use error::Error;
+use error::Result;
 pub use member::{Invitation, Member, Mode, NodeId};
 #[doc(hidden)] // for the control socket of a server
 pub use mesh::rpc;

@@ -18,7 +18,7 @@ use crate::member::MemberList;
 use crate::mesh::Mesh;
 use crate::node_file::{NodeFile, NodeState};
 use crate::protocol::PeerRequest;
-use crate::{Error, NodeId, lock, random};
+use crate::{NodeId, Result, lock, random};
 
 pub(crate) struct LocalNode {
     pub id: NodeId,
@@ -102,7 +102,7 @@ impl LocalNode {
     }
 
     /// Updates the node file atomically and durably.
-    pub fn update_file(&self, change: impl FnOnce(&mut NodeState)) -> Result<(), Error> {
+    pub fn update_file(&self, change: impl FnOnce(&mut NodeState)) -> Result<()> {
         let _writing = lock(&self.writing_file);
         let mut file = self.file().clone();
         change(&mut file.state);
@@ -123,7 +123,7 @@ impl LocalNode {
         &self,
         node: NodeId,
         request: &PeerRequest<'_>,
-    ) -> Result<A, Error> {
+    ) -> Result<A> {
         Ok(self.mesh.call(node, request.lane(), request).await?)
     }
 }

@@ -11,7 +11,7 @@ use crate::peers::PeerTable;
 use crate::protocol::PeerRequest;
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::tasks::abort_if;
-use crate::{Error, NodeId, lock};
+use crate::{Error, NodeId, Result, lock};
 
 /// Sends requests to the leader of a group, or to any of its replicas.
 pub(crate) struct Locator {
@@ -49,7 +49,7 @@ impl Locator {
     }
 
     /// Returns the group that a peer addresses, if this node leads it.
-    pub async fn require_leader(&self, channel: u64) -> Result<Arc<RunningGroup>, Error> {
+    pub async fn require_leader(&self, channel: u64) -> Result<Arc<RunningGroup>> {
         let running = self.groups.on_channel(channel)?;
         self.wake(&running).await;
         Some(running)
@@ -62,7 +62,7 @@ impl Locator {
         &self,
         id: u64,
         request: &PeerRequest<'_>,
-    ) -> Result<A, Error> {
+    ) -> Result<A> {
         let call = |node| self.node.call(node, request);
         let Ok(running) = self.groups.group(id) else {
             return self.try_next(id, call).await;
@@ -98,9 +98,9 @@ impl Locator {
     }
 
     /// Calls one peer that may have a database. After a failure, the next call goes to the next candidate.
-    pub async fn try_next<T, F>(&self, id: u64, call: impl FnOnce(NodeId) -> F) -> Result<T, Error>
+    pub async fn try_next<T, F>(&self, id: u64, call: impl FnOnce(NodeId) -> F) -> Result<T>
     where
-        F: Future<Output = Result<T, Error>>,
+        F: Future<Output = Result<T>>,
     {
         let route = self.groups.routes.get(id);
         let next = *lock(&route.next);

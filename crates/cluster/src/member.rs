@@ -7,7 +7,7 @@ use std::str::FromStr;
 use data_encoding::BASE64URL_NOPAD;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// The id of a node, derived from the certificate that is generated with its folder. A node that loses its disk gets a
 /// new id, since it has lost its Raft votes.
@@ -98,7 +98,7 @@ impl fmt::Display for Invitation {
 impl FromStr for Invitation {
     type Err = Error;
 
-    fn from_str(text: &str) -> Result<Self, Error> {
+    fn from_str(text: &str) -> Result<Self> {
         let bytes = BASE64URL_NOPAD.decode(text.trim().as_bytes());
         let bytes = bytes.map_err(|_| Error::InvalidInvitation)?;
         let parts = bytes.split_first_chunk::<32>();

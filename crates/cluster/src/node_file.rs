@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 use crate::epoch::{EpochId, Lineage};
 use crate::member::MemberList;
 use crate::mesh::{Identity, decode, encode};
-use crate::random;
 use crate::{Error, Member};
+use crate::{Result, random};
 
 /// The file in the folder of the storage.
 const NAME: &str = "cluster-node";
@@ -103,7 +103,7 @@ impl NodeState {
 
 impl NodeFile {
     /// Generates a new identity. The file is not written yet.
-    pub async fn new(storage: &Storage, address: &str) -> Result<Self, Error> {
+    pub async fn new(storage: &Storage, address: &str) -> Result<Self> {
         if Self::read(storage)?.is_some() {
             return Err(Error::IsMember);
         }
@@ -130,7 +130,7 @@ impl NodeFile {
     }
 
     /// Encrypts the key in a file that was written without a vault, if there is one now.
-    pub fn protect(&mut self, storage: &Storage) -> Result<(), Error> {
+    pub fn protect(&mut self, storage: &Storage) -> Result<()> {
         if self.sealed_key.is_none()
             && let Some(sealed) = seal(storage, &self.identity)?
         {
@@ -213,7 +213,7 @@ impl NodeFile {
     }
 }
 
-pub(crate) async fn check_address(address: &str) -> Result<(), Error> {
+pub(crate) async fn check_address(address: &str) -> Result<()> {
     let unusable = |why: &dyn std::fmt::Display| {
         Error::Refused(format!(
             "other nodes cannot reach this one at `{address}`: {why}"
@@ -240,7 +240,7 @@ fn cipher(secret: &[u8]) -> Option<LessSafeKey> {
 }
 
 /// Encrypts the private key if the storage has a vault. That key gives access to all data on the peers.
-fn seal(storage: &Storage, identity: &Identity) -> Result<Option<Vec<u8>>, Error> {
+fn seal(storage: &Storage, identity: &Identity) -> Result<Option<Vec<u8>>> {
     let Some(secret) = storage.node_secret()? else {
         return Ok(None);
     };

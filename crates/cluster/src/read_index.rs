@@ -14,7 +14,7 @@ use crate::locator::Locator;
 use crate::protocol::PeerRequest;
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::tasks::RETRY_INTERVAL;
-use crate::{Error, lock};
+use crate::{Error, Result, lock};
 
 /// Advances the read barriers of groups.
 pub(crate) struct ReadIndex {
@@ -40,7 +40,7 @@ impl ReadIndex {
     }
 
     /// Waits until this node has every write that was acknowledged before `since`. It fails only when the group does not run any more.
-    pub async fn confirm(&self, running: &RunningGroup, since: Instant) -> Result<(), Error> {
+    pub async fn confirm(&self, running: &RunningGroup, since: Instant) -> Result<()> {
         let barrier = &running.barrier;
         let _guard = barrier.lock().await;
         while barrier.passed() <= Some(since) {
@@ -56,7 +56,7 @@ impl ReadIndex {
         Ok(())
     }
 
-    pub async fn read_index(&self, running: &RunningGroup) -> Result<u64, Error> {
+    pub async fn read_index(&self, running: &RunningGroup) -> Result<u64> {
         let (index, time) = if running.group.is_elected() {
             (running.group.read_index().await?, Timestamp::now())
         } else {
@@ -70,7 +70,7 @@ impl ReadIndex {
         Ok(index)
     }
 
-    async fn reach_read_index(&self, running: &RunningGroup) -> Result<(), Error> {
+    async fn reach_read_index(&self, running: &RunningGroup) -> Result<()> {
         let index = self.read_index(running).await?;
         running.group.wait_applied(index).await?;
         if running.id == ADMIN_GROUP {

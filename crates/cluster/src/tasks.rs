@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// The interval at which background tasks poll for work.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -16,8 +16,8 @@ pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// Awaits a future while polling `should_abort`. Both an abort and a failure yield the retryable [`Error::NoLeader`].
 pub(crate) async fn abort_if<T>(
     should_abort: impl Fn() -> bool,
-    answer: impl Future<Output = Result<T, Error>>,
-) -> Result<T, Error> {
+    answer: impl Future<Output = Result<T>>,
+) -> Result<T> {
     let aborted = async {
         while !should_abort() {
             sleep(RETRY_INTERVAL * 2).await;
@@ -34,15 +34,15 @@ pub(crate) async fn abort_if<T>(
 pub(crate) trait Offload<S> {
     async fn offload<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&S) -> Result<T, Error> + Send + 'static,
-    ) -> Result<T, Error>;
+        work: impl FnOnce(&S) -> Result<T> + Send + 'static,
+    ) -> Result<T>;
 }
 
 impl<S: Send + Sync + 'static> Offload<S> for Arc<S> {
     async fn offload<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&S) -> Result<T, Error> + Send + 'static,
-    ) -> Result<T, Error> {
+        work: impl FnOnce(&S) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
         let this = Self::clone(self);
         // Boxed, since Tokio compiles much code for each type of task.
         spawn_blocking(Box::new(move || work(&this)) as Box<dyn FnOnce() -> _ + Send>).await?

@@ -16,7 +16,7 @@ use crate::database::Engine;
 use crate::limits::{Budget, PageCapacity};
 use crate::views::Reads;
 use crate::write::{PendingWrite, Write};
-use crate::{Cursor, Error, Fold, transactions};
+use crate::{Cursor, Error, Fold, Result, transactions};
 
 /// The limits of a caller that can be applied only while a request runs.
 pub trait Policy {
@@ -72,7 +72,7 @@ impl<'a> Access<'a> {
     }
 
     /// Executes an authorized request on the calling thread. A transaction returns when it is durable.
-    pub fn execute(&self, request: Request) -> Result<Response, Error> {
+    pub fn execute(&self, request: Request) -> Result<Response> {
         let engine = self.engine;
         let (kv, log) = (&engine.key_value, &engine.transaction_log);
         Ok(match request {
@@ -134,12 +134,12 @@ impl<'a> Access<'a> {
         &self,
         collection: &CollectionName,
         id: &DocumentId,
-    ) -> Result<Option<OwnedDocument>, Error> {
+    ) -> Result<Option<OwnedDocument>> {
         documents(self.engine, &self.engine.store.snapshot()?, collection)?.get(id)
     }
 
     /// Reads a whole selection.
-    pub fn select(&self, selection: Selection) -> Result<Page, Error> {
+    pub fn select(&self, selection: Selection) -> Result<Page> {
         let page =
             Cursor::open(self.engine, selection)?.next(self.engine, PageCapacity::unlimited())?;
         Ok(page.unwrap_or_default())
@@ -147,10 +147,7 @@ impl<'a> Access<'a> {
 
     /// Plans a transaction, and enqueues its commit.
     #[inline]
-    pub fn submit(
-        &self,
-        transaction: &Transaction,
-    ) -> Result<PendingWrite<Vec<OperationResult>>, Error> {
+    pub fn submit(&self, transaction: &Transaction) -> Result<PendingWrite<Vec<OperationResult>>> {
         if transaction.operations.is_empty() {
             return Ok(PendingWrite::Done(Some(Vec::new())));
         }
@@ -159,13 +156,13 @@ impl<'a> Access<'a> {
     }
 
     /// Makes one attempt to delete the documents of a query. See [`DeletionRetries`].
-    pub fn submit_deletions(&self, query: &ViewQuery) -> Result<PendingWrite<u64>, Error> {
+    pub fn submit_deletions(&self, query: &ViewQuery) -> Result<PendingWrite<u64>> {
         let ((ids, snapshot), writer) = (self.to_delete(query)?, &self.engine.writer);
         writer.submit_deletions(&query.view.collection, &ids, &snapshot)
     }
 
     /// Returns the transaction that deletes the documents of a query.
-    pub fn deletions(&self, query: &ViewQuery) -> Result<Transaction, Error> {
+    pub fn deletions(&self, query: &ViewQuery) -> Result<Transaction> {
         let ((ids, snapshot), collection) = (self.to_delete(query)?, &query.view.collection);
         let documents = documents(self.engine, &snapshot, collection)?;
         let mut transaction = Transaction::new();
@@ -186,7 +183,7 @@ impl<'a> Access<'a> {
         }
     }
 
-    pub(crate) fn delete_selected(&self, query: &ViewQuery) -> Result<u64, Error> {
+    pub(crate) fn delete_selected(&self, query: &ViewQuery) -> Result<u64> {
         let mut retries = DeletionRetries::default();
         loop {
             match self.submit_deletions(query).and_then(PendingWrite::wait) {
@@ -197,7 +194,7 @@ impl<'a> Access<'a> {
     }
 
     /// Returns the documents of a query's mappings, if the policy allows their deletion, and their snapshot.
-    fn to_delete(&self, query: &ViewQuery) -> Result<(Vec<DocumentId>, Snapshot), Error> {
+    fn to_delete(&self, query: &ViewQuery) -> Result<(Vec<DocumentId>, Snapshot)> {
         let view = self.engine.view(&query.view)?;
         view.with_snapshot(self.engine, query.into(), Reads::Mappings, |snapshot| {
             let selected = view.select_query(&snapshot.index, query)?;
@@ -207,7 +204,7 @@ impl<'a> Access<'a> {
         })
     }
 
-    pub(crate) fn reduce(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
+    pub(crate) fn reduce(&self, query: ViewQuery) -> Result<Vec<u8>> {
         let (engine, order, limit) = (self.engine, query.order, query.limit);
         if !query.is_partial() {
             return engine.view(&query.view)?.reduce(engine, &query);
@@ -221,11 +218,7 @@ impl<'a> Access<'a> {
         fold.finish(view)
     }
 
-    fn expiration(
-        &self,
-        namespace: Option<String>,
-        key: String,
-    ) -> Result<Option<Timestamp>, Error> {
+    fn expiration(&self, namespace: Option<String>, key: String) -> Result<Option<Timestamp>> {
         let get = KeyOperation {
             namespace,
             key,
@@ -243,7 +236,7 @@ impl<'a> Access<'a> {
         after: u64,
         collection: Option<&CollectionName>,
         wait: bool,
-    ) -> Result<TransactionsAfter, Error> {
+    ) -> Result<TransactionsAfter> {
         let log = &self.engine.transaction_log;
         let commit = wait.then(|| log.commits.next());
         let page = log.after(&self.engine.store.snapshot()?, after, collection)?;
@@ -255,7 +248,7 @@ impl<'a> Access<'a> {
     }
 
     /// All targets share the file of the database, so each compacts all of it.
-    fn compact(&self, target: &CompactionTarget) -> Result<(), Error> {
+    fn compact(&self, target: &CompactionTarget) -> Result<()> {
         match target {
             CompactionTarget::Database => {}
             CompactionTarget::KeyValue => self.engine.key_value.flush()?,

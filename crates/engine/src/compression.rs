@@ -2,7 +2,7 @@
 //!
 //! The configuration governs only writes. Reads need just the feature `compression`, and fail without it.
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// The compression algorithm for stored values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ pub fn decompress(
     length: usize,
     bytes: &mut Vec<u8>,
     name: impl FnOnce() -> String,
-) -> Result<(), Error> {
+) -> Result<()> {
     let start = bytes.len();
     // A damaged length costs no memory.
     if length <= block.len().saturating_mul(RATIO_MAX) {
@@ -69,7 +69,7 @@ pub fn decompress(
     _: usize,
     _: &mut Vec<u8>,
     name: impl FnOnce() -> String,
-) -> Result<(), Error> {
+) -> Result<()> {
     Err(Error::CompressionDisabled { what: name() })
 }
 
@@ -77,7 +77,7 @@ pub fn decompress(
 mod tests {
     use super::*;
 
-    fn read(block: &[u8], length: usize) -> Result<Vec<u8>, Error> {
+    fn read(block: &[u8], length: usize) -> Result<Vec<u8>> {
         let mut bytes = b"before".to_vec();
         decompress(block, length, &mut bytes, || "document 7".to_owned())?;
         assert_eq!(&bytes[..6], b"before");

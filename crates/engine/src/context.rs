@@ -12,7 +12,7 @@ use crate::documents::Collection;
 use crate::options::EngineOptions;
 use crate::replica::ReplicaState;
 use crate::transactions::TransactionLog;
-use crate::{Error, encryption};
+use crate::{Error, Result, encryption};
 
 /// The number of written or indexed documents between two calls of [`ChangeObserver::advanced`].
 const CHANGES_STEP: u64 = 1_024;
@@ -52,7 +52,7 @@ pub struct Context {
 impl Context {
     /// Returns a collection. Fails if the schema lacks it, or its encryption key is unavailable.
     #[inline]
-    pub fn collection(&self, name: &CollectionName) -> Result<&Collection, Error> {
+    pub fn collection(&self, name: &CollectionName) -> Result<&Collection> {
         let collection = self
             .collections
             .get(name)
@@ -73,12 +73,12 @@ impl Context {
     }
 
     /// Fails once the storage is closing. Long work calls this between its steps.
-    pub fn check_open(&self) -> Result<(), Error> {
+    pub fn check_open(&self) -> Result<()> {
         self.options.jobs.check_open()
     }
 
     /// Logs the failure of background work, unless the storage is closing.
-    pub fn warn_if_failed(&self, work: &str, outcome: Result<(), Error>) {
+    pub fn warn_if_failed(&self, work: &str, outcome: Result<()>) {
         if let (Err(error), Ok(())) = (outcome, self.check_open()) {
             tracing::warn!(db.namespace = %self.name, %error, "{work} failed");
         }

@@ -12,7 +12,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_store::Snapshot;
 
-use crate::Error;
+use crate::Result;
 use crate::database::Engine;
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{Documents, List};
@@ -30,7 +30,7 @@ enum Source {
 
 impl Cursor {
     /// Takes the snapshot. A view is first updated as its access policy says.
-    pub fn open(engine: &Arc<Engine>, selection: Selection) -> Result<Self, Error> {
+    pub fn open(engine: &Arc<Engine>, selection: Selection) -> Result<Self> {
         Ok(Self(Some(match selection {
             Selection::Documents {
                 collection,
@@ -71,7 +71,7 @@ impl Cursor {
         &mut self,
         engine: &Arc<Engine>,
         mut capacity: PageCapacity,
-    ) -> Result<Option<Page>, Error> {
+    ) -> Result<Option<Page>> {
         let Some(source) = &mut self.0 else {
             return Ok(None);
         };
@@ -91,7 +91,7 @@ impl Source {
         engine: &Arc<Engine>,
         page: &mut Page,
         capacity: &mut PageCapacity,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         match self {
             Self::Collection(name, snapshot, list, true) => {
                 *page = documents(engine, snapshot, name)?.list(list, capacity)?;
@@ -117,7 +117,7 @@ fn mappings_with_documents(
     snapshot: &ViewSnapshot,
     query: &mut Query,
     capacity: &mut PageCapacity,
-) -> Result<Page, Error> {
+) -> Result<Page> {
     let collection = &view.name.collection;
     let documents = documents(engine, &snapshot.documents, collection)?;
     let is_unlimited = capacity.is_unlimited();
@@ -167,7 +167,7 @@ fn source_bytes(
     snapshot: &ViewSnapshot,
     documents: &Documents<'_, Snapshot>,
     mapping: &Serialized,
-) -> Result<Option<usize>, Error> {
+) -> Result<Option<usize>> {
     let source = &mapping.source;
     let Some((header, length)) = documents.outline(&source.id)? else {
         return Ok(None);
@@ -187,7 +187,7 @@ pub(crate) fn documents<'a>(
     engine: &'a Engine,
     reader: &'a Snapshot,
     collection: &CollectionName,
-) -> Result<Documents<'a, Snapshot>, Error> {
+) -> Result<Documents<'a, Snapshot>> {
     let collection = engine.collection(collection)?;
     Ok(Documents { reader, collection })
 }

@@ -10,8 +10,8 @@ use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, view};
 use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::tables::{META_TABLE, has_rows, id_keys, table_name};
+use crate::{Error, Result};
 
 /// The key type and value format of a collection or view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,10 +40,7 @@ impl Description {
     }
 
     /// Reads the description of a collection.
-    pub fn of_stored(
-        snapshot: &Snapshot,
-        collection: &CollectionName,
-    ) -> Result<Option<Self>, Error> {
+    pub fn of_stored(snapshot: &Snapshot, collection: &CollectionName) -> Result<Option<Self>> {
         match snapshot.find_table(META_TABLE, Scope::Replicated) {
             Some(meta) => Self::read(snapshot, meta, &collection_row(collection)),
             None => Ok(None),
@@ -52,26 +49,21 @@ impl Description {
 
     /// Reads a description. Returns `None` if an earlier version wrote none, or a later version wrote one that does not
     /// parse.
-    pub fn read(reader: &impl Read, table: TableId, row: &[u8]) -> Result<Option<Self>, Error> {
+    pub fn read(reader: &impl Read, table: TableId, row: &[u8]) -> Result<Option<Self>> {
         let stored = reader.get(table, row)?;
         Ok(stored.and_then(|json| serde_json::from_slice(&json).ok()))
     }
 
     /// Whether the description in `row` matches this one. Any change of the key type counts: even a new variant may
     /// capture documents, by `#[serde(alias)]` or `#[serde(other)]`.
-    pub fn reads_stored(
-        &self,
-        reader: &impl Read,
-        table: TableId,
-        row: &[u8],
-    ) -> Result<bool, Error> {
+    pub fn reads_stored(&self, reader: &impl Read, table: TableId, row: &[u8]) -> Result<bool> {
         let stored = Self::read(reader, table, row)?;
         let shape = self.shape.clone();
         Ok(stored.is_none_or(|stored| *self == Self { shape, ..stored }))
     }
 
     /// Stores the description if it has changed.
-    pub fn store(&self, plan: &mut Plan<'_>, table: TableId, row: Vec<u8>) -> Result<(), Error> {
+    pub fn store(&self, plan: &mut Plan<'_>, table: TableId, row: Vec<u8>) -> Result<()> {
         let json = serde_json::to_vec(self).map_err(core::Error::internal)?;
         if plan.get(table, &row)?.as_deref() != Some(&*json) {
             plan.put(table, row, json);
@@ -112,7 +104,7 @@ fn changed_version(schematic: &Schematic, collection: &CollectionName) -> Option
 
 /// Fails if stored documents have another key type than the schema, and warns if their version is newer than the
 /// program's.
-pub fn check_keys(database: &str, snapshot: &Snapshot, schematic: &Schematic) -> Result<(), Error> {
+pub fn check_keys(database: &str, snapshot: &Snapshot, schematic: &Schematic) -> Result<()> {
     for (collection, wanted) in wanted(schematic) {
         let documents = table_name(collection);
         let documents = snapshot.find_table(&documents, Scope::Replicated);
@@ -141,7 +133,7 @@ pub fn check_keys(database: &str, snapshot: &Snapshot, schematic: &Schematic) ->
 }
 
 /// Describes the collections of a schema, whose [keys were checked](check_keys).
-pub fn update(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Result<(), Error> {
+pub fn update(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Result<()> {
     for (collection, wanted) in wanted(schematic) {
         let row = collection_row(collection);
         let former = Description::read(plan, meta, &row)?;

@@ -2,10 +2,10 @@
 
 use bonsaidb_core::document::KeyId;
 
-use crate::Error;
+use crate::Result;
 
 /// Fails if `key` is unavailable, so that documents meant to be encrypted are never stored in plaintext.
-pub fn check_key(key: &KeyId) -> Result<(), Error> {
+pub fn check_key(key: &KeyId) -> Result<()> {
     match key {
         KeyId::None => Ok(()),
         #[cfg(feature = "encryption")]
@@ -16,6 +16,6 @@ pub fn check_key(key: &KeyId) -> Result<(), Error> {
         ))
         .into()),
         #[cfg(not(feature = "encryption"))]
-        KeyId::Master | KeyId::Id(_) => Err(Error::EncryptionDisabled),
+        KeyId::Master | KeyId::Id(_) => Err(crate::Error::EncryptionDisabled),
     }
 }

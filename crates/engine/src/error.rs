@@ -13,6 +13,8 @@ use bonsaidb_core::schema::{CollectionName, InsertError, InvalidNameError, ViewN
 use bonsaidb_core::{StorageErrorKind, pubsub};
 use bonsaidb_store as store;
 
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
 /// An error of a storage or database on this machine.
 #[derive(thiserror::Error, Debug)]
 pub enum Error {

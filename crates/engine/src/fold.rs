@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::schema::view::{self, map};
 
-use crate::{Error, user_code};
+use crate::{Result, user_code};
 
 /// A running reduction. The view's function gets the mappings in ascending order, as its contract says.
 pub struct Fold {
@@ -25,7 +25,7 @@ impl Fold {
         mut self,
         view: &dyn view::Serialized,
         mut page: Vec<map::Serialized>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         if matches!(self.order, Sort::Descending) {
             page.reverse();
         }
@@ -49,7 +49,7 @@ impl Fold {
     }
 
     /// Returns the reduced value of all pages.
-    pub fn finish(self, view: &dyn view::Serialized) -> Result<Vec<u8>, Error> {
+    pub fn finish(self, view: &dyn view::Serialized) -> Result<Vec<u8>> {
         self.total
             .map_or_else(|| reduce(view, &[], true), |(_, value)| Ok(value))
     }
@@ -59,7 +59,7 @@ fn reduce(
     view: &dyn view::Serialized,
     mappings: &[(&[u8], &[u8])],
     rereduce: bool,
-) -> Result<Vec<u8>, Error> {
+) -> Result<Vec<u8>> {
     let name = view.view_name();
     match mappings {
         [(_, only)] if rereduce => Ok(only.to_vec()),

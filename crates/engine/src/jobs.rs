@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use bonsaidb_store as store;
 
-use crate::Error;
+use crate::Result;
 use crate::sync::Latch;
 
 /// A unit of background work.
@@ -74,7 +74,7 @@ impl Jobs {
     }
 
     /// Fails once the pool is stopping. Long work on any thread calls this between its steps.
-    pub fn check_open(&self) -> Result<(), Error> {
+    pub fn check_open(&self) -> Result<()> {
         if self.pool.is_stopping() {
             return Err(store::Error::Closed.into());
         }

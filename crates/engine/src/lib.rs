@@ -51,6 +51,7 @@ pub use database::follower::apply_remote_entry;
 pub use database::kinds::{drop_indexes, is_index_table, stored_indexes};
 pub use database::{Engine, described, stored_schema, unrepaired, update_tables};
 pub use documents::IdPartition;
+use error::Result;
 #[cfg(feature = "encryption")]
 pub use error::VaultError;
 pub use error::{Error, ReadPasswordError};

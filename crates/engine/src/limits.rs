@@ -4,7 +4,7 @@ use std::mem;
 
 use bonsaidb_core as core;
 
-use crate::Error;
+use crate::Result;
 
 /// The bytes that a request may still read into memory.
 #[derive(Clone, Copy, Debug)]
@@ -32,7 +32,7 @@ impl Budget {
     };
 
     /// Charges `bytes`, and fails if the budget is exceeded.
-    pub fn spend(&mut self, bytes: usize) -> Result<(), Error> {
+    pub fn spend(&mut self, bytes: usize) -> Result<()> {
         self.left = self
             .left
             .checked_sub(bytes)

@@ -12,7 +12,7 @@ use bonsaidb_store as store;
 
 use crate::jobs::Job;
 use crate::watch::{self, Watch};
-use crate::{Error, jobs};
+use crate::{Result, jobs};
 
 /// The progress of building a new or changed view.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -184,7 +184,7 @@ impl<P: Progress> ProgressReporter<P> {
     }
 
     /// Fails if the operation is cancelled.
-    pub fn check(&self) -> Result<(), Error> {
+    pub fn check(&self) -> Result<()> {
         match self.flow() {
             ControlFlow::Continue(()) => Ok(()),
             ControlFlow::Break(()) => Err(store::Error::Cancelled.into()),

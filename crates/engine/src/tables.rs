@@ -4,7 +4,7 @@ use bonsaidb_core::schema::{CollectionName, Qualified};
 pub use bonsaidb_store::continue_if;
 use bonsaidb_store::{self as store, Direction, Entries, Plan, Read, Scope, Snapshot, TableId};
 
-use crate::{Error, varint};
+use crate::{Error, Result, varint};
 
 /// The table of single-row records, such as id high-water marks.
 pub const META_TABLE: &str = "meta";
@@ -49,17 +49,17 @@ pub fn collection_of(table: &str) -> Option<CollectionName> {
 }
 
 /// Whether a table is not empty.
-pub fn has_rows(reader: &impl Read, table: TableId) -> Result<bool, Error> {
+pub fn has_rows(reader: &impl Read, table: TableId) -> Result<bool> {
     has_rows_from(reader, table, &[])
 }
 
 /// Returns true if `table` has a row at or after the key `first`.
-pub fn has_rows_from(reader: &dyn Read, table: TableId, first: &[u8]) -> Result<bool, Error> {
+pub fn has_rows_from(reader: &dyn Read, table: TableId, first: &[u8]) -> Result<bool> {
     Ok(!reader.range_from(table, first)?.keys(1)?.is_empty())
 }
 
 /// Reads a little-endian counter. A missing or damaged row counts as 0.
-pub fn read_counter(reader: &impl Read, table: TableId, key: &[u8]) -> Result<u64, Error> {
+pub fn read_counter(reader: &impl Read, table: TableId, key: &[u8]) -> Result<u64> {
     let row = match reader.get(table, key).map_err(Error::from) {
         Err(error) if error.is_damaged_data() => None,
         row => row?.and_then(|row| row.first_chunk().copied()),
@@ -72,7 +72,7 @@ pub fn drop_tables(
     plan: &mut Plan<'_>,
     scope: Scope,
     is_obsolete: impl Fn(&str, TableId) -> bool,
-) -> Result<(), Error> {
+) -> Result<()> {
     let tables = plan.tables().filter(|(name, id)| is_obsolete(name, *id));
     let tables = tables.map(|(_, id)| id).filter(|id| id.scope() == scope);
     for table in tables.collect::<Vec<_>>() {
@@ -82,12 +82,12 @@ pub fn drop_tables(
 }
 
 /// Whether a table has at most this many rows.
-pub fn has_at_most(snapshot: &Snapshot, table: TableId, rows_max: usize) -> Result<bool, Error> {
+pub fn has_at_most(snapshot: &Snapshot, table: TableId, rows_max: usize) -> Result<bool> {
     Ok(count_rows(snapshot, table, rows_max)? <= rows_max)
 }
 
 /// Counts the rows of a table, up to one more than `rows_max`.
-pub fn count_rows(snapshot: &Snapshot, table: TableId, rows_max: usize) -> Result<usize, Error> {
+pub fn count_rows(snapshot: &Snapshot, table: TableId, rows_max: usize) -> Result<usize> {
     let mut rows = scan(snapshot, table)?;
     rows.bypass_cache();
     let mut count = 0;

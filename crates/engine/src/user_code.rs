@@ -10,8 +10,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use bonsaidb_core as core;
 use bonsaidb_core::schema::ViewName;
 
-use crate::Error;
 use crate::sync::assert_unlatched;
+use crate::{Error, Result};
 
 thread_local! {
     /// Whether this thread is running user code.
@@ -22,7 +22,7 @@ thread_local! {
 pub fn call<T, E: Into<core::Error>>(
     what: impl Display,
     function: impl FnOnce() -> Result<T, E>,
-) -> Result<T, Error> {
+) -> Result<T> {
     assert_unlatched();
     let outside = IS_INSIDE.replace(true);
     let result = catch_unwind(AssertUnwindSafe(function));
@@ -39,7 +39,7 @@ pub fn call<T, E: Into<core::Error>>(
 }
 
 /// Fails within user code, which must not wait for `view`.
-pub fn may_wait_for(view: &ViewName) -> Result<(), Error> {
+pub fn may_wait_for(view: &ViewName) -> Result<()> {
     if !IS_INSIDE.get() {
         return Ok(());
     }

@@ -9,6 +9,7 @@ use bonsaidb_core::schema::Qualified;
 use bonsaidb_server::internal::{ApiCall, Caller, Format, ServerHandle};
 
 use crate::gateway::{Apis, Problem};
+use crate::problem::Result;
 
 /// Finds an API by its name, which includes the authority unless that is `private`.
 pub(crate) fn find_api(server: &ServerHandle, text: &str) -> Result<ApiName, Error> {
@@ -20,7 +21,7 @@ pub(crate) fn find_api(server: &ServerHandle, text: &str) -> Result<ApiName, Err
 
 #[async_trait]
 impl Apis for Caller<'_> {
-    async fn call(&self, name: &str, request: Vec<u8>) -> Result<Vec<u8>, Problem> {
+    async fn call(&self, name: &str, request: Vec<u8>) -> Result<Vec<u8>> {
         let call = ApiCall {
             client: Arc::clone(self.client),
             storage: self.storage.clone(),

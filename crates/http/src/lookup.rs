@@ -14,7 +14,7 @@ use bonsaidb_maintenance::inspect::{Contents, id_json};
 use serde_json::Value;
 
 use crate::block_in_place::run_cpu_bound;
-use crate::problem::Problem;
+use crate::problem::{Problem, Result};
 
 /// A collection.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ pub fn short(name: &CollectionName) -> String {
 }
 
 impl Collection {
-    pub fn find(database: &AsyncDatabase, text: &str) -> Result<Self, Problem> {
+    pub fn find(database: &AsyncDatabase, text: &str) -> Result<Self> {
         let schematic = database.schematic();
         let name = schematic.collections().find(|name| is_called(name, text));
         let missing = || not_found("collection", text, schematic.collections().map(short));
@@ -71,12 +71,12 @@ impl Collection {
     }
 
     /// Parses an id from a path segment.
-    pub fn id(&self, text: &str) -> Result<DocumentId, Problem> {
+    pub fn id(&self, text: &str) -> Result<DocumentId> {
         Ok(DocumentId::try_from(&*self.layout.parse(text)?)?)
     }
 
     /// Parses an id from JSON.
-    pub fn id_from_json(&self, value: Json<'_>) -> Result<DocumentId, Problem> {
+    pub fn id_from_json(&self, value: Json<'_>) -> Result<DocumentId> {
         let value = serialization::Value::from_serialize(&value);
         let value = value.map_err(Error::invalid_request)?;
         Ok(DocumentId::try_from(&*self.layout.encode(&value)?)?)
@@ -98,7 +98,7 @@ impl Collection {
         })
     }
 
-    pub fn read(&self, json: &[u8]) -> Result<FromJson, Problem> {
+    pub fn read(&self, json: &[u8]) -> Result<FromJson> {
         let by_type = self.by_type()?;
         run_cpu_bound(json.len(), || by_type.read(json)).map_err(|error| {
     let mut problem = Problem::from(error);
@@ -110,7 +110,7 @@ impl Collection {
     }
 
     /// Returns stored contents after a merge patch.
-    pub fn patch(&self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>, Problem> {
+    pub fn patch(&self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>> {
         let by_type = self.by_type()?;
         Ok(run_cpu_bound(contents.len() + patch.len(), || {
             by_type.patch(contents, patch)
@@ -123,7 +123,7 @@ impl Collection {
             .map_or(Ok(()), |by_type| by_type.check_filter(filter))
     }
 
-    fn by_type(&self) -> Result<JsonDocuments, Problem> {
+    fn by_type(&self) -> Result<JsonDocuments> {
         self.json.ok_or_else(|| {
 let name = short(&self.name);
 let detail = format!("documents of `{name}` are written by a program that has their type, with serde's traits");
@@ -156,11 +156,7 @@ pub struct View {
 }
 
 impl View {
-    pub fn find(
-        database: &AsyncDatabase,
-        collection: &Collection,
-        text: &str,
-    ) -> Result<Self, Problem> {
+    pub fn find(database: &AsyncDatabase, collection: &Collection, text: &str) -> Result<Self> {
         let views = || database.schematic().views_in_collection(&collection.name);
         let found = views().find(|view| view.view_name().name.to_string() == text);
         let Some(view) = found else {

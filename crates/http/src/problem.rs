@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::message::Response;
 
+pub(crate) type Result<T, E = Problem> = std::result::Result<T, E>;
+
 /// An error as a client sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use percent_encoding::percent_decode_str;
 
-use crate::problem::Problem;
+use crate::problem::{Problem, Result};
 
 const PARAMETERS_MAX: usize = 256;
 
@@ -13,7 +13,7 @@ const PARAMETERS_MAX: usize = 256;
 pub struct Query(Vec<(String, String)>);
 
 impl Query {
-    pub fn parse(text: &str) -> Result<Self, Problem> {
+    pub fn parse(text: &str) -> Result<Self> {
         let pairs = text.split('&').filter(|pair| !pair.is_empty());
         if pairs.clone().count() > PARAMETERS_MAX {
             return Err(Problem::invalid(format!(
@@ -26,7 +26,7 @@ impl Query {
             let decode = |text: &str| decode(&text.replace('+', " "));
             Ok((decode(name)?, decode(value)?))
         });
-        Ok(Self(pairs.collect::<Result<_, Problem>>()?))
+        Ok(Self(pairs.collect::<Result<_>>()?))
     }
 
     pub fn take(&mut self, name: &str) -> Option<String> {
@@ -34,13 +34,13 @@ impl Query {
         Some(self.0.remove(index).1)
     }
 
-    pub fn take_required(&mut self, name: &str) -> Result<String, Problem> {
+    pub fn take_required(&mut self, name: &str) -> Result<String> {
         let missing = || Problem::invalid(format!("the parameter `{name}` is missing"));
         self.take(name).ok_or_else(missing)
     }
 
     /// Takes a boolean parameter whose value is optional, such as `desc`.
-    pub fn take_flag(&mut self, name: &str) -> Result<bool, Problem> {
+    pub fn take_flag(&mut self, name: &str) -> Result<bool> {
         match self.take(name).as_deref() {
             None | Some("false") => Ok(false),
             Some("" | "true") => Ok(true),
@@ -50,7 +50,7 @@ impl Query {
         }
     }
 
-    pub fn take_number<T: FromStr>(&mut self, name: &str) -> Result<Option<T>, Problem> {
+    pub fn take_number<T: FromStr>(&mut self, name: &str) -> Result<Option<T>> {
         let parse = |value: String| {
             let parsed = value.parse();
             parsed.map_err(|_| Problem::invalid(format!("`{name}` is a number, and not `{value}`")))
@@ -65,10 +65,7 @@ impl Query {
 
     /// Rejects unknown and repeated parameters, before the handler has any effect.
     /// `known` has the name of each parameter, and whether it may be repeated.
-    pub fn check<'a>(
-        &self,
-        known: &(impl Iterator<Item = (&'a str, bool)> + Clone),
-    ) -> Result<(), Problem> {
+    pub fn check<'a>(&self, known: &(impl Iterator<Item = (&'a str, bool)> + Clone)) -> Result<()> {
         for (index, (name, _)) in self.0.iter().enumerate() {
             let Some((_, is_list)) = known.clone().find(|(other, _)| other == name) else {
                 let names = known.clone().map(|(name, _)| format!("`{name}`"));
@@ -86,7 +83,7 @@ impl Query {
     }
 
     /// Fails if a parameter was not taken.
-    pub fn finish(&self) -> Result<(), Problem> {
+    pub fn finish(&self) -> Result<()> {
         match self.0.first() {
             Some((name, _)) => Err(Problem::invalid(format!(
                 "`{name}` does not go with the rest of this request"
@@ -97,7 +94,7 @@ impl Query {
 }
 
 /// Percent-decodes a path segment or a parameter.
-pub fn decode(text: &str) -> Result<String, Problem> {
+pub fn decode(text: &str) -> Result<String> {
     let decoded = percent_decode_str(text).decode_utf8();
     let decoded = decoded.map_err(|_| Problem::invalid(format!("`{text}` is no text")))?;
     Ok(decoded.into_owned())

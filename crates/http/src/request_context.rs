@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use crate::live::Live;
 use crate::message::Request;
-use crate::problem::Problem;
+use crate::problem::Result;
 use crate::tasks::Tasks;
 
 /// The input of a route handler.
@@ -29,7 +29,7 @@ impl RequestContext<'_> {
     }
 
     /// Fails if the path is in a hidden database.
-    pub fn check_database(&self) -> Result<(), Problem> {
+    pub fn check_database(&self) -> Result<()> {
         let name = self.name(0);
         if self.request.target.starts_with("/db/") && self.access.hidden.contains(&name) {
             return Err(Error::DatabaseNotFound(name.to_owned()).into());
@@ -38,12 +38,12 @@ impl RequestContext<'_> {
     }
 
     /// Reads the body. An error names the field at fault.
-    pub fn body<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+    pub fn body<T: DeserializeOwned>(&self) -> Result<T> {
         Ok(json::parse(&self.request.body)?)
     }
 
     /// Opens the database that the first path parameter names.
-    pub async fn database(&self) -> Result<AsyncDatabase, Problem> {
+    pub async fn database(&self) -> Result<AsyncDatabase> {
         Ok(self.storage.database_by_name(self.name(0)).await?)
     }
 }
@@ -75,7 +75,7 @@ pub trait Apis: Debug + Sync {
     /// # Errors
     ///
     /// The handler's error, 404 for an unknown API, or 422 for an invalid request.
-    async fn call(&self, name: &str, request: Vec<u8>) -> Result<Vec<u8>, Problem>;
+    async fn call(&self, name: &str, request: Vec<u8>) -> Result<Vec<u8>>;
 }
 
 /// A source of server statistics for `/status`.
@@ -85,7 +85,7 @@ pub trait ServerStatus: Debug + Sync {
     /// # Errors
     ///
     /// Only internal errors.
-    fn status(&self) -> Result<Map<String, Value>, Problem>;
+    fn status(&self) -> Result<Map<String, Value>>;
 }
 
 /// Session management for stateless clients, which the HTTP service provides.
@@ -96,7 +96,7 @@ pub trait Logins: Debug + Sync {
     /// # Errors
     ///
     /// 401 if the name or the password is wrong.
-    async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn, Problem>;
+    async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn>;
 
     /// Returns whether a secret for creating the first administrator is outstanding.
     async fn is_setup_pending(&self) -> bool;
@@ -111,7 +111,7 @@ pub trait Logins: Debug + Sync {
         secret: &SensitiveString,
         username: &str,
         password: SensitiveString,
-    ) -> Result<LoggedIn, Problem>;
+    ) -> Result<LoggedIn>;
 
     /// Changes the caller's password, which ends all its sessions, and creates a new session.
     ///
@@ -122,21 +122,21 @@ pub trait Logins: Debug + Sync {
         &self,
         present: SensitiveString,
         new: SensitiveString,
-    ) -> Result<LoggedIn, Problem>;
+    ) -> Result<LoggedIn>;
 
     /// Ends the request's session. Returns the `Set-Cookie` value that deletes its cookie.
     ///
     /// # Errors
     ///
     /// Storage errors.
-    async fn log_out(&self) -> Result<String, Problem>;
+    async fn log_out(&self) -> Result<String>;
 
     /// Issues a ticket, which stands for the session in the URL of one request.
     ///
     /// # Errors
     ///
     /// The status 401 without a session.
-    fn ticket(&self) -> Result<String, Problem>;
+    fn ticket(&self) -> Result<String>;
 }
 
 /// The credentials of a new session.

@@ -22,7 +22,7 @@ use tokio::runtime::Handle;
 
 use crate::lookup::short;
 use crate::message::non_null;
-use crate::problem::Problem;
+use crate::problem::{Problem, Result};
 
 /// The maximum number of running tasks.
 const RUNNING_MAX: usize = 4;
@@ -61,11 +61,7 @@ impl Tasks {
     }
 
     /// Starts a task with the permissions of `storage`, and describes it.
-    pub(crate) fn start(
-        &self,
-        storage: &AsyncStorage,
-        request: TaskRequest,
-    ) -> Result<Value, Problem> {
+    pub(crate) fn start(&self, storage: &AsyncStorage, request: TaskRequest) -> Result<Value> {
         let copies_all = request.path.is_some();
         let task = self.add(request)?;
         let (handle, runtime) = (storage.clone(), Handle::current());
@@ -88,7 +84,7 @@ impl Tasks {
         Ok(task.json())
     }
 
-    pub(crate) fn cancel(&self, id: &str) -> Result<(), Problem> {
+    pub(crate) fn cancel(&self, id: &str) -> Result<()> {
         let mut list = lock(&self.list);
         let index = list.tasks.iter().position(|task| task.id.to_string() == id);
         let Some(index) = index else {
@@ -104,7 +100,7 @@ impl Tasks {
     }
 
     /// Registers a task, unless too many are running.
-    fn add(&self, request: TaskRequest) -> Result<Arc<Task>, Problem> {
+    fn add(&self, request: TaskRequest) -> Result<Arc<Task>> {
         let mut list = lock(&self.list);
         let running = list.tasks.iter().filter(|task| task.ended.get().is_none());
         if running.count() >= RUNNING_MAX {

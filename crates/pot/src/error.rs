@@ -3,6 +3,8 @@
 use std::fmt::{self, Display, Write};
 use std::io;
 
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
 /// The most characters of a message, and of a name in a path. Both can repeat the input.
 const MESSAGE_MAX: usize = 400;
 const NAME_MAX: usize = 64;

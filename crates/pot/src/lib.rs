@@ -34,6 +34,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::dictionary::{Dictionary, Unstripped};
 pub use self::error::Error;
+use self::error::Result;
 use self::reader::Reader;
 pub use self::value::Value;
 use self::writer::Writer;

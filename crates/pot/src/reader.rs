@@ -4,13 +4,13 @@ use std::fmt::{self, Display};
 
 use crate::atom::{self, DEPTH_MAX, Header, REPEATED_NAME_MAX, ROOT};
 use crate::guess::{Guess, Guesses};
-use crate::{Error, half};
+use crate::{Error, Result, half};
 
 /// Reads all of `input` with `attempt`, which is repeated while there are [other guesses](crate::guess). Returns the first error.
 pub(crate) fn read<'de, T>(
     input: &'de [u8],
-    attempt: impl Fn(&mut Reader<'de>) -> Result<T, Error>,
-) -> Result<T, Error> {
+    attempt: impl Fn(&mut Reader<'de>) -> Result<T>,
+) -> Result<T> {
     let (mut guesses, mut first_error) = (Guesses::default(), None);
     loop {
         let mut reader = Reader::new(input, guesses)?;
@@ -71,7 +71,7 @@ pub(crate) struct Reader<'de> {
 
 impl<'de> Reader<'de> {
     #[inline]
-    fn new(input: &'de [u8], guesses: Guesses) -> Result<Self, Error> {
+    fn new(input: &'de [u8], guesses: Guesses) -> Result<Self> {
         let rest = match input.strip_prefix(&atom::MAGIC) {
             Some([atom::VERSION_0 | atom::VERSION_1, rest @ ..]) => rest,
             Some([_, ..]) => return Err(Error::new(&"it is Pot of an unknown version")),
@@ -91,7 +91,7 @@ impl<'de> Reader<'de> {
         })
     }
 
-    pub fn token(&mut self) -> Result<Token<'de>, Error> {
+    pub fn token(&mut self) -> Result<Token<'de>> {
         let is_root = self.rest.len() + ROOT == self.input.len();
         let (header, content, rest) = atom::split(self.rest).ok_or_else(Error::malformed)?;
         let mark = header.padding - u8::from(is_root && self.is_marked);
@@ -121,7 +121,7 @@ impl<'de> Reader<'de> {
     }
 
     /// Returns the next token, and leaves it unread.
-    pub fn peek(&mut self) -> Result<Token<'de>, Error> {
+    pub fn peek(&mut self) -> Result<Token<'de>> {
         let (rest, repeatable_bytes) = (self.rest, self.repeatable_bytes);
         let token = self.token();
         (self.rest, self.repeatable_bytes) = (rest, repeatable_bytes);
@@ -134,7 +134,7 @@ impl<'de> Reader<'de> {
         self.rest.first().map(|first| first & atom::KIND)
     }
 
-    fn symbol(&mut self, id: u64) -> Result<&'de str, Error> {
+    fn symbol(&mut self, id: u64) -> Result<&'de str> {
         let id = usize::try_from(id).unwrap_or(usize::MAX);
         while self.symbols.len() <= id && self.unscanned.len() > self.rest.len() {
             let (header, name, rest) = atom::split(self.unscanned).ok_or_else(Error::malformed)?;
@@ -151,7 +151,7 @@ impl<'de> Reader<'de> {
     }
 
     #[inline]
-    pub fn enter(&mut self) -> Result<(), Error> {
+    pub fn enter(&mut self) -> Result<()> {
         if self.depth == DEPTH_MAX {
             return Err(Error::too_deep());
         }
@@ -176,7 +176,7 @@ impl<'de> Reader<'de> {
 
     /// Enters a `Some`. That reads nothing, so the count is what stops a recursive type.
     #[inline]
-    pub fn enter_some(&mut self) -> Result<(), Error> {
+    pub fn enter_some(&mut self) -> Result<()> {
         let entered = self
             .entered_somes()
             .checked_add(1)
@@ -220,7 +220,7 @@ impl<'de> Reader<'de> {
     }
 
     /// Reads a value, and drops it.
-    pub fn skip(&mut self) -> Result<(), Error> {
+    pub fn skip(&mut self) -> Result<()> {
         if self.kind() == Some(atom::BYTES) {
             (_, _, self.rest) = atom::split(self.rest).ok_or_else(Error::malformed)?;
             return Ok(());
@@ -244,7 +244,7 @@ impl<'de> Reader<'de> {
     }
 
     /// Reads the name of a field or a variant.
-    pub fn name(&mut self) -> Result<&'de str, Error> {
+    pub fn name(&mut self) -> Result<&'de str> {
         match self.token()? {
             Token::Text(name) => Ok(name),
             other => Err(other.unexpected("a name")),
@@ -253,7 +253,7 @@ impl<'de> Reader<'de> {
 
     /// Reads the name of a field. Comparing it with the expected one is faster than validating it.
     #[inline]
-    pub fn field(&mut self, expected: Option<&'static str>) -> Result<&'de str, Error> {
+    pub fn field(&mut self, expected: Option<&'static str>) -> Result<&'de str> {
         if let (Some((header, name, rest)), Some(expected)) = (atom::split(self.rest), expected)
             && header.defines_symbol()
             && is_same(name, expected.as_bytes())

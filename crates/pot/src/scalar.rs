@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use crate::guess::Guess;
 use crate::reader::{self, Reader, Token};
-use crate::{Error, atom};
+use crate::{Result, atom};
 
 impl<'de> Reader<'de> {
     /// Returns whether the next atom is the key of a map. JSON has these as text, whatever their type.
@@ -23,7 +23,7 @@ impl<'de> Reader<'de> {
     }
 
     #[inline]
-    pub fn integer<T: TryFrom<i128> + TryFrom<u128> + FromStr>(&mut self) -> Result<T, Error> {
+    pub fn integer<T: TryFrom<i128> + TryFrom<u128> + FromStr>(&mut self) -> Result<T> {
         if let Some((number, rest)) = short_integer(self.rest)
             && let Ok(number) = T::try_from(number)
         {
@@ -35,9 +35,7 @@ impl<'de> Reader<'de> {
 
     #[inline(never)]
     #[allow(clippy::cast_possible_truncation)] // The float is whole and in range.
-    fn convert_to_integer<T: TryFrom<i128> + TryFrom<u128> + FromStr>(
-        &mut self,
-    ) -> Result<T, Error> {
+    fn convert_to_integer<T: TryFrom<i128> + TryFrom<u128> + FromStr>(&mut self) -> Result<T> {
         let (is_key, token) = (self.is_at_key(), self.token()?);
         let number = match token {
             Token::Signed(number) => number.try_into().ok(),
@@ -52,7 +50,7 @@ impl<'de> Reader<'de> {
     }
 
     #[inline]
-    pub fn f64(&mut self) -> Result<f64, Error> {
+    pub fn f64(&mut self) -> Result<f64> {
         if let Some((content, rest)) = self.plain(atom::FLOAT)
             && let Some(number) = reader::float(content)
         {
@@ -62,7 +60,7 @@ impl<'de> Reader<'de> {
         self.convert_to_float("f64")
     }
 
-    fn convert_to_float(&mut self, expected: &str) -> Result<f64, Error> {
+    fn convert_to_float(&mut self, expected: &str) -> Result<f64> {
         /// Returns the float that is this integer.
         #[allow(clippy::cast_precision_loss)]
         fn exact(magnitude: u128) -> Option<f64> {
@@ -84,7 +82,7 @@ impl<'de> Reader<'de> {
 
     /// Reads an `f32`, which may be stored as the `f64` with the same decimal digits, as JSON's 0.1 is.
     #[allow(clippy::cast_possible_truncation, clippy::float_cmp)]
-    pub fn f32(&mut self) -> Result<f32, Error> {
+    pub fn f32(&mut self) -> Result<f32> {
         let wide = self.convert_to_float("f32")?;
         let narrow = wide as f32;
         if f64::from(narrow) == wide || wide.is_nan() || is_shortest_text(wide, narrow) {
@@ -95,7 +93,7 @@ impl<'de> Reader<'de> {
     }
 
     #[inline]
-    pub fn bool(&mut self) -> Result<bool, Error> {
+    pub fn bool(&mut self) -> Result<bool> {
         if let [first @ (atom::FALSE | atom::TRUE), rest @ ..] = self.rest {
             self.rest = rest;
             return Ok(*first == atom::TRUE);
@@ -107,7 +105,7 @@ impl<'de> Reader<'de> {
         }
     }
 
-    pub fn char(&mut self) -> Result<char, Error> {
+    pub fn char(&mut self) -> Result<char> {
         let token = self.token()?;
         let character = match token {
             Token::Char(character) => Some(character),
@@ -119,7 +117,7 @@ impl<'de> Reader<'de> {
     }
 
     #[inline]
-    pub fn text(&mut self) -> Result<Cow<'de, str>, Error> {
+    pub fn text(&mut self) -> Result<Cow<'de, str>> {
         if let Some((content, rest)) = self.plain(atom::BYTES)
             && let Ok(text) = str::from_utf8(content)
         {
@@ -131,7 +129,7 @@ impl<'de> Reader<'de> {
 
     /// Reads owned text. The copy is aligned and padded, so the standard library validates it in words instead of bytes.
     #[inline]
-    pub fn string(&mut self) -> Result<String, Error> {
+    pub fn string(&mut self) -> Result<String> {
         const STEP: usize = 16;
         if let Some((content @ [_, ..], rest)) = self.plain(atom::BYTES) {
             let mut padded = Vec::with_capacity(content.len() + STEP - 1);
@@ -147,7 +145,7 @@ impl<'de> Reader<'de> {
         self.text().map(Cow::into_owned)
     }
 
-    fn convert_to_text(&mut self) -> Result<Cow<'de, str>, Error> {
+    fn convert_to_text(&mut self) -> Result<Cow<'de, str>> {
         let (is_key, token) = (self.is_at_key(), self.token()?);
         let text = match token {
             Token::Text(text) => Some(text.into()),
@@ -159,7 +157,7 @@ impl<'de> Reader<'de> {
         text.ok_or_else(|| token.unexpected("text"))
     }
 
-    pub fn bytes(&mut self) -> Result<Cow<'de, [u8]>, Error> {
+    pub fn bytes(&mut self) -> Result<Cow<'de, [u8]>> {
         if let Some((header, content, rest)) = atom::split(self.rest)
             && header.kind == atom::BYTES
         {
@@ -174,7 +172,7 @@ impl<'de> Reader<'de> {
         }
     }
 
-    pub fn unit(&mut self) -> Result<(), Error> {
+    pub fn unit(&mut self) -> Result<()> {
         match self.token()? {
             Token::Unit(_) => Ok(()),
             other => Err(other.unexpected("`()`")),
@@ -183,7 +181,7 @@ impl<'de> Reader<'de> {
 
     /// Enters a `Some`, or reads a `None` and returns `false`.
     #[inline]
-    pub fn is_some(&mut self) -> Result<bool, Error> {
+    pub fn is_some(&mut self) -> Result<bool> {
         if let [atom::NONE, rest @ ..] = self.rest {
             self.rest = rest;
             return Ok(false);
@@ -195,7 +193,7 @@ impl<'de> Reader<'de> {
         self.enter_some().map(|()| true)
     }
 
-    fn is_none(&mut self) -> Result<bool, Error> {
+    fn is_none(&mut self) -> Result<bool> {
         Ok(match self.peek()? {
             Token::Unit(_) if !self.is_marked => self.guesses.ask(Guess::NullIsNone),
             Token::None(somes) | Token::Unit(somes) => {

@@ -3,12 +3,12 @@
 use serde::ser::{self, Serialize, Serializer};
 
 use crate::writer::{OpenContainer, Writer};
-use crate::{Error, atom};
+use crate::{Error, Result, atom};
 
 macro_rules! scalars {
     ($($serialize:ident($type:ty) => $write:ident,)*) => {$(
         #[inline]
-        fn $serialize(self, value: $type) -> Result<(), Error> {
+        fn $serialize(self, value: $type) -> Result<()> {
             self.$write(value.into());
             Ok(())
         }
@@ -51,12 +51,12 @@ impl<'a> Serializer for &'a mut Writer {
     }
 
     #[inline]
-    fn serialize_bool(self, value: bool) -> Result<(), Error> {
+    fn serialize_bool(self, value: bool) -> Result<()> {
         self.special(if value { atom::TRUE } else { atom::FALSE });
         Ok(())
     }
 
-    fn serialize_i128(self, number: i128) -> Result<(), Error> {
+    fn serialize_i128(self, number: i128) -> Result<()> {
         match number.try_into() {
             Ok(number) => self.signed(number),
             Err(_) => self.number(atom::SIGNED, &number.to_le_bytes()),
@@ -64,7 +64,7 @@ impl<'a> Serializer for &'a mut Writer {
         Ok(())
     }
 
-    fn serialize_u128(self, number: u128) -> Result<(), Error> {
+    fn serialize_u128(self, number: u128) -> Result<()> {
         match number.try_into() {
             Ok(number) => self.unsigned(number),
             Err(_) => self.number(atom::UNSIGNED, &number.to_le_bytes()),
@@ -72,29 +72,24 @@ impl<'a> Serializer for &'a mut Writer {
         Ok(())
     }
 
-    fn serialize_none(self) -> Result<(), Error> {
+    fn serialize_none(self) -> Result<()> {
         self.null(atom::NONE)
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<(), Error> {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
         self.begin_some();
         value.serialize(self)
     }
 
-    fn serialize_unit(self) -> Result<(), Error> {
+    fn serialize_unit(self) -> Result<()> {
         self.null(atom::UNIT)
     }
 
-    fn serialize_unit_struct(self, _: &'static str) -> Result<(), Error> {
+    fn serialize_unit_struct(self, _: &'static str) -> Result<()> {
         self.null(atom::UNIT)
     }
 
-    fn serialize_unit_variant(
-        self,
-        _: &'static str,
-        _: u32,
-        variant: &'static str,
-    ) -> Result<(), Error> {
+    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Result<()> {
         self.symbol(variant);
         Ok(())
     }
@@ -103,7 +98,7 @@ impl<'a> Serializer for &'a mut Writer {
         self,
         _: &'static str,
         value: &T,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         value.serialize(self)
     }
 
@@ -113,7 +108,7 @@ impl<'a> Serializer for &'a mut Writer {
         _: u32,
         variant: &'static str,
         value: &T,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.open_variant(variant)?;
         value
             .serialize(&mut *self)
@@ -123,15 +118,15 @@ impl<'a> Serializer for &'a mut Writer {
     }
 
     #[inline]
-    fn serialize_seq(self, count: Option<usize>) -> Result<Compound<'a>, Error> {
+    fn serialize_seq(self, count: Option<usize>) -> Result<Compound<'a>> {
         Compound::open(self, atom::LIST, count.unwrap_or(0))
     }
 
-    fn serialize_tuple(self, count: usize) -> Result<Compound<'a>, Error> {
+    fn serialize_tuple(self, count: usize) -> Result<Compound<'a>> {
         Compound::open(self, atom::LIST, count)
     }
 
-    fn serialize_tuple_struct(self, _: &'static str, count: usize) -> Result<Compound<'a>, Error> {
+    fn serialize_tuple_struct(self, _: &'static str, count: usize) -> Result<Compound<'a>> {
         Compound::open(self, atom::LIST, count)
     }
 
@@ -141,17 +136,17 @@ impl<'a> Serializer for &'a mut Writer {
         _: u32,
         variant: &'static str,
         count: usize,
-    ) -> Result<Compound<'a>, Error> {
+    ) -> Result<Compound<'a>> {
         self.open_variant(variant)?;
         Compound::open(self, atom::LIST, count)
     }
 
-    fn serialize_map(self, count: Option<usize>) -> Result<Compound<'a>, Error> {
+    fn serialize_map(self, count: Option<usize>) -> Result<Compound<'a>> {
         Compound::open(self, atom::MAP, count.unwrap_or(0))
     }
 
     #[inline]
-    fn serialize_struct(self, _: &'static str, count: usize) -> Result<Compound<'a>, Error> {
+    fn serialize_struct(self, _: &'static str, count: usize) -> Result<Compound<'a>> {
         self.expect_fields(count);
         Compound::open(self, atom::MAP, count)
     }
@@ -162,7 +157,7 @@ impl<'a> Serializer for &'a mut Writer {
         _: u32,
         variant: &'static str,
         count: usize,
-    ) -> Result<Compound<'a>, Error> {
+    ) -> Result<Compound<'a>> {
         self.open_variant(variant)?;
         Compound::open(self, atom::MAP, count)
     }
@@ -177,13 +172,13 @@ pub(crate) struct Compound<'a> {
 
 impl<'a> Compound<'a> {
     #[inline]
-    fn open(writer: &'a mut Writer, kind: u8, count: usize) -> Result<Self, Error> {
+    fn open(writer: &'a mut Writer, kind: u8, count: usize) -> Result<Self> {
         let open = writer.open(kind, count)?;
         Ok(Self { writer, open })
     }
 
     #[inline]
-    fn element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
+    fn element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
         self.open.count += 1;
         value
             .serialize(&mut *self.writer)
@@ -191,7 +186,7 @@ impl<'a> Compound<'a> {
     }
 
     #[inline]
-    fn field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<(), Error> {
+    fn field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<()> {
         self.open.count += 1;
         self.writer.symbol(name);
         value
@@ -215,12 +210,12 @@ macro_rules! compounds {
             type Error = Error;
 
             #[inline]
-            fn $method<T: Serialize + ?Sized>(&mut self, $($name: &'static str,)? value: &T) -> Result<(), Error> {
+            fn $method<T: Serialize + ?Sized>(&mut self, $($name: &'static str,)? value: &T) -> Result<()> {
                 self.$write($($name,)? value)
             }
 
             #[inline]
-            fn end(self) -> Result<(), Error> {
+            fn end(self) -> Result<()> {
                 self.close($is_variant);
                 Ok(())
             }
@@ -241,16 +236,16 @@ impl ser::SerializeMap for Compound<'_> {
     type Ok = ();
     type Error = Error;
 
-    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Error> {
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<()> {
         self.open.count += 1;
         key.serialize(&mut *self.writer)
     }
 
-    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
         value.serialize(&mut *self.writer)
     }
 
-    fn end(self) -> Result<(), Error> {
+    fn end(self) -> Result<()> {
         self.close(false);
         Ok(())
     }

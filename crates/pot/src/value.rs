@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use serde::de::DeserializeOwned;
 use serde::{Serialize, Serializer};
 
-use crate::Error;
 use crate::reader::{self, Reader, Token};
+use crate::{Error, Result};
 
 /// Any value that Pot can hold. A unit variant is its name, and a variant with fields is a map with one entry.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,7 +41,7 @@ impl Value {
     /// # Errors
     ///
     /// Fails if `bytes` are not Pot.
-    pub fn from_slice(bytes: &[u8]) -> Result<Self, Error> {
+    pub fn from_slice(bytes: &[u8]) -> Result<Self> {
         reader::read(bytes, Self::read)
     }
 
@@ -50,7 +50,7 @@ impl Value {
     /// # Errors
     ///
     /// Those of [`to_vec`](crate::to_vec).
-    pub fn from_serialize<T: Serialize + ?Sized>(value: &T) -> Result<Self, Error> {
+    pub fn from_serialize<T: Serialize + ?Sized>(value: &T) -> Result<Self> {
         Self::from_slice(&crate::to_vec(value)?)
     }
 
@@ -59,7 +59,7 @@ impl Value {
     /// # Errors
     ///
     /// Fails if it does not match `T`.
-    pub fn deserialize_as<T: DeserializeOwned>(&self) -> Result<T, Error> {
+    pub fn deserialize_as<T: DeserializeOwned>(&self) -> Result<T> {
         crate::from_slice(&crate::to_vec(self)?)
     }
 
@@ -71,7 +71,7 @@ impl Value {
         }
     }
 
-    fn read(reader: &mut Reader<'_>) -> Result<Self, Error> {
+    fn read(reader: &mut Reader<'_>) -> Result<Self> {
         let within = |somes, null| (0..somes).fold(null, |inner, _| Self::Some(Box::new(inner)));
         Ok(match reader.token()? {
             Token::None(somes) => within(somes, Self::None),
@@ -103,7 +103,7 @@ impl Value {
         })
     }
 
-    fn inner(reader: &mut Reader<'_>) -> Result<Self, Error> {
+    fn inner(reader: &mut Reader<'_>) -> Result<Self> {
         reader.enter()?;
         let value = Self::read(reader)?;
         reader.leave();

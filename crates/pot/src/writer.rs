@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use crate::atom::{self, DEPTH_MAX, Header, MARK_MAX, REPEATED_NAME_MAX, ROOT};
-use crate::{Error, half};
+use crate::{Error, Result, half};
 
 /// The initial capacity. Most key-value entries, topics and pub/sub messages fit.
 const SHORT_BYTES: usize = 32;
@@ -106,7 +106,7 @@ impl Writer {
     }
 
     /// Writes `None` or `()`, marked with the number of `Some`s around it.
-    pub fn null(&mut self, argument: u8) -> Result<(), Error> {
+    pub fn null(&mut self, argument: u8) -> Result<()> {
         match self.open_somes().try_into() {
             Ok(0) => self.special(argument),
             Ok(somes @ ..=MARK_MAX) => self.marked(atom::SPECIAL, argument.into(), somes),
@@ -216,7 +216,7 @@ impl Writer {
     }
 
     #[inline]
-    fn enter(&mut self) -> Result<(), Error> {
+    fn enter(&mut self) -> Result<()> {
         if self.depth == DEPTH_MAX {
             return Err(Error::too_deep());
         }
@@ -225,7 +225,7 @@ impl Writer {
     }
 
     /// Begins a variant with fields.
-    pub fn open_variant(&mut self, name: &'static str) -> Result<(), Error> {
+    pub fn open_variant(&mut self, name: &'static str) -> Result<()> {
         self.special(atom::VARIANT);
         self.symbol(name);
         self.enter()
@@ -237,7 +237,7 @@ impl Writer {
     }
 
     /// Begins a list or map. `expected` may be wrong: types do not always know their length.
-    pub fn open(&mut self, kind: u8, expected: usize) -> Result<OpenContainer, Error> {
+    pub fn open(&mut self, kind: u8, expected: usize) -> Result<OpenContainer> {
         self.enter()?;
         let (header, start) = (Header::new(kind, expected), self.bytes.len());
         header.push(&mut self.bytes);

@@ -16,7 +16,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::btree::{BTreeFile, PackedTables, Tree};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
 use crate::ids::Stream;
 use crate::memtable::Memtable;
@@ -92,7 +92,7 @@ impl Checkpointer {
     }
 
     /// Creates the WAL and sets the file's dirty flag, before the first write. Reading needs neither.
-    pub(crate) fn begin_writing(&self, published: &Version) -> Result<(), Error> {
+    pub(crate) fn begin_writing(&self, published: &Version) -> Result<()> {
         let btree = &published.stored.btree;
         if btree.is_dirty() {
             return Ok(());
@@ -103,7 +103,7 @@ impl Checkpointer {
         })
     }
 
-    fn mark_dirty(&self, btree: &BTreeFile) -> Result<(), Error> {
+    fn mark_dirty(&self, btree: &BTreeFile) -> Result<()> {
         // Create the WAL first: recovery takes a dirty file without one for data loss.
         if let Some((wal, _)) = self.pipeline.wal() {
             wal.create()
@@ -113,7 +113,7 @@ impl Checkpointer {
     }
 
     /// Admits a draft, and prepares the file if this is the first write.
-    pub(crate) fn admit(&self, draft: Draft, head: &Head) -> Result<Admission, Error> {
+    pub(crate) fn admit(&self, draft: Draft, head: &Head) -> Result<Admission> {
         if !draft.is_empty() {
             self.begin_writing(&head.published)?;
         }
@@ -150,17 +150,17 @@ impl Checkpointer {
     }
 
     /// Checkpoints and returns the frozen memtable, if there is one.
-    pub(crate) fn step(&self) -> Result<Option<Arc<Memtable>>, Error> {
+    pub(crate) fn step(&self) -> Result<Option<Arc<Memtable>>> {
         let _file_lock = lock(&self.file_lock);
         self.step_with(|_| Ok(()))
     }
 
     /// Checkpoints all committed writes. The caller holds `file_lock`.
-    pub(crate) fn flush_locked(&self) -> Result<(), Error> {
+    pub(crate) fn flush_locked(&self) -> Result<()> {
         self.flush_with(|_| ())
     }
 
-    fn flush_with(&self, before_last: impl FnOnce(&BTreeFile)) -> Result<(), Error> {
+    fn flush_with(&self, before_last: impl FnOnce(&BTreeFile)) -> Result<()> {
         while self.step_with(|_| Ok(()))?.is_some() {}
         if self.pipeline.freeze()? {
             before_last(&self.pipeline.last_published().stored.btree);
@@ -172,8 +172,8 @@ impl Checkpointer {
     /// Checkpoints the frozen memtable. The caller holds `file_lock`. `also` runs after the write, before its publication.
     pub(crate) fn step_with(
         &self,
-        also: impl FnOnce(&FrozenMemtable) -> Result<(), Error>,
-    ) -> Result<Option<Arc<Memtable>>, Error> {
+        also: impl FnOnce(&FrozenMemtable) -> Result<()>,
+    ) -> Result<Option<Arc<Memtable>>> {
         let published = self.pipeline.last_published();
         let Some(frozen) = &published.frozen else {
             return Ok(None);
@@ -198,7 +198,7 @@ impl Checkpointer {
         Ok(Some(Arc::clone(&frozen.memtable)))
     }
 
-    fn write(&self, btree: &BTreeFile, frozen: &FrozenMemtable) -> Result<Arc<Tree>, Error> {
+    fn write(&self, btree: &BTreeFile, frozen: &FrozenMemtable) -> Result<Arc<Tree>> {
         if let Some(raft_log) = self.raft_log.get() {
             // A Raft entry can be applied before it is durable locally. Without this sync, a crash could leave a different
             // entry at its index.
@@ -222,7 +222,7 @@ impl Checkpointer {
     }
 
     /// Writes the final checkpoint and closes the file. `stopped` is the result of stopping the pipeline.
-    pub(crate) fn close(&self, stop: Stop, stopped: Result<(), Error>) -> Result<(), Error> {
+    pub(crate) fn close(&self, stop: Stop, stopped: Result<()>) -> Result<()> {
         let flushed = self.pipeline.check_poison().and_then(|()| {
             if stop == Stop::Closed && !self.read_only {
                 let _file_lock = lock(&self.file_lock);

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Scope, TableId};
 use crate::instance::{Instance, Pending};
 use crate::maintenance::import::Import;
@@ -34,7 +34,7 @@ impl Database {
     ///
     /// [`Error::Forked`].
     #[inline]
-    pub fn check_process(&self) -> Result<(), Error> {
+    pub fn check_process(&self) -> Result<()> {
         self.inner.process.check()
     }
 
@@ -48,7 +48,7 @@ impl Database {
     /// # Errors
     ///
     /// [`Error::Closed`] or [`Error::DatabaseDeleted`].
-    pub fn snapshot(&self) -> Result<Snapshot, Error> {
+    pub fn snapshot(&self) -> Result<Snapshot> {
         let published = self.inner.file.published()?;
         Ok(Snapshot::new(published, Arc::clone(&self.store)))
     }
@@ -59,7 +59,7 @@ impl Database {
     /// # Errors
     ///
     /// [`Error::Closed`] or [`Error::DatabaseDeleted`].
-    pub fn snapshot_if_open(&self) -> Result<Option<Snapshot>, Error> {
+    pub fn snapshot_if_open(&self) -> Result<Option<Snapshot>> {
         let published = self.inner.pipeline.published(false)?;
         Ok(published.map(|published| Snapshot::new(published, Arc::clone(&self.store))))
     }
@@ -153,7 +153,7 @@ impl Database {
     pub fn submit<T, E: From<Error>>(
         &self,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
-    ) -> Result<Pending<(T, Option<LogIndex>), E>, Error> {
+    ) -> Result<Pending<(T, Option<LogIndex>), E>> {
         self.inner.submit(Kind::Transaction, &mut plan)
     }
 
@@ -196,7 +196,7 @@ impl Database {
     ///
     /// [`Error::CommitFailed`], [`Error::Poisoned`], [`Error::ReadOnly`], [`Error::Closed`] or
     /// [`Error::DatabaseDeleted`].
-    pub fn flush(&self) -> Result<(), Error> {
+    pub fn flush(&self) -> Result<()> {
         self.inner.check_write()?;
         self.inner.pipeline.check_usable()?;
         let synced = self.inner.pipeline.sync();
@@ -209,7 +209,7 @@ impl Database {
     /// # Errors
     ///
     /// [`Error::CommitFailed`], [`Error::Poisoned`], [`Error::Closed`] or [`Error::DatabaseDeleted`].
-    pub fn checkpoint_if_due(&self) -> Result<(), Error> {
+    pub fn checkpoint_if_due(&self) -> Result<()> {
         self.inner.pipeline.check_usable()?;
         self.inner.checkpointer.step().map(drop)
     }
@@ -219,7 +219,7 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`transact`](Self::transact).
-    pub fn table(&self, name: &str) -> Result<TableId, Error> {
+    pub fn table(&self, name: &str) -> Result<TableId> {
         let published = self.inner.file.published()?;
         if let Some(table) = published.catalog.find(name, Scope::Replicated) {
             return Ok(table);
@@ -233,7 +233,7 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`transact`](Self::transact).
-    pub fn drop_table(&self, table: TableId) -> Result<(), Error> {
+    pub fn drop_table(&self, table: TableId) -> Result<()> {
         self.transact(|plan| plan.drop_table(table))?;
         Ok(())
     }
@@ -248,7 +248,7 @@ impl Database {
     ///
     /// Those of [`transact`](Self::transact), [`Error::ReplicatedInImport`] and [`Error::ImportDisturbed`]. When
     /// [the disk was full](Error::is_disk_full), the rows may be there all the same: all of them or none.
-    pub fn import(&self, rows: &mut Import) -> Result<Option<DuplicateKey>, Error> {
+    pub fn import(&self, rows: &mut Import) -> Result<Option<DuplicateKey>> {
         import::import(&self.inner, rows)
     }
 
@@ -260,7 +260,7 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`transact`](Self::transact), and read errors. The old file then stays in use.
-    pub fn compact(&self) -> Result<(), Error> {
+    pub fn compact(&self) -> Result<()> {
         self.compact_with(&mut |_| ControlFlow::Continue(()))
     }
 
@@ -269,10 +269,7 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`compact`](Self::compact), and [`Error::Cancelled`].
-    pub fn compact_with(
-        &self,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<(), Error> {
+    pub fn compact_with(&self, progress: &mut dyn FnMut(u64) -> ControlFlow<()>) -> Result<()> {
         self.inner.check_write()?;
         compact::compact(&self.inner, false, progress)?;
         space::trim_wal(&self.store);
@@ -284,7 +281,7 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`checkpoint_if_due`](Self::checkpoint_if_due).
-    pub fn drop_tombstones(&self) -> Result<(), Error> {
+    pub fn drop_tombstones(&self) -> Result<()> {
         space::drop_tombstones(&self.inner)
     }
 
@@ -293,7 +290,7 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`checkpoint_if_due`](Self::checkpoint_if_due), and of reading.
-    pub fn sparse_bytes(&self) -> Result<Option<u64>, Error> {
+    pub fn sparse_bytes(&self) -> Result<Option<u64>> {
         space::sparse_bytes(&self.inner)
     }
 
@@ -302,7 +299,7 @@ impl Database {
     /// # Errors
     ///
     /// [`Error::Io`].
-    pub fn file_bytes(&self) -> Result<u64, Error> {
+    pub fn file_bytes(&self) -> Result<u64> {
         self.inner.files.bytes()
     }
 
@@ -319,7 +316,7 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`compact`](Self::compact), and [`Error::Encrypted`] without keys in the options.
-    pub fn encrypt(&self) -> Result<(), Error> {
+    pub fn encrypt(&self) -> Result<()> {
         self.encrypt_with(&mut |_| ControlFlow::Continue(()))
     }
 
@@ -328,10 +325,7 @@ impl Database {
     /// # Errors
     ///
     /// Those of [`encrypt`](Self::encrypt), and [`Error::Cancelled`].
-    pub fn encrypt_with(
-        &self,
-        progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<(), Error> {
+    pub fn encrypt_with(&self, progress: &mut dyn FnMut(u64) -> ControlFlow<()>) -> Result<()> {
         self.inner.check_write()?;
         rekey::encrypt(&self.inner, &self.store, progress)
     }
@@ -341,7 +335,7 @@ impl Database {
     /// # Errors
     ///
     /// [`Error::Closed`] or [`Error::DatabaseDeleted`]. Damage is not an error here.
-    pub fn verify(&self) -> Result<Verification, Error> {
+    pub fn verify(&self) -> Result<Verification> {
         self.verify_with(&mut |_| ControlFlow::Continue(()))
     }
 
@@ -353,7 +347,7 @@ impl Database {
     pub fn verify_with(
         &self,
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> Result<Verification, Error> {
+    ) -> Result<Verification> {
         verify::verify(&self.inner, progress)
     }
 

@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use crate::ids::TableId;
 
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+
 /// The action of an [`Error::Io`] that is a failed sync.
 pub(crate) const SYNC: &str = "sync";
 

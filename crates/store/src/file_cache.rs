@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
 
 use crate::checkpoint::Checkpointer;
-use crate::error::Error;
+use crate::error::Result;
 use crate::memory::{MemoryBudget, Usage};
 use crate::mvcc::{FileVersion, Version};
 use crate::process::Process;
@@ -94,7 +94,7 @@ impl CachedFile {
     }
 
     /// Returns the published version. Resumes a suspended database.
-    pub(crate) fn published(&self) -> Result<Arc<Version>, Error> {
+    pub(crate) fn published(&self) -> Result<Arc<Version>> {
         self.process.check()?;
         loop {
             if let Some(published) = self.pipeline.published(true)? {
@@ -105,7 +105,7 @@ impl CachedFile {
     }
 
     /// Returns the state for a new plan. Resumes a suspended database.
-    pub(crate) fn head(&self) -> Result<Head, Error> {
+    pub(crate) fn head(&self) -> Result<Head> {
         loop {
             if let Some(head) = self.pipeline.head()? {
                 return Ok(head);
@@ -115,7 +115,7 @@ impl CachedFile {
     }
 
     /// Takes the checkpointer's `file_lock`, with the file open.
-    pub(crate) fn lock_file(&self) -> Result<MutexGuard<'_, ()>, Error> {
+    pub(crate) fn lock_file(&self) -> Result<MutexGuard<'_, ()>> {
         loop {
             self.published()?;
             let file_lock = lock(&self.checkpointer.file_lock);
@@ -126,7 +126,7 @@ impl CachedFile {
     }
 
     /// Opens the file again.
-    fn resume(&self) -> Result<(), Error> {
+    fn resume(&self) -> Result<()> {
         let file_lock = lock(&self.checkpointer.file_lock);
         // Another thread may have done so meanwhile, or have closed the database for good.
         if self.pipeline.published(true)?.is_some() {
@@ -172,7 +172,7 @@ impl CachedFile {
     }
 
     /// Applies back-pressure: waits for a checkpoint while the memtables are over their limit. Fails on a full disk.
-    pub(crate) fn apply_back_pressure(&self) -> Result<(), Error> {
+    pub(crate) fn apply_back_pressure(&self) -> Result<()> {
         while self.pipeline.is_full() {
             // The freeze may need pending transactions of this thread to commit.
             self.pipeline.freeze()?;

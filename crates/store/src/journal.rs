@@ -17,7 +17,7 @@ use std::io;
 use std::sync::Arc;
 
 use crate::database::Database;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::fs::{Backing, OpenMode};
 use crate::journal_files::journal_path;
 use crate::rows::seeded_crc;
@@ -59,11 +59,7 @@ impl Journal {
     /// # Errors
     ///
     /// [`Error::Io`], [`Error::Encrypted`].
-    pub fn open(
-        database: &Database,
-        salt: u32,
-        committed: u64,
-    ) -> Result<(Self, Vec<Vec<u8>>), Error> {
+    pub fn open(database: &Database, salt: u32, committed: u64) -> Result<(Self, Vec<Vec<u8>>)> {
         let mut journal = Self {
             database: database.clone(),
             salt,
@@ -108,7 +104,7 @@ impl Journal {
     /// # Errors
     ///
     /// [`Error::Io`], for example on a full disk. The record does not count then.
-    pub fn append(&mut self, committed: u64, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), Error> {
+    pub fn append(&mut self, committed: u64, fill: impl FnOnce(&mut Vec<u8>)) -> Result<()> {
         if self.database.store.wal.is_none() {
             return Ok(());
         }
@@ -133,12 +129,12 @@ impl Journal {
     /// # Errors
     ///
     /// [`Error::Io`].
-    pub fn remove(&mut self) -> Result<(), Error> {
+    pub fn remove(&mut self) -> Result<()> {
         self.files = [None, None];
         self.database.store.journals.remove(self.database.name())
     }
 
-    fn encode(&mut self, number: u64, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), Error> {
+    fn encode(&mut self, number: u64, fill: impl FnOnce(&mut Vec<u8>)) -> Result<()> {
         self.buffer.clear();
         self.buffer.resize(HEADER_BYTES, 0);
         fill(&mut self.buffer);
@@ -160,7 +156,7 @@ impl Journal {
     }
 
     /// Makes sure that the active file is there, and rotates if it is time.
-    fn prepare(&mut self, committed: u64) -> Result<(), Error> {
+    fn prepare(&mut self, committed: u64) -> Result<()> {
         let (active, other) = (&self.files[self.active], &self.files[1 - self.active]);
         match active {
             Some(file)

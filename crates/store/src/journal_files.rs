@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::fs::{Folder, WAL_FOLDER};
 use crate::sync::lock;
 
@@ -17,7 +17,7 @@ pub(crate) struct JournalFiles {
 
 impl JournalFiles {
     /// Finds the journals that an earlier run has left.
-    pub(crate) fn find(folder: &Arc<dyn Folder>, read_only: bool) -> Result<Self, Error> {
+    pub(crate) fn find(folder: &Arc<dyn Folder>, read_only: bool) -> Result<Self> {
         let (files, mut names) = (folder.names(WAL_FOLDER)?, BTreeSet::new());
         for file in files.iter().filter(|file| file.starts_with("keys-")) {
             let path = format!("{WAL_FOLDER}/{file}");
@@ -37,7 +37,7 @@ impl JournalFiles {
     }
 
     /// Removes a database's journal files durably.
-    pub(crate) fn remove(&self, name: &str) -> Result<(), Error> {
+    pub(crate) fn remove(&self, name: &str) -> Result<()> {
         if !self.read_only && lock(&self.databases).contains(name) {
             (0..2).try_for_each(|side| self.folder.remove_if_exists(&journal_path(name, side)))?;
             self.folder.sync_names(WAL_FOLDER)?;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::process::Process;
 
 /// The pause between attempts.
@@ -30,7 +30,7 @@ impl Lock {
     ///
     /// [`Error::InUse`] when another process or handle still holds the lock after `wait`, or
     /// [`Error::Io`] when the file cannot be opened or locked.
-    pub fn acquire(path: impl AsRef<Path>, wait: Duration, shared: bool) -> Result<Self, Error> {
+    pub fn acquire(path: impl AsRef<Path>, wait: Duration, shared: bool) -> Result<Self> {
         let path = path.as_ref();
         let holding = |file| Self {
             file,

@@ -1,7 +1,7 @@
 //! Fork detection. A child of `fork` has the open files of a store but none of its threads, and shares the files with its parent. So it
 //! must not read, write or close them.
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 
 /// The process that opened something.
 #[derive(Clone, Debug)]
@@ -19,7 +19,7 @@ impl Process {
     }
 
     #[inline]
-    pub(crate) fn check(&self) -> Result<(), Error> {
+    pub(crate) fn check(&self) -> Result<()> {
         if self.is_forked() {
             Err(Error::Forked)
         } else {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::btree::BTreeFile;
 use crate::catalog::{Catalog, NEXT_TABLE_KEY, Tables};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
 use crate::ids::{Progress, Scope, Stream, TableId, WalTime};
 use crate::memtable::Memtable;
@@ -34,7 +34,7 @@ pub(crate) fn recover(
     wal: Option<&Wal>,
     options: &Options,
     memtable_bytes: usize,
-) -> Result<RecoveredDatabase, Error> {
+) -> Result<RecoveredDatabase> {
     let btree = files.open(options.read_only)?;
     if !options.read_only {
         files.remove_leftovers()?;
@@ -58,7 +58,7 @@ fn load(
     wal: Option<&Wal>,
     memtable_bytes: usize,
     read_only: bool,
-) -> Result<RecoveredDatabase, Error> {
+) -> Result<RecoveredDatabase> {
     let unread = Version {
         stored: Arc::new(FileVersion::new(
             btree.tree()?,
@@ -139,7 +139,7 @@ fn load(
 }
 
 /// Detaches a file from its WAL records by giving it a new stream.
-pub(crate) fn detach_from_wal(btree: &BTreeFile) -> Result<(), Error> {
+pub(crate) fn detach_from_wal(btree: &BTreeFile) -> Result<()> {
     let Some(mut position) = btree.wal_position()? else {
         return Ok(());
     };
@@ -153,7 +153,7 @@ pub(crate) fn detach_from_wal(btree: &BTreeFile) -> Result<(), Error> {
 
 /// Refuses a file that belongs to a database of another name: its folder was renamed or copied, or has
 /// several names. Returns whether the file has a name.
-fn check_name(published: &Version, name: &str) -> Result<bool, Error> {
+fn check_name(published: &Version, name: &str) -> Result<bool> {
     match published.row(TableId::META, NAME_KEY)? {
         Some(found) if *found != *name.as_bytes() => Err(Error::OtherDatabase {
             path: published.identity().path.clone(),
@@ -164,7 +164,7 @@ fn check_name(published: &Version, name: &str) -> Result<bool, Error> {
 }
 
 /// Returns the creation time of the file with this stream, if known.
-fn created_at(published: &Version, stream: Stream) -> Result<Option<WalTime>, Error> {
+fn created_at(published: &Version, stream: Stream) -> Result<Option<WalTime>> {
     let row = published.row(TableId::NODE_META, CREATED_KEY)?;
     Ok(row.and_then(|row| {
         let numbers = <[[u8; 8]; 3]>::try_from(row.as_chunks().0).ok()?;
@@ -179,7 +179,7 @@ fn replay(
     files: &DatabaseFiles,
     records: &[Record],
     raft_log: Option<&RaftLogCache>,
-) -> Result<(), Error> {
+) -> Result<()> {
     let active = published.active.successor();
     for record in records {
         let (before, after) = (published.progress, record.progress);
@@ -229,7 +229,7 @@ pub(crate) struct StoredMetadata {
 
 impl StoredMetadata {
     /// Reads and validates the system rows.
-    pub(crate) fn from_rows(published: &Version) -> Result<Self, Error> {
+    pub(crate) fn from_rows(published: &Version) -> Result<Self> {
         let identity = published.identity();
         let corrupted = |detail: &str| identity.corrupted(detail);
         let number = |bytes: &[u8]| <[u8; 4]>::try_from(bytes).map(u32::from_be_bytes);

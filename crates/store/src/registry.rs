@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::file_cache::FileCache;
 use crate::files::DatabaseFiles;
 use crate::fs::{Folder, WAL_FOLDER};
@@ -54,7 +54,7 @@ impl std::fmt::Debug for Registry {
 
 impl Registry {
     /// Creates the folder if necessary, and opens its WAL.
-    pub(crate) fn open(folder: Arc<dyn Folder>, mut options: Options) -> Result<Self, Error> {
+    pub(crate) fn open(folder: Arc<dyn Folder>, mut options: Options) -> Result<Self> {
         if !options.read_only {
             folder
                 .create_folder("")
@@ -86,7 +86,7 @@ impl Registry {
         })
     }
 
-    pub(crate) fn check_open(&self) -> Result<(), Error> {
+    pub(crate) fn check_open(&self) -> Result<()> {
         self.process.check()?;
         if self.is_closed.load(Ordering::Acquire) {
             Err(Error::Closed)
@@ -95,7 +95,7 @@ impl Registry {
         }
     }
 
-    pub(crate) fn check_writable(&self) -> Result<(), Error> {
+    pub(crate) fn check_writable(&self) -> Result<()> {
         self.check_open()?;
         if self.options.read_only {
             return Err(Error::ReadOnly);
@@ -104,7 +104,7 @@ impl Registry {
     }
 
     /// Returns the folder's entries that are valid database names.
-    pub(crate) fn folder_names(&self) -> Result<Vec<String>, Error> {
+    pub(crate) fn folder_names(&self) -> Result<Vec<String>> {
         let mut names = self.folder.names("")?;
         names.retain(|name| check_name(name).is_ok());
         Ok(names)
@@ -131,14 +131,14 @@ impl Registry {
         DatabaseFiles::new(folder, name, memory, self.options.master_keys.clone())
     }
 
-    pub(crate) fn slot(&self, name: &str) -> Result<Arc<Slot>, Error> {
+    pub(crate) fn slot(&self, name: &str) -> Result<Arc<Slot>> {
         self.check_open()?;
         check_name(name)?;
         let mut databases = lock(&self.databases);
         Ok(Arc::clone(databases.entry(name.to_owned()).or_default()))
     }
 
-    pub(crate) fn open_database(&self, name: &str) -> Result<Arc<Instance>, Error> {
+    pub(crate) fn open_database(&self, name: &str) -> Result<Arc<Instance>> {
         Instance::open(
             self.files(name),
             self.wal.as_ref(),
@@ -149,7 +149,7 @@ impl Registry {
         )
     }
 
-    pub(crate) fn close(&self) -> Result<(), Error> {
+    pub(crate) fn close(&self) -> Result<()> {
         if self.process.is_forked() {
             // The child closes its copy of the lock, so that it can open the store after the parent exits.
             drop(self.lock.try_lock().map(|mut held| held.take()));
@@ -186,7 +186,7 @@ impl Drop for Registry {
 
 /// Fails unless `name` is a portable folder name. Windows drops a trailing dot, and some file systems ignore case; the
 /// name stored in the file detects such aliases.
-pub(crate) fn check_name(name: &str) -> Result<(), Error> {
+pub(crate) fn check_name(name: &str) -> Result<()> {
     let is_plain = |c: char| !c.is_control() && !r#"/\:*?"<>|"#.contains(c);
     let is_name = !name.is_empty()
         && name.len() <= 255

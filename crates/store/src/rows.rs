@@ -6,7 +6,7 @@
 
 use std::ops::{Bound, ControlFlow};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::TableId;
 
 pub(crate) const TABLE_BYTES: usize = 4;
@@ -185,11 +185,7 @@ pub const VALUE_BYTES_MAX: usize = 1 << 30;
 
 /// Fails if a key or a value is over its size limit.
 #[inline]
-pub(crate) fn check_size(
-    table: TableId,
-    key_bytes: usize,
-    value_bytes: usize,
-) -> Result<(), Error> {
+pub(crate) fn check_size(table: TableId, key_bytes: usize, value_bytes: usize) -> Result<()> {
     if key_bytes > KEY_BYTES_MAX {
         return Err(Error::KeyTooLarge {
             table,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::database::Database;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
 use crate::fs::{DATA_FILE, Folder, MemoryFolder, OpenMode, WAL_FOLDER};
 use crate::histogram::Durations;
@@ -38,7 +38,7 @@ impl Store {
     ///
     /// [`Error::Io`] when the folder cannot be created or the WAL cannot be read,
     /// [`Error::MissingLog`], [`Error::NewerFormat`] or [`Error::Corrupted`].
-    pub fn open(folder: Arc<dyn Folder>, options: Options) -> Result<Self, Error> {
+    pub fn open(folder: Arc<dyn Folder>, options: Options) -> Result<Self> {
         let registry = Arc::new(Registry::open(folder, options)?);
         let store = Self { registry };
         store.check_wal_exists()?;
@@ -47,7 +47,7 @@ impl Store {
     }
 
     /// Fails if the WAL or its tail is lost while a dirty file needs it, unless the options accept the loss.
-    fn check_wal_exists(&self) -> Result<(), Error> {
+    fn check_wal_exists(&self) -> Result<()> {
         let Some(wal) = &self.registry.wal else {
             return Ok(());
         };
@@ -100,7 +100,7 @@ impl Store {
 
     /// Opens the databases that have WAL records, so that an unused one cannot retain segments for ever. A database
     /// that fails to open reports that on its first use.
-    fn recover(&self) -> Result<(), Error> {
+    fn recover(&self) -> Result<()> {
         if let Some(wal) = self.open_logged()?
             && !self.registry.options.has_list
         {
@@ -144,7 +144,7 @@ impl Store {
     }
 
     /// Opens the databases that have WAL records. Returns the WAL if all are open and it still has orphaned records.
-    fn open_logged(&self) -> Result<Option<&Wal>, Error> {
+    fn open_logged(&self) -> Result<Option<&Wal>> {
         let Some(wal) = self.registry.wal() else {
             return Ok(None);
         };
@@ -182,7 +182,7 @@ impl Store {
     ///
     /// [`Error::Closed`], [`Error::InvalidName`], [`Error::DatabaseNotFound`] in a read-only
     /// store, [`Error::NewerFormat`], [`Error::Corrupted`] or [`Error::Io`].
-    pub fn database(&self, name: &str) -> Result<Database, Error> {
+    pub fn database(&self, name: &str) -> Result<Database> {
         self.database_or_create(name, false, |_| Ok(()))
     }
 
@@ -222,7 +222,7 @@ impl Store {
     /// # Errors
     ///
     /// [`Error::Closed`], [`Error::InvalidName`] or [`Error::Io`].
-    pub fn database_exists(&self, name: &str) -> Result<bool, Error> {
+    pub fn database_exists(&self, name: &str) -> Result<bool> {
         self.registry.check_open()?;
         check_name(name)?;
         self.registry.folder.has(&format!("{name}/{DATA_FILE}"))
@@ -234,7 +234,7 @@ impl Store {
     ///
     /// Those of [`database_exists`](Self::database_exists).
     #[cfg(feature = "encryption")]
-    pub fn is_plain_database(&self, name: &str) -> Result<bool, Error> {
+    pub fn is_plain_database(&self, name: &str) -> Result<bool> {
         Ok(self.database_exists(name)?
             && !crate::encryption::has_encrypted_file(&*self.registry.folder, name)?)
     }
@@ -244,7 +244,7 @@ impl Store {
     /// # Errors
     ///
     /// [`Error::Closed`] or [`Error::Io`].
-    pub fn databases(&self) -> Result<Vec<String>, Error> {
+    pub fn databases(&self) -> Result<Vec<String>> {
         self.registry.check_open()?;
         let mut databases = Vec::new();
         for name in self.registry.folder_names()? {
@@ -262,7 +262,7 @@ impl Store {
     /// # Errors
     ///
     /// [`Error::Closed`], [`Error::ReadOnly`], [`Error::Encrypted`] or [`Error::Io`]. The call is idempotent: retry it.
-    pub fn renew_keys(&self) -> Result<(), Error> {
+    pub fn renew_keys(&self) -> Result<()> {
         self.registry.check_writable()?;
         if let Some(wal) = &self.registry.wal {
             for name in wal.recovered_names() {
@@ -281,7 +281,7 @@ impl Store {
     /// # Errors
     ///
     /// [`Error::Closed`] or [`Error::Io`].
-    pub fn find_case_variant(&self, name: &str) -> Result<Option<String>, Error> {
+    pub fn find_case_variant(&self, name: &str) -> Result<Option<String>> {
         self.registry.check_open()?;
         let lower = name.to_lowercase();
         for other in self.registry.folder_names()? {
@@ -300,7 +300,7 @@ impl Store {
     ///
     /// [`Error::Closed`], [`Error::ReadOnly`], [`Error::InvalidName`], [`Error::DatabaseNotFound`]
     /// or [`Error::Io`].
-    pub fn delete_database(&self, name: &str) -> Result<(), Error> {
+    pub fn delete_database(&self, name: &str) -> Result<()> {
         self.delete_listed_database(name, || Ok(()))
     }
 
@@ -394,7 +394,7 @@ impl Store {
     /// # Errors
     ///
     /// The first error met. Everything is closed all the same.
-    pub fn close(&self) -> Result<(), Error> {
+    pub fn close(&self) -> Result<()> {
         self.registry.close()
     }
 
@@ -403,7 +403,7 @@ impl Store {
     /// # Errors
     ///
     /// [`Error::Closed`].
-    pub fn health(&self) -> Result<Health, Error> {
+    pub fn health(&self) -> Result<Health> {
         let registry = &self.registry;
         registry.check_open()?;
         let writing = registry.wal().map_or(Writing::Possible, Wal::writing);
@@ -422,7 +422,7 @@ impl Store {
     /// # Errors
     ///
     /// [`Error::Closed`], or [`Error::Io`] if the folder cannot be listed.
-    pub fn statistics(&self) -> Result<Statistics, Error> {
+    pub fn statistics(&self) -> Result<Statistics> {
         let registry = &self.registry;
         let databases = self.databases()?.into_iter();
         let databases = databases.map(|name| self.database_statistics(name));

@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::file_cache::CachedFile;
 use crate::ids::TableId;
 use crate::rows::{ALL_KEYS, KeyRange, with_row_range};
@@ -45,13 +45,13 @@ impl Sweeper {
     }
 
     /// Removes the rows of all dropped tables.
-    pub(crate) fn sweep(&self) -> Result<(), Error> {
+    pub(crate) fn sweep(&self) -> Result<()> {
         while self.step()? {}
         Ok(())
     }
 
     /// Removes all rows of a dropped table from the file, in one commit.
-    fn clear(&self, table: TableId) -> Result<(), Error> {
+    fn clear(&self, table: TableId) -> Result<()> {
         let checkpointer = &self.file.checkpointer;
         let _file_lock = self.file.lock_file()?;
         self.file.pipeline.check_usable()?;
@@ -76,7 +76,7 @@ impl Sweeper {
     }
 
     /// Removes the rows of one dropped table. Returns whether there may be more to do.
-    fn step(&self) -> Result<bool, Error> {
+    fn step(&self) -> Result<bool> {
         self.file.apply_back_pressure()?;
         let mut published = self.file.published()?;
         let Some(table) = published.catalog.first_dropped() else {

@@ -197,7 +197,6 @@ impl Workload {
             let snapshot = database.snapshot().unwrap();
             let left = snapshot.get(derived, b"left").unwrap();
             assert_eq!(left, snapshot.get(derived, b"right").unwrap(), "4");
-            let left = left.map(|left| left.clone());
             assert!(left >= self.flushed, "4: {left:?}, {:?}", self.flushed);
             let index = index.as_u64().to_be_bytes().to_vec();
             assert!(left <= Some(index), "4: from lost transactions");

@@ -22,7 +22,7 @@ use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, LifecycleGuard};
 use crate::replica_files::ReplicaFiles;
 use crate::tasks::{Offload, POLL_INTERVAL};
-use crate::{Error, Status};
+use crate::{Error, Result, Status};
 
 /// The wait for a leader, including an election.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -59,7 +59,7 @@ impl Failover {
         })
     }
 
-    pub async fn check_failover(&self) -> Result<Status, Error> {
+    pub async fn check_failover(&self) -> Result<Status> {
         // Only fetches the read index: this node may be too far behind to apply it.
         let admin = self.groups.admin()?;
         let confirmed = async {
@@ -85,7 +85,7 @@ impl Failover {
         Ok(status)
     }
 
-    pub async fn force_failover(self: &Arc<Self>) -> Result<(), Error> {
+    pub async fn force_failover(self: &Arc<Self>) -> Result<()> {
         let lineage = self.node.file().state.lineage.clone();
         let status = self.check_failover().await?;
         if status.leader.is_none() {
@@ -119,7 +119,7 @@ impl Failover {
     }
 
     /// Adopts the highest epoch that a peer has reported, if it is newer.
-    pub async fn adopt_epoch(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<(), Error> {
+    pub async fn adopt_epoch(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<()> {
         if self.node.file().state.transition.is_some() {
             self.files.offload(ReplicaFiles::finish_transition).await?;
         }
@@ -139,7 +139,7 @@ impl Failover {
         lineage: Lineage,
         transition: Transition,
         guard: &mut LifecycleGuard,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let id = lineage.id();
         tracing::warn!(
             epoch = id.number,

@@ -15,7 +15,7 @@ use super::membership::Membership;
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
 use crate::protocol::{Change, JoinRequest, JoinResponse};
-use crate::{Error, Invitation, Member, lock, random};
+use crate::{Invitation, Member, Result, lock, random};
 
 const INVITATION_TTL: Duration = Duration::from_secs(60 * 60);
 const INVITATIONS_MAX: usize = 100;
@@ -46,7 +46,7 @@ impl Invitations {
         })
     }
 
-    pub fn invite(&self) -> Result<Invitation, Error> {
+    pub fn invite(&self) -> Result<Invitation> {
         let (secret, certificate) = (random()?, self.node.file().identity.certificate());
         let mut invitations = lock(&self.secrets);
         if invitations.len() >= INVITATIONS_MAX {

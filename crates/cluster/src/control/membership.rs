@@ -22,7 +22,7 @@ use crate::peers::PeerTable;
 use crate::protocol::{Change, Decision, PeerRequest};
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::tasks::{Offload, POLL_INTERVAL, RETRY_INTERVAL};
-use crate::{Error, Mode, NodeId, Status};
+use crate::{Error, Mode, NodeId, Result, Status};
 
 /// The time that a command waits for a leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -63,7 +63,7 @@ impl Membership {
     }
 
     /// Changes the advertised host of the only node.
-    pub async fn set_host(&self, host: String) -> Result<(), Error> {
+    pub async fn set_host(&self, host: String) -> Result<()> {
         if self.node.others().next().is_some() {
             return refused(
                 "this server is part of a cluster already. Its address can change only while it is the only node",
@@ -79,7 +79,7 @@ impl Membership {
     }
 
     /// Sends a change to the leader, and retries during an election.
-    pub async fn request(&self, change: &Change) -> Result<(), Error> {
+    pub async fn request(&self, change: &Change) -> Result<()> {
         let (begun, request) = (Instant::now(), PeerRequest::Change(change.clone()));
         loop {
             let admin = self.groups.admin()?;
@@ -102,7 +102,7 @@ impl Membership {
     }
 
     /// Executes a change as the leader.
-    pub async fn change(&self, change: &Change) -> Result<(), Error> {
+    pub async fn change(&self, change: &Change) -> Result<()> {
         let _changing = self.changing.lock().await;
         let admin = self.groups.admin()?;
         admin
@@ -155,7 +155,7 @@ impl Membership {
         ready.filter(|node| !self.peers.is_down(*node)).collect()
     }
 
-    async fn remove(&self, admin: &RunningGroup, node: NodeId) -> Result<(), Error> {
+    async fn remove(&self, admin: &RunningGroup, node: NodeId) -> Result<()> {
         if node == self.node.id {
             return refused(format!(
                 "node {node:016x} leads: `cluster promote` another one first"
@@ -174,7 +174,7 @@ impl Membership {
     }
 
     /// Removes a node that has left all other groups. They may have needed its vote for that.
-    async fn finish_removal(&self, catalog: &Catalog, status: &Status) -> Result<(), Error> {
+    async fn finish_removal(&self, catalog: &Catalog, status: &Status) -> Result<()> {
         let admin = self.groups.admin()?;
         let (mut members, voters) = admin.group.members();
         let mut leaving = catalog
@@ -207,7 +207,7 @@ impl Membership {
         self.placer.write_layout(catalog, rows).await
     }
 
-    async fn promote(&self, admin: &RunningGroup, node: NodeId) -> Result<(), Error> {
+    async fn promote(&self, admin: &RunningGroup, node: NodeId) -> Result<()> {
         if !self.ready(admin).await.contains(&node) || self.groups.catalog().layout.is_leaving(node)
         {
             return refused(format!(
@@ -233,7 +233,7 @@ impl Membership {
         running: &RunningGroup,
         members: &MemberList,
         voters: &BTreeSet<NodeId>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         while !running.group.step(members, voters).await.unwrap_or(false) {
             if self.groups.admin()?.group.leader() != Some(self.node.id)
                 || self.groups.group(running.id).is_err()
@@ -246,7 +246,7 @@ impl Membership {
     }
 
     /// Takes the next step in `_admin`, if this node leads it.
-    pub async fn reconcile_admin(&self) -> Result<(), Error> {
+    pub async fn reconcile_admin(&self) -> Result<()> {
         let _changing = self.changing.lock().await;
         let group = &self.groups.admin()?.group;
         if !(group.is_leading() && self.groups.is_fit()) {
@@ -295,14 +295,14 @@ impl Membership {
         join_all(resigned).await;
     }
 
-    async fn set_mode(&self, mode: Option<Mode>) -> Result<(), Error> {
+    async fn set_mode(&self, mode: Option<Mode>) -> Result<()> {
         self.placer
             .write_layout(&self.groups.catalog(), vec![Row::Mode(mode)])
             .await
     }
 
     /// Completes removals and repairs placements, if this node leads `_admin`.
-    pub async fn maintain_layout(&self) -> Result<(), Error> {
+    pub async fn maintain_layout(&self) -> Result<()> {
         let _changing = self.changing.lock().await;
         if !(self.groups.admin()?.group.is_leading() && self.groups.is_fit()) {
             return Ok(());

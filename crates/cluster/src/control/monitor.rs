@@ -17,7 +17,7 @@ use crate::peers::PeerTable;
 use crate::placement::{AdminGroup, Health, Layout, Nodes, Placement, Planner};
 use crate::registry::GroupRegistry;
 use crate::tasks::POLL_INTERVAL;
-use crate::{DatabaseStatus, Error, Mode, NodeId, Settings, Status};
+use crate::{DatabaseStatus, Mode, NodeId, Result, Settings, Status};
 
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -96,7 +96,7 @@ impl Monitor {
     }
 
     /// Waits until no step is pending. Fails if none makes progress.
-    pub async fn wait_converged(&self) -> Result<(), Error> {
+    pub async fn wait_converged(&self) -> Result<()> {
         let (mut last, mut since) = (Vec::new(), Instant::now());
         loop {
             let steps = self.refresh_status().await.steps();

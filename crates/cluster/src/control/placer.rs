@@ -20,7 +20,7 @@ use crate::placement::{FailoverRecord, Health, Placement, Planner};
 use crate::protocol::{Decision, PeerRequest};
 use crate::registry::GroupRegistry;
 use crate::tasks::{Offload, POLL_INTERVAL};
-use crate::{Error, NodeId, PlacementPolicy, Plan, Replicas, SelectNodes, Status, lock};
+use crate::{Error, NodeId, PlacementPolicy, Plan, Replicas, Result, SelectNodes, Status, lock};
 
 const COPY_BYTES_PER_SECOND_MIN: u64 = 1_000_000;
 
@@ -52,7 +52,7 @@ impl Placer {
         })
     }
 
-    pub async fn plan_balance(self: &Arc<Self>) -> Result<Plan, Error> {
+    pub async fn plan_balance(self: &Arc<Self>) -> Result<Plan> {
         let status = self.monitor.refresh_status().await;
         status.leader.ok_or(Error::NoLeader)?;
         self.offload(move |this| Ok(this.planner(&this.groups.catalog(), &status).balance()))
@@ -78,7 +78,7 @@ impl Placer {
     }
 
     /// Chooses the nodes for each shard of a new database.
-    pub fn place_new(&self, name: &str, parts: usize) -> Result<Vec<Placement>, Error> {
+    pub fn place_new(&self, name: &str, parts: usize) -> Result<Vec<Placement>> {
         let catalog = self.groups.catalog();
         let layout = &catalog.layout;
         let selector = lock(&self.selector).clone();
@@ -109,7 +109,7 @@ impl Placer {
         placement: &Placement,
         is_filled: bool,
         is_encrypted: bool,
-    ) -> Result<Vec<u8>, Error> {
+    ) -> Result<Vec<u8>> {
         let mut goal = self
             .groups
             .catalog()
@@ -133,7 +133,7 @@ impl Placer {
     }
 
     /// Stores a decision and the placements that follow from it, on the leader.
-    pub async fn decide(self: &Arc<Self>, decision: Decision) -> Result<(), Error> {
+    pub async fn decide(self: &Arc<Self>, decision: Decision) -> Result<()> {
         let status = self.monitor.refresh_status().await;
         let catalog = self.groups.catalog();
         let mut planner = self.planner(&catalog, &status);
@@ -144,7 +144,7 @@ impl Placer {
     }
 
     /// Replaces dead and leaving nodes, and balances in maintenance hours. The caller holds the change lock.
-    pub async fn repair(self: &Arc<Self>, status: Status) -> Result<(), Error> {
+    pub async fn repair(self: &Arc<Self>, status: Status) -> Result<()> {
         let catalog = self.groups.catalog();
         let hours = catalog.layout.settings.maintenance;
         let mut planner = self.planner(&catalog, &status);
@@ -174,7 +174,7 @@ impl Placer {
     }
 
     /// Starts a new generation for each of these databases that has no quorum.
-    pub async fn fail_over(self: &Arc<Self>, databases: &[String]) -> Result<(), Error> {
+    pub async fn fail_over(self: &Arc<Self>, databases: &[String]) -> Result<()> {
         // A node that is starting its groups does not show all its replicas yet.
         let status = loop {
             let was_any_starting = self.peers.is_any_starting(self.node.epoch());
@@ -226,11 +226,7 @@ impl Placer {
 
     /// Commits rows that were planned from `catalog`, unless another leader has written since. The caller holds the
     /// change lock.
-    pub async fn write_layout(
-        self: &Arc<Self>,
-        catalog: &Catalog,
-        rows: Vec<Row>,
-    ) -> Result<(), Error> {
+    pub async fn write_layout(self: &Arc<Self>, catalog: &Catalog, rows: Vec<Row>) -> Result<()> {
         if rows.is_empty() {
             return Ok(());
         }
@@ -267,7 +263,7 @@ fn apply_decision(
     decision: Decision,
     catalog: &Catalog,
     planner: &mut Planner,
-) -> Result<Option<Row>, Error> {
+) -> Result<Option<Row>> {
     let id_of = |name: &str| match catalog.ids.get(name) {
         Some(id) => Ok(*id),
         None if catalog.id(name).is_some() => refused(format!(

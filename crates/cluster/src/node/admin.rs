@@ -7,7 +7,7 @@ use bonsaidb_core::boxed;
 use super::Node;
 use crate::error::refused;
 use crate::protocol::{Change, Decision};
-use crate::{Error, Labels, Mode, NodeId, PlacementPolicy, Plan, SelectNodes, Settings, Status};
+use crate::{Labels, Mode, NodeId, PlacementPolicy, Plan, Result, SelectNodes, Settings, Status};
 
 impl Node {
     /// Performs a switchover: `node` becomes the leader of the cluster and of all databases that it has. No write is
@@ -15,9 +15,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown, missing or far behind.
+    /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if the node is unknown, missing or far behind.
     #[boxed]
-    pub async fn promote(&self, node: NodeId) -> Result<(), Error> {
+    pub async fn promote(&self, node: NodeId) -> Result<()> {
         self.request(Change::Promote(node)).await?;
         self.wait_converged().await
     }
@@ -28,7 +28,7 @@ impl Node {
     ///
     /// Those of [`begin_removal`](Self::begin_removal) and [`wait_converged`](Self::wait_converged).
     #[boxed]
-    pub async fn remove(&self, node: NodeId) -> Result<(), Error> {
+    pub async fn remove(&self, node: NodeId) -> Result<()> {
         self.begin_removal(node).await?;
         self.wait_converged().await
     }
@@ -37,10 +37,10 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown or leads, if the others would have no quorum, or if they cannot
+    /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if the node is unknown or leads, if the others would have no quorum, or if they cannot
     /// take its replicas.
     #[boxed]
-    pub async fn begin_removal(&self, node: NodeId) -> Result<(), Error> {
+    pub async fn begin_removal(&self, node: NodeId) -> Result<()> {
         if node == self.id() {
             return refused("a node does not remove itself: run this on another one");
         }
@@ -51,9 +51,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], and [`Error::Refused`] if it is gone.
+    /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if it is gone.
     #[boxed]
-    pub async fn cancel_removal(&self, node: NodeId) -> Result<(), Error> {
+    pub async fn cancel_removal(&self, node: NodeId) -> Result<()> {
         self.decide(Decision::Leaving(node, false)).await
     }
 
@@ -61,9 +61,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::Refused`] if none has made progress for 30 seconds. The cluster keeps trying.
+    /// [`Error::Refused`](crate::Error::Refused) if none has made progress for 30 seconds. The cluster keeps trying.
     #[boxed]
-    pub async fn wait_converged(&self) -> Result<(), Error> {
+    pub async fn wait_converged(&self) -> Result<()> {
         self.run(|services| async move { services.monitor.wait_converged().await })
             .await
     }
@@ -73,9 +73,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], and [`Error::Refused`] if a quorum lacks nodes.
+    /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if a quorum lacks nodes.
     #[boxed]
-    pub async fn set_mode(&self, mode: Mode) -> Result<(), Error> {
+    pub async fn set_mode(&self, mode: Mode) -> Result<()> {
         self.request(Change::Mode(mode)).await?;
         self.wait_converged().await
     }
@@ -87,7 +87,7 @@ impl Node {
     ///
     /// Those of [`force_failover`](Self::force_failover).
     #[boxed]
-    pub async fn check_failover(&self) -> Result<Status, Error> {
+    pub async fn check_failover(&self) -> Result<Status> {
         self.run(|services| async move { services.failover.check_failover().await })
             .await
     }
@@ -101,9 +101,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::LeaderReachable`], [`Error::Refused`] if this node has no data yet, and storage errors.
+    /// [`Error::LeaderReachable`](crate::Error::LeaderReachable), [`Error::Refused`](crate::Error::Refused) if this node has no data yet, and storage errors.
     #[boxed]
-    pub async fn force_failover(&self) -> Result<(), Error> {
+    pub async fn force_failover(&self) -> Result<()> {
         self.run(|services| async move { services.failover.force_failover().await })
             .await
     }
@@ -115,9 +115,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], and [`Error::Refused`] if there is no such database, or the nodes cannot meet the policy.
+    /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if there is no such database, or the nodes cannot meet the policy.
     #[boxed]
-    pub async fn place(&self, database: &str, policy: PlacementPolicy) -> Result<(), Error> {
+    pub async fn place(&self, database: &str, policy: PlacementPolicy) -> Result<()> {
         self.decide(Decision::Policy(database.to_owned(), policy))
             .await
     }
@@ -126,9 +126,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown, or if a database would go down to fewer than three replicas.
+    /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if the node is unknown, or if a database would go down to fewer than three replicas.
     #[boxed]
-    pub async fn set_labels(&self, node: NodeId, labels: Labels) -> Result<(), Error> {
+    pub async fn set_labels(&self, node: NodeId, labels: Labels) -> Result<()> {
         self.decide(Decision::Labels(node, labels)).await
     }
 
@@ -136,9 +136,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], and [`Error::Refused`] for a value out of range.
+    /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) for a value out of range.
     #[boxed]
-    pub async fn configure(&self, settings: Settings) -> Result<(), Error> {
+    pub async fn configure(&self, settings: Settings) -> Result<()> {
         self.decide(Decision::Settings(settings)).await
     }
 
@@ -146,9 +146,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`].
+    /// [`Error::NoLeader`](crate::Error::NoLeader).
     #[boxed]
-    pub async fn plan_balance(&self) -> Result<Plan, Error> {
+    pub async fn plan_balance(&self) -> Result<Plan> {
         self.run(|services| async move { services.placer.plan_balance().await })
             .await
     }
@@ -157,9 +157,9 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], and [`Error::Refused`] if the plan is out of date.
+    /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if the plan is out of date.
     #[boxed]
-    pub async fn apply(&self, plan: Plan) -> Result<(), Error> {
+    pub async fn apply(&self, plan: Plan) -> Result<()> {
         self.decide(Decision::Apply(plan)).await
     }
 
@@ -168,11 +168,11 @@ impl Node {
         self.services.placer.set_selector(selector);
     }
 
-    async fn decide(&self, decision: Decision) -> Result<(), Error> {
+    async fn decide(&self, decision: Decision) -> Result<()> {
         self.request(Change::Decide(decision)).await
     }
 
-    async fn request(&self, change: Change) -> Result<(), Error> {
+    async fn request(&self, change: Change) -> Result<()> {
         self.run(|services| async move { services.membership.request(&change).await })
             .await
     }

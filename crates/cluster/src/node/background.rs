@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use super::services::Services;
 use crate::registry::{GroupRegistry, LEASE, RunningGroup};
 use crate::tasks::{Offload, POLL_INTERVAL};
-use crate::{Error, lock};
+use crate::{Result, lock};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 /// The approximate number of quiesced groups that a task visits in one round.
@@ -65,7 +65,7 @@ impl Services {
         task: &'static str,
         work: impl Fn(Arc<Self>) -> F + Send + 'static,
     ) where
-        F: Future<Output = Result<(), Error>> + Send,
+        F: Future<Output = Result<()>> + Send,
     {
         let services = Arc::clone(self);
         lock(&self.tasks).spawn(async move {
@@ -89,7 +89,7 @@ impl Services {
         groups
     }
 
-    fn maintain_replicas(&self) -> Result<(), Error> {
+    fn maintain_replicas(&self) -> Result<()> {
         // Applied indexes are otherwise persisted with the next write, which may never come.
         let admin = self.node.store().database(ADMIN_DATABASE_NAME)?;
         let mut result = admin.flush().map_err(Into::into);

@@ -6,11 +6,11 @@ use bonsaidb_core::keyvalue::Timestamp;
 use tokio::time::timeout;
 
 use super::services::Services;
-use crate::Error;
 use crate::catalog::ADMIN_GROUP;
 use crate::mesh::{Caller, Lane, Responder, Stream, StreamKind, decode, encode};
 use crate::protocol::PeerRequest;
 use crate::registry::LEASE;
+use crate::{Error, Result};
 
 impl Services {
     /// Serves peers until this node stops.
@@ -34,7 +34,7 @@ impl Services {
         caller: Caller,
         kind: StreamKind,
         stream: Stream,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         match kind {
             StreamKind::Snapshot(channel) => {
                 let running = self.groups.start_on_demand(channel).await?;
@@ -89,7 +89,7 @@ impl Services {
         &self,
         request: PeerRequest<'static>,
         responder: &Responder,
-    ) -> Result<Vec<u8>, Error> {
+    ) -> Result<Vec<u8>> {
         Ok(match request {
             PeerRequest::Read { group, read } => {
                 self.router.serve_read(group, *read, responder).await?

@@ -24,7 +24,7 @@ use self::services::{JOIN_TIMEOUT, Services};
 use crate::error::refused;
 use crate::node_file::NodeFile;
 use crate::tasks::POLL_INTERVAL;
-use crate::{Error, Invitation, Member, NodeId, Status, lock};
+use crate::{Error, Invitation, Member, NodeId, Result, Status, lock};
 
 /// A cluster node, which replicates the databases of a storage. Dropping it looks like a crash to its peers;
 /// [`stop`](Self::stop) is the graceful shutdown.
@@ -41,7 +41,7 @@ impl Node {
     ///
     /// [`Error::IsMember`], [`Error::Io`] if the host is unknown or the port is taken, and storage errors.
     #[boxed]
-    pub async fn bootstrap(storage: &Storage, address: &str) -> Result<Self, Error> {
+    pub async fn bootstrap(storage: &Storage, address: &str) -> Result<Self> {
         let mut file = NodeFile::new(storage, address).await?;
         let id = file.identity.node_id();
         file.state.lineage = file.state.lineage.next(id);
@@ -61,7 +61,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::Io`] if the system provides no entropy.
-    pub fn invite(&self) -> Result<Invitation, Error> {
+    pub fn invite(&self) -> Result<Invitation> {
         self.services.invitations.invite()
     }
 
@@ -78,7 +78,7 @@ impl Node {
         own_address: &str,
         address: &str,
         invitation: &Invitation,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let node = Self::listen(storage, NodeFile::new(storage, own_address).await?)?;
         let host = Member {
             address: address.to_owned(),
@@ -100,7 +100,7 @@ impl Node {
     ///
     /// [`Error::NoLeader`] after 30 seconds without a leader, and [`Error::Refused`] if a database cannot be written.
     #[boxed]
-    pub async fn wait_for_data(&self) -> Result<(), Error> {
+    pub async fn wait_for_data(&self) -> Result<()> {
         let (services, mut last_lease) = (&self.services, Instant::now());
         loop {
             if let Some(name) = services.groups.failed().first() {
@@ -136,7 +136,7 @@ impl Node {
     ///
     /// [`Error::Removed`], [`Error::Io`] if the port is taken or the node file is damaged, and storage errors.
     #[boxed]
-    pub async fn open(storage: &Storage) -> Result<Option<Self>, Error> {
+    pub async fn open(storage: &Storage) -> Result<Option<Self>> {
         let Some(mut file) = NodeFile::read(storage)? else {
             return Ok(None);
         };
@@ -149,7 +149,7 @@ impl Node {
     }
 
     /// Binds the port. Nothing is written yet.
-    fn listen(storage: &Storage, file: NodeFile) -> Result<Self, Error> {
+    fn listen(storage: &Storage, file: NodeFile) -> Result<Self> {
         let mut runtime = Builder::new_multi_thread();
         let runtime = runtime.thread_name("bonsaidb-node").enable_all().build()?;
         match Services::new(storage, file, runtime.handle()) {
@@ -168,9 +168,9 @@ impl Node {
     fn run<T: Send + 'static, F>(
         &self,
         work: impl FnOnce(Arc<Services>) -> F,
-    ) -> BoxFuture<'static, Result<T, Error>>
+    ) -> BoxFuture<'static, Result<T>>
     where
-        F: Future<Output = Result<T, Error>> + Send + 'static,
+        F: Future<Output = Result<T>> + Send + 'static,
     {
         let work = work(Arc::clone(&self.services)).boxed();
         let task = self.services.node.runtime.spawn(work);
@@ -188,7 +188,7 @@ impl Node {
     ///
     /// [`Error::Refused`] if there are other nodes, or the host is unknown.
     #[boxed]
-    pub async fn set_host(&self, host: &str) -> Result<(), Error> {
+    pub async fn set_host(&self, host: &str) -> Result<()> {
         let host = host.to_owned();
         self.run(|services| async move { services.membership.set_host(host).await })
             .await
@@ -230,7 +230,7 @@ impl Node {
     ///
     /// [`Error::Stopped`].
     #[boxed]
-    pub async fn status(&self) -> Result<Status, Error> {
+    pub async fn status(&self) -> Result<Status> {
         self.run(|services| async move { Ok(services.monitor.refresh_status().await) })
             .await
     }

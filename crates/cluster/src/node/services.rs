@@ -28,7 +28,7 @@ use crate::registry::GroupRegistry;
 use crate::replica_files::ReplicaFiles;
 use crate::router::Router;
 use crate::tasks::Offload;
-use crate::{Error, Member, group, lock};
+use crate::{Error, Member, Result, group, lock};
 
 /// The time that a new node waits to be contacted by the leader.
 pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -54,7 +54,7 @@ pub(crate) struct Services {
 }
 
 impl Services {
-    pub fn new(storage: &Storage, file: NodeFile, runtime: &Handle) -> Result<Arc<Self>, Error> {
+    pub fn new(storage: &Storage, file: NodeFile, runtime: &Handle) -> Result<Arc<Self>> {
         let _runtime = runtime.enter();
         let (node, peers) = (LocalNode::listen(storage, file)?, Arc::default());
         let context = group::GroupContext {
@@ -111,7 +111,7 @@ impl Services {
         }))
     }
 
-    pub async fn start(self: Arc<Self>) -> Result<(), Error> {
+    pub async fn start(self: Arc<Self>) -> Result<()> {
         self.node.configure_mesh();
         let mut guard = self.groups.lock().await;
         self.node
@@ -130,7 +130,7 @@ impl Services {
         Ok(())
     }
 
-    pub async fn stop(self: Arc<Self>) -> Result<(), Error> {
+    pub async fn stop(self: Arc<Self>) -> Result<()> {
         let _ = timeout(Duration::from_secs(2), self.membership.resign()).await; // Otherwise there is an election.
         self.node.set_stopped();
         let mut guard = self.groups.lock().await;
@@ -146,7 +146,7 @@ impl Services {
         Ok(())
     }
 
-    pub async fn join(self: Arc<Self>, host: Member, secret: [u8; 16]) -> Result<(), Error> {
+    pub async fn join(self: Arc<Self>, host: Member, secret: [u8; 16]) -> Result<()> {
         self.offload(Self::check_is_new).await?;
         let address = self.node.file().state.address.clone();
         let request = JoinRequest {
@@ -186,7 +186,7 @@ impl Services {
     }
 
     /// Fails if joining would replace users or databases.
-    fn check_is_new(&self) -> Result<(), Error> {
+    fn check_is_new(&self) -> Result<()> {
         let users = User::all(&self.node.storage.admin())
             .count()
             .map_err(bonsaidb_local::Error::from)?;

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use crate::error::refused;
-use crate::{Error, Mode, NodeId};
+use crate::{Error, Mode, NodeId, Result};
 
 /// The labels of a node, such as `region` = `eu`.
 pub type Labels = BTreeMap<String, String>;
@@ -107,7 +107,7 @@ impl fmt::Display for Replicas {
 impl FromStr for Replicas {
     type Err = Error;
 
-    fn from_str(text: &str) -> Result<Self, Error> {
+    fn from_str(text: &str) -> Result<Self> {
         match text.parse() {
             Ok(count @ 1..) => Ok(Self::Count(count)),
             _ if text == "all" => Ok(Self::All),

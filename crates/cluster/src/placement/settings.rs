@@ -7,8 +7,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::Replicas;
-use crate::Error;
 use crate::error::refused;
+use crate::{Error, Result};
 
 const DAY_MINUTES: u64 = 24 * 60;
 
@@ -63,7 +63,7 @@ impl Hours {
 impl FromStr for Hours {
     type Err = Error;
 
-    fn from_str(text: &str) -> Result<Self, Error> {
+    fn from_str(text: &str) -> Result<Self> {
         let minute = |time: &str| {
             let (hour, minute) = time.split_once(':')?;
             let (hour, minute) = (hour.parse::<u8>().ok()?, minute.parse::<u8>().ok()?);

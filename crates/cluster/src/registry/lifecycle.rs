@@ -19,14 +19,14 @@ use crate::epoch::generation;
 use crate::group::Group;
 use crate::raft::entry_at;
 use crate::tasks::{Offload, POLL_INTERVAL};
-use crate::{Error, lock};
+use crate::{Error, Result, lock};
 
 /// The most forwarded reads of one database that run at once.
 const FORWARDED_READS_MAX: usize = 32;
 
 impl GroupRegistry {
     /// Starts and stops groups to match the catalog, if that may have changed.
-    pub async fn sync_catalog(self: &Arc<Self>) -> Result<(), Error> {
+    pub async fn sync_catalog(self: &Arc<Self>) -> Result<()> {
         if self.synced.load(Ordering::Acquire) != self.admin()?.group.applied()? {
             let this = Arc::clone(self);
             // Spawned, so that cancellation leaves no group half started.
@@ -36,7 +36,7 @@ impl GroupRegistry {
     }
 
     /// The same for a lease renewal. If file operations are slow, it returns once the layout as of `index` is in force.
-    pub async fn await_layout(self: &Arc<Self>, index: u64) -> Result<(), Error> {
+    pub async fn await_layout(self: &Arc<Self>, index: u64) -> Result<()> {
         let in_force = async {
             loop {
                 sleep(POLL_INTERVAL * 2).await;
@@ -58,7 +58,7 @@ impl GroupRegistry {
 
     /// Starts new and failed groups, and removes those of deleted databases. The next call retries failures. It returns
     /// an error only if the catalog cannot be read.
-    pub async fn start_groups(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<(), Error> {
+    pub async fn start_groups(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<()> {
         self.start_group(ADMIN_GROUP, guard).await;
         if let Err(error) = self.reload_catalog(guard).await {
             // A new node has nothing to read yet.
@@ -87,11 +87,11 @@ impl GroupRegistry {
         Ok(())
     }
 
-    async fn read_catalog(&self) -> Result<Catalog, Error> {
+    async fn read_catalog(&self) -> Result<Catalog> {
         self.node.offload(|node| Catalog::read(&node.storage)).await
     }
 
-    async fn reload_catalog(self: &Arc<Self>, _: &mut LifecycleGuard) -> Result<(), Error> {
+    async fn reload_catalog(self: &Arc<Self>, _: &mut LifecycleGuard) -> Result<()> {
         if self.synced.load(Ordering::Acquire) == self.admin()?.group.applied()? {
             return Ok(());
         }
@@ -148,7 +148,7 @@ impl GroupRegistry {
     }
 
     /// Returns the group that a peer addresses, and starts it if it is assigned to this node.
-    pub async fn start_on_demand(self: &Arc<Self>, on: u64) -> Result<Arc<RunningGroup>, Error> {
+    pub async fn start_on_demand(self: &Arc<Self>, on: u64) -> Result<Arc<RunningGroup>> {
         let id = group_on(on);
         let is_wanted = || self.group(id).is_err() && self.catalog().is_assigned(id, self.node.id);
         // While the node starts, thousands of calls would wait here.
@@ -202,7 +202,7 @@ impl GroupRegistry {
         id: u64,
         database: &str,
         floor: EntryId,
-    ) -> Result<RunningGroup, Error> {
+    ) -> Result<RunningGroup> {
         let name = database.to_owned();
         self.offload(move |this| {
             let catalog = this.catalog();
@@ -233,7 +233,7 @@ impl GroupRegistry {
     }
 
     /// Creates the files that handles of a database need, even if its replicas are on other nodes.
-    pub async fn provide(self: Arc<Self>, name: String) -> Result<(), Error> {
+    pub async fn provide(self: Arc<Self>, name: String) -> Result<()> {
         self.sync_catalog().await?;
         let _guard = self.lock().await;
         let catalog = self.catalog();
@@ -243,7 +243,7 @@ impl GroupRegistry {
     }
 
     /// Updates the [`ELSEWHERE_FILE`]. The caller holds the lifecycle lock.
-    pub fn write_elsewhere_file(&self) -> Result<(), Error> {
+    pub fn write_elsewhere_file(&self) -> Result<()> {
         let (catalog, groups) = (self.catalog(), self.node.file().state.groups.clone());
         let elsewhere = catalog
             .layout
@@ -261,7 +261,7 @@ impl GroupRegistry {
     }
 
     /// Removes replicas of deleted databases that survived a crash. The caller holds the lifecycle lock and a lease.
-    pub fn remove_deleted(&self) -> Result<(), Error> {
+    pub fn remove_deleted(&self) -> Result<()> {
         let catalog = Catalog::read(&self.node.storage)?;
         for (id, name, _) in self.files.replicas()? {
             let runs = self.group(id).is_ok_and(|running| running.database == name);

@@ -17,7 +17,7 @@ use crate::epoch::{Fork, channel};
 use crate::local_node::LocalNode;
 use crate::placement::AdminGroup;
 use crate::replica_files::ReplicaFiles;
-use crate::{Error, Goal, group, lock};
+use crate::{Error, Goal, Result, group, lock};
 
 /// The duration of a read lease on `_admin`.
 pub(crate) const LEASE: Duration = Duration::from_secs(1);
@@ -81,11 +81,11 @@ impl GroupRegistry {
         lock(&self.groups).values().cloned().collect()
     }
 
-    pub fn group(&self, id: u64) -> Result<Arc<RunningGroup>, Error> {
+    pub fn group(&self, id: u64) -> Result<Arc<RunningGroup>> {
         lock(&self.groups).get(&id).cloned().ok_or(Error::NoLeader)
     }
 
-    pub fn admin(&self) -> Result<Arc<RunningGroup>, Error> {
+    pub fn admin(&self) -> Result<Arc<RunningGroup>> {
         self.group(ADMIN_GROUP)
     }
 
@@ -99,7 +99,7 @@ impl GroupRegistry {
     }
 
     /// The group that a peer addresses, if it runs here in the same generation.
-    pub fn on_channel(&self, on: u64) -> Result<Arc<RunningGroup>, Error> {
+    pub fn on_channel(&self, on: u64) -> Result<Arc<RunningGroup>> {
         Some(self.group(group_on(on))?)
             .filter(|running| channel(running.id, running.floor.term) == on)
             .ok_or(Error::NoLeader)
@@ -137,7 +137,7 @@ impl GroupRegistry {
         self.holds_lease() && !self.node.is_stopping()
     }
 
-    pub fn fork(&self, id: u64) -> Result<Fork, Error> {
+    pub fn fork(&self, id: u64) -> Result<Fork> {
         let replica = self.group(id)?.group.replica();
         let transaction = replica.snapshot()?.state().sequence;
         Ok(Fork::new(replica.entries().last(), transaction))

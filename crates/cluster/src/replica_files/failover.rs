@@ -13,15 +13,15 @@ use bonsaidb_local::replication::apply_remote_entry;
 use bonsaidb_store::Replica;
 
 use super::ReplicaFiles;
-use crate::Error;
 use crate::catalog::{ADMIN_GROUP, Catalog};
 use crate::epoch::{Fork, Lineage};
 use crate::node_file::Transition;
 use crate::placement::{FailoverRecord, Placement};
 use crate::raft::{bootstrap, forget_vote, term_of};
+use crate::{Error, Result};
 
 impl ReplicaFiles {
-    pub fn finish_transition(&self) -> Result<(), Error> {
+    pub fn finish_transition(&self) -> Result<()> {
         let state = self.node.file().state.clone();
         match &state.transition {
             None => return Ok(()),
@@ -32,7 +32,7 @@ impl ReplicaFiles {
         self.node.update_file(|state| state.transition = None)
     }
 
-    fn bootstrap_epoch(&self, mut lineage: Lineage) -> Result<(), Error> {
+    fn bootstrap_epoch(&self, mut lineage: Lineage) -> Result<()> {
         let mut epoch = lineage.0.pop().ok_or(Error::Stopped)?;
         if epoch.forks.is_empty() {
             epoch.forks = self.forks(&lineage)?;
@@ -49,7 +49,7 @@ impl ReplicaFiles {
         Ok(())
     }
 
-    fn forks(&self, former: &Lineage) -> Result<BTreeMap<u64, Fork>, Error> {
+    fn forks(&self, former: &Lineage) -> Result<BTreeMap<u64, Fork>> {
         Self::apply_all(&self.node.store().replica(ADMIN_DATABASE_NAME)?)?;
         let catalog = Catalog::read(&self.node.storage)?;
         let ids = catalog.layout.databases.keys();
@@ -68,13 +68,13 @@ impl ReplicaFiles {
     }
 
     /// Applies the whole log: any of its entries may have been acknowledged.
-    pub fn apply_all(replica: &Replica) -> Result<(), Error> {
+    pub fn apply_all(replica: &Replica) -> Result<()> {
         replica.apply(replica.entries().last().index, &apply_remote_entry)?;
         Ok(replica.entries().sync()?)
     }
 
     /// Quarantines all databases that do not continue unchanged, unless the new epoch has all their data.
-    fn leave_epoch(&self, former: &Lineage, lineage: &Lineage) -> Result<(), Error> {
+    fn leave_epoch(&self, former: &Lineage, lineage: &Lineage) -> Result<()> {
         let mut replicas = self.replicas()?;
         replicas.retain(|(id, _, replica)| !lineage.keeps(former, *id, term_of(replica)));
         if replicas
@@ -105,7 +105,7 @@ impl ReplicaFiles {
     }
 
     /// Moves a stopped replica into the current generation. It is idempotent.
-    pub fn enter_generation(&self, catalog: &Catalog, id: u64, name: &str) -> Result<(), Error> {
+    pub fn enter_generation(&self, catalog: &Catalog, id: u64, name: &str) -> Result<()> {
         let replica = self.node.store().replica(name)?;
         let is_due = |failover: &FailoverRecord| {
             failover.first_term == self.node.first_term(catalog, id)

@@ -16,10 +16,10 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::replication::apply_remote_entry;
 use bonsaidb_store::Replica;
 
-use crate::Error;
 use crate::catalog::{Catalog, Origin};
 use crate::local_node::LocalNode;
 use crate::raft::{bootstrap, claim, group_of};
+use crate::{Error, Result};
 
 /// Creates, quarantines and deletes replicas. Methods block, and changes require the lifecycle lock of the registry.
 pub(crate) struct ReplicaFiles {
@@ -34,7 +34,7 @@ impl ReplicaFiles {
     }
 
     /// Creates the replica of a group unless it exists.
-    pub fn ensure_replica(&self, catalog: &Catalog, id: u64, name: &str) -> Result<(), Error> {
+    pub fn ensure_replica(&self, catalog: &Catalog, id: u64, name: &str) -> Result<()> {
         let was_member = self.node.file().state.was_in(id);
         match self.replica(name)? {
             Some((group, _)) if group == id => Ok(()),
@@ -82,7 +82,7 @@ impl ReplicaFiles {
         }
     }
 
-    fn create_replica(&self, id: u64, name: &str, origin: &Origin) -> Result<(), Error> {
+    fn create_replica(&self, id: u64, name: &str, origin: &Origin) -> Result<()> {
         let store = self.node.store();
         let is_founder = self.is_founder(origin);
         if is_founder && origin.source.is_some() {
@@ -113,7 +113,7 @@ impl ReplicaFiles {
     }
 
     /// Deletes the replica of a database that is gone from the catalog.
-    pub fn delete(&self, catalog: &Catalog, id: u64, name: &str) -> Result<(), Error> {
+    pub fn delete(&self, catalog: &Catalog, id: u64, name: &str) -> Result<()> {
         if self.replica(name)?.is_some_and(|(group, _)| group == id) {
             // A crash must not revert the deletion from the catalog.
             self.node.store().database(ADMIN_DATABASE_NAME)?.flush()?;
@@ -127,7 +127,7 @@ impl ReplicaFiles {
     }
 
     /// The replica of this name and its group, if there is one.
-    fn replica(&self, name: &str) -> Result<Option<(u64, Replica)>, Error> {
+    fn replica(&self, name: &str) -> Result<Option<(u64, Replica)>> {
         let store = self.node.store();
         if !store.database_exists(name)? || !store.database(name)?.is_replicated() {
             return Ok(None);
@@ -137,7 +137,7 @@ impl ReplicaFiles {
     }
 
     /// All replicas in the folder, each with its group and its name.
-    pub fn replicas(&self) -> Result<Vec<(u64, String, Replica)>, Error> {
+    pub fn replicas(&self) -> Result<Vec<(u64, String, Replica)>> {
         let mut replicas = Vec::new();
         for name in self.node.store().databases()? {
             replicas.extend(

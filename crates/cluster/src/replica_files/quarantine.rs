@@ -9,7 +9,7 @@ use bonsaidb_local::StorageNonBlocking;
 use bonsaidb_store::{DiskFolder, Folder, RaftSnapshotMeta, Replica, write_secret};
 
 use super::ReplicaFiles;
-use crate::Error;
+use crate::Result;
 use crate::node_file::mark_as_quarantined;
 
 const LOST: &str = "_lost";
@@ -26,7 +26,7 @@ impl ReplicaFiles {
         folder: &Path,
         replicas: &[(u64, String, Replica)],
         kept: impl Fn(u64) -> u64,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let path = folder.join(LOST_WRITES);
         if path.exists() {
             return Ok(());
@@ -66,7 +66,7 @@ impl ReplicaFiles {
     }
 
     /// Moves a database to a folder, and leaves an empty replica. It needs no disk space, and is idempotent.
-    pub fn quarantine(&self, name: &str, folder: &Path) -> Result<(), Error> {
+    pub fn quarantine(&self, name: &str, folder: &Path) -> Result<()> {
         self.node.store().replicate(name, None)?;
         self.node.store().replica(name)?.complete_file()?;
         let kept = folder.join(name).join(DATA_FILE);
@@ -83,7 +83,7 @@ impl ReplicaFiles {
     }
 
     /// Replaces a database with an empty replica.
-    pub fn empty(&self, name: &str) -> Result<(), Error> {
+    pub fn empty(&self, name: &str) -> Result<()> {
         let store = self.node.store();
         store.replicate(name, None)?;
         let empty = store.receive(name, RaftSnapshotMeta::default())?;

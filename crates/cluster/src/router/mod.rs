@@ -19,7 +19,6 @@ use tokio::sync::Semaphore;
 use tokio::time::{timeout, timeout_at};
 
 use self::remote::RemotePages;
-use crate::Error;
 use crate::catalog::ADMIN_GROUP;
 use crate::control::Placer;
 use crate::lease::Leases;
@@ -35,6 +34,7 @@ use crate::route::{
     ForwardedRead, LeaderRequest, Peers, ReadOutput, Tokens, WriteResult, deadline,
 };
 use crate::tasks::{RETRY_INTERVAL, abort_if};
+use crate::{Error, Result};
 
 /// The most forwarded reads that run at once. Each may occupy one of the 512 blocking threads.
 const FORWARDED_READS_MAX: usize = 128;
@@ -125,12 +125,9 @@ impl Router {
     }
 
     /// Runs `work` on the runtime of the node.
-    async fn spawned<T: Send + 'static, F>(
-        &self,
-        work: impl FnOnce(Arc<Self>) -> F,
-    ) -> Result<T, Error>
+    async fn spawned<T: Send + 'static, F>(&self, work: impl FnOnce(Arc<Self>) -> F) -> Result<T>
     where
-        F: Future<Output = Result<T, Error>> + Send + 'static,
+        F: Future<Output = Result<T>> + Send + 'static,
     {
         let this = self.this.upgrade().filter(|_| !self.node.is_stopped());
         let work = work(this.ok_or(Error::Stopped)?);

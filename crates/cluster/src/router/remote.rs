@@ -12,11 +12,11 @@ use bonsaidb_local::replication::LocalService;
 use tokio::time::{sleep, timeout};
 
 use super::Router;
-use crate::Error;
 use crate::mesh::{Call, Responder, encode};
 use crate::protocol::PeerRequest;
 use crate::route::{ForwardedRead, LeaderRequest, Peers, ReadOutput, Reader, lead, retryable};
 use crate::tasks::{Offload, POLL_INTERVAL, abort_if};
+use crate::{Error, Result};
 
 /// The time that a forwarded read waits for a permit.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -27,7 +27,7 @@ pub(crate) type ReadResult<T = ReadOutput> = Result<T, core::Error>;
 
 impl Router {
     /// Executes a forwarded request as the leader.
-    pub async fn serve_write(&self, group: u64, request: LeaderRequest) -> Result<Vec<u8>, Error> {
+    pub async fn serve_write(&self, group: u64, request: LeaderRequest) -> Result<Vec<u8>> {
         let running = self.locator.require_leader(group).await?;
         let local = LocalService::open(self.node.storage.clone(), &running.database).await;
         if running.group.is_terminated() {
@@ -40,11 +40,7 @@ impl Router {
         Ok(encode(&(result, running.group.applied()?))?)
     }
 
-    pub async fn begin_read(
-        &self,
-        id: u64,
-        read: ForwardedRead,
-    ) -> Result<(ReadResult, Call), Error> {
+    pub async fn begin_read(&self, id: u64, read: ForwardedRead) -> Result<(ReadResult, Call)> {
         let (group, read) = (self.groups.channel(id), Box::new(read));
         let request = PeerRequest::Read { group, read };
         let send = |node| async move {
@@ -64,7 +60,7 @@ impl Router {
         channel: u64,
         read: ForwardedRead,
         responder: &Responder,
-    ) -> Result<Vec<u8>, Error> {
+    ) -> Result<Vec<u8>> {
         let running = self.groups.on_channel(channel)?;
         if !self.serves_reads(&running) {
             self.locator.wake(&running).await; // It may be the only one that can lead.
@@ -146,7 +142,7 @@ impl Router {
         });
     }
 
-    pub async fn serve_watch(&self, channel: u64, after: u64) -> Result<u64, Error> {
+    pub async fn serve_watch(&self, channel: u64, after: u64) -> Result<u64> {
         let running = self.groups.on_channel(channel)?;
         let next = abort_if(|| !self.serves_reads(&running), async {
             Ok(running.group.wait_applied(after + 1).await?)

@@ -108,7 +108,7 @@ fn read_erased(json: &[u8], slot: &mut dyn Slot) -> Result<Vec<String>, Error> {
 ///
 /// # Errors
 ///
-/// The errors of [`read`].
+/// The errors of [`read()`].
 pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
     Reading::new(Mode::Literal).value(Json::parse(json)?)
 }
@@ -118,7 +118,7 @@ pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
 ///
 /// # Errors
 ///
-/// The errors of [`read`], also if the patch sets a field that the type does not have.
+/// The errors of [`read()`], also if the patch sets a field that the type does not have.
 pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result<T, Error> {
     let mut slot = None;
     patch_erased(value, patch, &mut slot)?;

@@ -54,7 +54,7 @@ impl<Col: SerializedCollection> EntryUpdate<Col> for () {
 }
 
 /// Finds a document and updates it, or inserts it; from
-/// [`NamedCollection::entry_async`](crate::schema::NamedCollection::entry_async).
+/// [`NamedCollection::entry_async`].
 ///
 /// Without an update callback, an existing document is returned unchanged. Without an insert callback, a missing one
 /// yields `None`.

@@ -15,7 +15,7 @@ use crate::key::KeyEncoding;
 use crate::schema::SerializedCollection;
 
 /// Lists documents of `Cl`, from
-/// [`SerializedCollection::list_async`](crate::schema::SerializedCollection::list_async).
+/// [`SerializedCollection::list_async`].
 ///
 /// @async Nothing happens until it is awaited.
 /// @blocking Nothing happens until a method such as `query` is called.

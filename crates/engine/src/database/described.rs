@@ -8,7 +8,7 @@ use bonsaidb_core::schema::view::{self, ViewUpdatePolicy, map};
 use bonsaidb_core::schema::{CollectionName, DescribedCollection, SchemaName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
 
-use crate::Error;
+use crate::Result;
 use crate::description::Description;
 use crate::tables::collection_of;
 use crate::views::stored_views;
@@ -17,7 +17,7 @@ use crate::views::stored_views;
 const POT: &str = "pot";
 
 /// Builds a schema from the stored descriptions of collections and views.
-pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic, Error> {
+pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic> {
     let names = snapshot
         .tables()
         .filter_map(|(table, _)| collection_of(table));
@@ -30,7 +30,7 @@ pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic, Err
             name,
         })
     });
-    let collections = collections.collect::<Result<Vec<_>, Error>>()?;
+    let collections = collections.collect::<Result<Vec<_>>>()?;
     let views = stored_views(snapshot)?.into_iter().map(|stored| {
         let description = stored.description.as_ref();
         Box::new(View {

@@ -28,7 +28,7 @@ use crate::transactions::{TRANSACTIONS_TABLE, TransactionLog, epoch, history};
 use crate::views::ViewIndex;
 use crate::write::Writer;
 use crate::write::idempotency::IDEMPOTENCY_TABLE;
-use crate::{Error, description, encryption};
+use crate::{Error, Result, description, encryption};
 
 /// An open database. It dereferences to the [`Context`] that its parts share.
 pub struct Engine {
@@ -54,7 +54,7 @@ impl Engine {
         store: store::Database,
         options: EngineOptions,
         outdated: Option<&Self>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         unrepaired::refuse(name, &store.snapshot()?)?;
         description::check_keys(name, &store.snapshot()?, &schematic)?;
         let is_replica = store.is_replicated() && !options.read_only;
@@ -117,7 +117,7 @@ impl Engine {
         context: Arc<Context>,
         snapshot: &store::Snapshot,
         outdated: Option<&Self>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let previous = match outdated {
             // A Raft snapshot has replaced all tables.
             Some(old) if old.store.is_replaced() => {
@@ -152,7 +152,7 @@ impl Engine {
         self: &Arc<Self>,
         on_idle: impl Fn() + Send + Sync + 'static,
         on_commit: impl Fn() + Send + Sync + 'static,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         *lock(&self.current) = Arc::downgrade(self);
         // The store keeps only the first listener of each kind, so a listener also serves the successors of this engine.
         let current = Arc::clone(&self.current);
@@ -178,7 +178,7 @@ impl Engine {
     }
 
     /// Returns a view. Fails if the schema lacks it, or it is unavailable on this replica.
-    pub fn view(&self, name: &ViewName) -> Result<&Arc<ViewIndex>, Error> {
+    pub fn view(&self, name: &ViewName) -> Result<&Arc<ViewIndex>> {
         let view = self
             .views
             .get(name)
@@ -205,7 +205,7 @@ impl Engine {
     }
 
     /// Migrates the tables to the schema of this node, which must lead. This may leave the engine outdated.
-    pub fn prepare(&self) -> Result<(), Error> {
+    pub fn prepare(&self) -> Result<()> {
         if !self.store.takes_writes() {
             let database = self.name.clone();
             return Err(store::Error::NotLeading { database }.into());

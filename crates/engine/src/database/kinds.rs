@@ -3,7 +3,7 @@
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::{Plan, Scope, Snapshot};
 
-use crate::Error;
+use crate::Result;
 use crate::index::{IndexKind, StoredIndex, TableUpdate};
 use crate::views::MapReduce;
 
@@ -20,7 +20,7 @@ pub fn is_index_table(name: &str) -> bool {
 }
 
 /// Lists the indexes in a snapshot.
-pub fn stored_indexes(snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>, Error> {
+pub fn stored_indexes(snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>> {
     let mut indexes = Vec::new();
     for kind in KINDS {
         indexes.extend(kind.stored(snapshot)?);
@@ -29,7 +29,7 @@ pub fn stored_indexes(snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>, 
 }
 
 /// Plans to drop the index tables of one scope. The next opening rebuilds the indexes.
-pub fn drop_indexes(plan: &mut Plan<'_>, scope: Scope) -> Result<(), Error> {
+pub fn drop_indexes(plan: &mut Plan<'_>, scope: Scope) -> Result<()> {
     table_update(None, false)(plan, scope)
 }
 

@@ -8,11 +8,11 @@ use crate::kv::{EXPIRATIONS_TABLE, KEYS_TABLE};
 use crate::tables::META_TABLE;
 use crate::transactions::{TRANSACTIONS_TABLE, epoch};
 use crate::write::idempotency::IDEMPOTENCY_TABLE;
-use crate::{Error, description, documents};
+use crate::{Result, description, documents};
 
 /// Creates and drops tables to match a schema: first the replicated ones, then the node-local ones. Writes nothing if
 /// they match already.
-pub fn update_tables(store: &store::Database, schematic: &Schematic) -> Result<(), Error> {
+pub fn update_tables(store: &store::Database, schematic: &Schematic) -> Result<()> {
     update_replicated_tables(store, schematic)?;
     update_own_tables(store, schematic)
 }
@@ -20,7 +20,7 @@ pub fn update_tables(store: &store::Database, schematic: &Schematic) -> Result<(
 pub(super) fn update_replicated_tables(
     store: &store::Database,
     schematic: &Schematic,
-) -> Result<(), Error> {
+) -> Result<()> {
     let indexes = kinds::table_update(Some(schematic), store.is_replicated());
     store.transact(|plan| {
         let is_new = plan.find_table(META_TABLE, Scope::Replicated).is_none();
@@ -45,10 +45,7 @@ pub(super) fn update_replicated_tables(
 }
 
 /// Migrates the node-local tables.
-pub(super) fn update_own_tables(
-    store: &store::Database,
-    schematic: &Schematic,
-) -> Result<(), Error> {
+pub(super) fn update_own_tables(store: &store::Database, schematic: &Schematic) -> Result<()> {
     let indexes = kinds::table_update(Some(schematic), store.is_replicated());
     store.derive(|plan| {
         documents::update(plan, schematic, Scope::Node)?;

@@ -3,14 +3,14 @@
 use bonsaidb_core::schema::{Qualified, SchemaName};
 use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};
 
-use crate::Error;
 use crate::tables::META_TABLE;
+use crate::{Error, Result};
 
 /// The row of the meta table with the name of the schema.
 const SCHEMA_KEY: &[u8] = b"schema";
 
 /// Returns the name of the schema that last opened the database. Files of earlier versions lack it.
-pub fn stored_schema(snapshot: &Snapshot, database: &str) -> Result<Option<SchemaName>, Error> {
+pub fn stored_schema(snapshot: &Snapshot, database: &str) -> Result<Option<SchemaName>> {
     let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {
         return Ok(None);
     };
@@ -25,7 +25,7 @@ pub fn stored_schema(snapshot: &Snapshot, database: &str) -> Result<Option<Schem
 }
 
 /// Stores the schema name, so that the catalog can be rebuilt from the database files.
-pub(super) fn store(plan: &mut Plan<'_>, meta: TableId, name: &SchemaName) -> Result<(), Error> {
+pub(super) fn store(plan: &mut Plan<'_>, meta: TableId, name: &SchemaName) -> Result<()> {
     let name = name.encoded().into_bytes();
     if plan.get(meta, SCHEMA_KEY)?.as_deref() != Some(&*name) {
         plan.put(meta, SCHEMA_KEY.to_vec(), name);

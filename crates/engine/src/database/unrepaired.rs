@@ -3,14 +3,14 @@
 
 use bonsaidb_store::{Read, Scope, Snapshot};
 
-use crate::Error;
 use crate::tables::META_TABLE;
+use crate::{Error, Result};
 
 /// The key of the marker row in the meta table. Recovery writes it first, and removes it last.
 pub const UNFINISHED_RECOVERY_KEY: &[u8] = b"recovery";
 
 /// Fails if the database has the marker row.
-pub(super) fn refuse(name: &str, snapshot: &Snapshot) -> Result<(), Error> {
+pub(super) fn refuse(name: &str, snapshot: &Snapshot) -> Result<()> {
     if let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated)
         && snapshot.get(meta, UNFINISHED_RECOVERY_KEY)?.is_some()
     {

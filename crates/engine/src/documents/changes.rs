@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, TableId};
 
-use crate::{Error, varint};
+use crate::{Error, Result, varint};
 
 /// The size at which a piece ends.
 const PIECE_BYTES: usize = 32_000;
@@ -102,8 +102,8 @@ pub fn visit(
     snapshot: &Snapshot,
     changes: TableId,
     from: ChangePosition,
-    mut visit: impl FnMut(ChangePosition, &[u8]) -> Result<ControlFlow<()>, Error>,
-) -> Result<(), Error> {
+    mut visit: impl FnMut(ChangePosition, &[u8]) -> Result<ControlFlow<()>>,
+) -> Result<()> {
     let first = from.row();
     let mut rows = snapshot.range_from(changes, &first)?;
     rows.visit(|key, mut ids| {
@@ -126,7 +126,7 @@ pub fn visit(
 }
 
 /// Counts the changes at or after `from`.
-pub fn count(snapshot: &Snapshot, changes: TableId, from: ChangePosition) -> Result<usize, Error> {
+pub fn count(snapshot: &Snapshot, changes: TableId, from: ChangePosition) -> Result<usize> {
     let mut count = 0;
     visit(snapshot, changes, from, |_, _| {
         count += 1;

@@ -12,7 +12,7 @@ use bonsaidb_store::{LogIndex, Plan, Scope, Snapshot, TableId};
 
 use super::id_allocator::IdAllocator;
 use super::id_allocator::IdPartition;
-use crate::Error;
+use crate::Result;
 use crate::compression::Compression;
 use crate::documents::Packing;
 use crate::documents::changes::{self, ChangePosition};
@@ -26,7 +26,7 @@ use crate::user_code;
 const FORMER_CHANGES_PREFIX: &str = "changes/";
 
 /// Creates the missing collection tables of one scope, and drops obsolete change logs.
-pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Result<(), Error> {
+pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Result<()> {
     let names: &[fn(&CollectionName) -> String] = match scope {
         Scope::Replicated => &[table_name, contents_name, field_names_table],
         Scope::Node => &[changes_name],
@@ -101,7 +101,7 @@ impl Collection {
         partition: Option<IdPartition>,
         memory_bytes: usize,
         has_lazy_views: bool,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let [greatest_id_key, gap_key, free_id_key] = id_keys(name);
         let table = |name: &str, scope| snapshot.find_table(name, scope).unwrap_or(ABSENT);
         Ok(Self {
@@ -146,7 +146,7 @@ impl Collection {
     }
 
     /// Whether a document may have changed at or after `from`. False positives are possible.
-    pub fn changed_since(&self, snapshot: &Snapshot, from: ChangePosition) -> Result<bool, Error> {
+    pub fn changed_since(&self, snapshot: &Snapshot, from: ChangePosition) -> Result<bool> {
         let known = LogIndex::from(self.last_change.load(Ordering::Acquire));
         if known <= snapshot.index() && from.is_at_or_before(known) {
             return Ok(true);

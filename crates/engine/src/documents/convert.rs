@@ -9,7 +9,7 @@ use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_store::{Database, Plan, Read};
 
 use super::{Collection, packed};
-use crate::Error;
+use crate::{Error, Result};
 
 /// Batches are small, because a concurrent write to any of their documents forces a retry.
 const BATCH_BYTES: usize = 256 << 10;
@@ -20,7 +20,7 @@ pub(super) fn unconverted_key(collection: &CollectionName) -> Vec<u8> {
 }
 
 impl Collection {
-    pub(crate) fn is_converted(&self, store: &Database) -> Result<bool, Error> {
+    pub(crate) fn is_converted(&self, store: &Database) -> Result<bool> {
         Ok(store
             .snapshot()?
             .get(self.meta, &unconverted_key(&self.name))?
@@ -28,7 +28,7 @@ impl Collection {
     }
 
     /// Plans the conversion of the next documents, and returns their number.
-    pub fn convert_batch(&self, store: &Database, plan: &mut Plan<'_>) -> Result<u64, Error> {
+    pub fn convert_batch(&self, store: &Database, plan: &mut Plan<'_>) -> Result<u64> {
         let key = unconverted_key(&self.name);
         let Some(from) = plan.get_guarded(self.meta, &key)? else {
             return Ok(0);

@@ -12,9 +12,9 @@ use bonsaidb_core::schema::{CollectionName, Qualified, versions};
 use bonsaidb_pot::{Dictionary, Unstripped};
 use bonsaidb_store::{Database, Plan, Read, TableId};
 
-use crate::Error;
 use crate::sync::{read, write};
 use crate::tables::META_TABLE;
+use crate::{Error, Result};
 
 /// The name of the table with the second copy, and the key of both.
 pub(super) fn field_names_table(collection: &CollectionName) -> String {
@@ -44,7 +44,7 @@ impl FieldNames {
     }
 
     /// Reads the longer of the copies that are intact.
-    fn load(&self, reader: &impl Read) -> Result<Dictionary, Error> {
+    fn load(&self, reader: &impl Read) -> Result<Dictionary> {
         let (mut longest, mut damage) = (None, None);
         for table in &self.tables {
             match reader.get(*table, &self.key) {
@@ -73,7 +73,7 @@ impl FieldNames {
         stripped: &[u8],
         length: usize,
         contents: &mut Vec<u8>,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         let is_restored = read(&self.cached).restore(stripped, length, contents);
         Ok(is_restored || self.load(reader)?.restore(stripped, length, contents))
     }

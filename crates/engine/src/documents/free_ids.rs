@@ -12,7 +12,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{Plan, Read};
 
 use super::Collection;
-use crate::Error;
+use crate::{Error, Result};
 
 /// The never-used ids between two consecutive high-water marks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,7 +45,7 @@ impl Gap {
     }
 
     /// Reads the longest one so far.
-    pub fn read(plan: &Plan<'_>, collection: &Collection) -> Result<Self, Error> {
+    pub fn read(plan: &Plan<'_>, collection: &Collection) -> Result<Self> {
         let Some(row) = plan.get(collection.meta, &collection.gap_key)? else {
             return Ok(Self::default());
         };
@@ -76,7 +76,7 @@ pub(super) struct FreeIdCursor {
 }
 
 impl FreeIdCursor {
-    pub fn read(plan: &Plan<'_>, collection: &Collection) -> Result<Self, Error> {
+    pub fn read(plan: &Plan<'_>, collection: &Collection) -> Result<Self> {
         let Some(row) = plan.get(collection.meta, &collection.free_id_key)? else {
             let Gap { before: id, .. } = Gap::read(plan, collection)?;
             return Ok(Self { round: 0, id });
@@ -99,7 +99,7 @@ impl FreeIdCursor {
         &mut self,
         plan: &Plan<'_>,
         collection: &Collection,
-    ) -> Result<Option<DocumentId>, Error> {
+    ) -> Result<Option<DocumentId>> {
         let end = Self {
             round: self.round.saturating_add(1),
             id: self.id.clone(),
@@ -130,7 +130,7 @@ impl FreeIdCursor {
     }
 }
 
-fn some_id(bytes: &[u8]) -> Result<Option<DocumentId>, Error> {
+fn some_id(bytes: &[u8]) -> Result<Option<DocumentId>> {
     let id = (!bytes.is_empty()).then(|| DocumentId::try_from(bytes));
     Ok(id.transpose()?)
 }

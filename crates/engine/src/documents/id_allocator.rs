@@ -13,9 +13,9 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::key::NextValueError;
 use bonsaidb_core::schema::NextId;
 
-use crate::Error;
 use crate::sync::Latch;
 use crate::user_code;
+use crate::{Error, Result};
 
 /// The most consecutive ids of other partitions that are skipped. Only a key type whose values cycle reaches this.
 const SKIPPED_MAX: usize = 1 << 16;
@@ -101,7 +101,7 @@ impl IdAllocator {
     }
 
     /// Returns the next id of the partition, or its first one, whether or not it is in use.
-    pub fn id_after(&self, mut id: Option<DocumentId>) -> Result<DocumentId, Error> {
+    pub fn id_after(&self, mut id: Option<DocumentId>) -> Result<DocumentId> {
         let Some(IdPartition { number, count }) = self.partition else {
             return self.next_value(id);
         };
@@ -116,7 +116,7 @@ impl IdAllocator {
         Err(core::Error::unsupported(text).into())
     }
 
-    fn next_value(&self, id: Option<DocumentId>) -> Result<DocumentId, Error> {
+    fn next_value(&self, id: Option<DocumentId>) -> Result<DocumentId> {
         user_code::call("finding the next id of a document", || (self.next_id)(id))
     }
 
@@ -140,7 +140,7 @@ impl IdAllocator {
         reservation: &mut Reservation,
         count: usize,
         floor: Option<&DocumentId>,
-    ) -> Result<DocumentId, Error> {
+    ) -> Result<DocumentId> {
         if let Some(id) = reservation.next_above(floor) {
             return Ok(id);
         }
@@ -178,11 +178,7 @@ impl IdAllocator {
     }
 
     /// Up to `count` ids, and at least one.
-    fn ids_after(
-        &self,
-        greatest: Option<&DocumentId>,
-        count: usize,
-    ) -> Result<Vec<DocumentId>, Error> {
+    fn ids_after(&self, greatest: Option<&DocumentId>, count: usize) -> Result<Vec<DocumentId>> {
         let count = count.max(1);
         let mut ids: Vec<DocumentId> = Vec::with_capacity(count);
         while ids.len() < count {

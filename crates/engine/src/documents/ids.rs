@@ -10,7 +10,7 @@ use bonsaidb_store::{ALL_KEYS, Direction, Plan, Read};
 use super::Collection;
 use super::free_ids::{FreeIdCursor, Gap};
 use super::id_allocator::Reservation;
-use crate::Error;
+use crate::{Error, Result};
 
 #[derive(Default)]
 pub(crate) struct IdAssigner {
@@ -58,7 +58,7 @@ impl IdAssigner {
         plan: &mut Plan<'_>,
         collection: &Collection,
         is_replicated: bool,
-    ) -> Result<DocumentId, Error> {
+    ) -> Result<DocumentId> {
         if self.pushed == 0 {
             // Conflict with a concurrent new gap, whose ids would otherwise be assigned twice.
             plan.guard(collection.meta, &collection.gap_key);
@@ -94,7 +94,7 @@ impl IdAssigner {
         plan: &mut Plan<'_>,
         collection: &Collection,
         id: &DocumentId,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let attempt = &mut self.attempt;
         if attempt.greatest.as_ref() != Some(id) {
             collection.ids.record_unreserved(id);
@@ -128,7 +128,7 @@ impl Attempt {
         &mut self,
         plan: &mut Plan<'_>,
         collection: &Collection,
-    ) -> Result<Option<&DocumentId>, Error> {
+    ) -> Result<Option<&DocumentId>> {
         if !self.is_stored_read {
             let stored = plan.get_for_max_merge(collection.meta, &collection.greatest_id_key)?;
             self.stored = match stored {
@@ -147,7 +147,7 @@ impl Attempt {
         collection: &Collection,
         greatest: Option<&DocumentId>,
         id: &DocumentId,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let Some(gap) = Gap::new(collection, greatest, id) else {
             return Ok(());
         };
@@ -170,7 +170,7 @@ impl Attempt {
         &mut self,
         plan: &Plan<'_>,
         collection: &Collection,
-    ) -> Result<Option<DocumentId>, Error> {
+    ) -> Result<Option<DocumentId>> {
         let cursor = match &mut self.cursor {
             Some(cursor) => cursor,
             None => self.cursor.insert(FreeIdCursor::read(plan, collection)?),
@@ -180,7 +180,7 @@ impl Attempt {
 }
 
 /// Returns the last document's id, as the fallback for a high-water mark that was lost to damage.
-fn last_followed(plan: &Plan<'_>, collection: &Collection) -> Result<Option<DocumentId>, Error> {
+fn last_followed(plan: &Plan<'_>, collection: &Collection) -> Result<Option<DocumentId>> {
     let mut last = None;
     let mut rows = plan.range(collection.documents, ALL_KEYS, Direction::Descending)?;
     rows.visit_all(|id, _| {

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use bonsaidb_store::{self as store, Plan, Read, TableId, VALUE_BYTES_MAX};
 
 use super::packing::{PLAIN, Packing, damaged};
-use crate::Error;
+use crate::Result;
 
 /// Longer contents go to overflow rows.
 pub(crate) const INLINE_BYTES_MAX: usize = 32_000;
@@ -72,7 +72,7 @@ pub(crate) fn is_whole(
     table: TableId,
     id: &[u8],
     length: usize,
-) -> Result<bool, Error> {
+) -> Result<bool> {
     for number in 0..piece_count(length) {
         if !matches!(find(reader, table, id, number)?, Piece::Whole) {
             return Ok(false);
@@ -82,11 +82,7 @@ pub(crate) fn is_whole(
 }
 
 /// Returns an upper bound of the length of contents, from their pieces alone.
-pub(crate) fn length_of_pieces(
-    reader: &impl Read,
-    table: TableId,
-    id: &[u8],
-) -> Result<usize, Error> {
+pub(crate) fn length_of_pieces(reader: &impl Read, table: TableId, id: &[u8]) -> Result<usize> {
     let mut count = 0;
     while !matches!(find(reader, table, id, count)?, Piece::Missing) {
         count += 1;
@@ -100,7 +96,7 @@ enum Piece {
     Missing,
 }
 
-fn find(reader: &impl Read, table: TableId, id: &[u8], number: usize) -> Result<Piece, Error> {
+fn find(reader: &impl Read, table: TableId, id: &[u8], number: usize) -> Result<Piece> {
     match reader.visit_value(table, &key(id, number), &mut |_| ()) {
         Ok(true) => Ok(Piece::Whole),
         Ok(false) => Ok(Piece::Missing),
@@ -116,7 +112,7 @@ pub(crate) fn read(
     id: &[u8],
     encodings: u8,
     length: usize,
-) -> Result<Vec<u8>, Error> {
+) -> Result<Vec<u8>> {
     let count = piece_count(length);
     // A damaged length must not cause a huge allocation.
     if length > VALUE_BYTES_MAX

@@ -14,7 +14,7 @@ use bonsaidb_store::Read;
 
 use super::overflow::{self, INLINE_BYTES_MAX};
 use super::packing::{PLAIN, Packing, damaged};
-use crate::{Error, varint};
+use crate::{Result, varint};
 
 /// The contents are in the value.
 const INLINE: u8 = 1;
@@ -105,7 +105,7 @@ struct Parts<'b> {
 
 /// Parses a row. `id` is for the error.
 #[inline]
-fn split<'b>(bytes: &'b [u8], id: &[u8]) -> Result<Parts<'b>, Error> {
+fn split<'b>(bytes: &'b [u8], id: &[u8]) -> Result<Parts<'b>> {
     split_form(bytes).ok_or_else(|| damaged(id))
 }
 
@@ -153,14 +153,14 @@ fn split_form(bytes: &[u8]) -> Option<Parts<'_>> {
 }
 
 /// Returns the length of the overflow contents, or 0.
-pub fn overflow_length(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
+pub fn overflow_length(bytes: &[u8], id: &[u8]) -> Result<usize> {
     let parts = split(bytes, id)?;
     Ok(parts.inline.map_or(parts.length, |_| 0))
 }
 
 /// Returns the size of the decoded document and its id.
 #[inline]
-pub(crate) fn length(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
+pub(crate) fn length(bytes: &[u8], id: &[u8]) -> Result<usize> {
     Ok(id.len() + HEADER_BYTES + split(bytes, id)?.length)
 }
 
@@ -172,12 +172,12 @@ pub fn is_newer(one: &[u8], other: &[u8]) -> bool {
 }
 
 /// Reads the revision of a stored document; `id` is for the error.
-pub fn revision(bytes: &[u8], id: &[u8]) -> Result<Revision, Error> {
+pub fn revision(bytes: &[u8], id: &[u8]) -> Result<Revision> {
     split(bytes, id).map(|parts| parts.revision)
 }
 
 /// Reads the header of a stored document.
-pub fn header(bytes: &[u8], id: DocumentId) -> Result<Header, Error> {
+pub fn header(bytes: &[u8], id: DocumentId) -> Result<Header> {
     let revision = revision(bytes, &id)?;
     Ok(Header { id, revision })
 }
@@ -188,7 +188,7 @@ pub fn document(
     packing: &Packing,
     bytes: &[u8],
     id: DocumentId,
-) -> Result<OwnedDocument, Error> {
+) -> Result<OwnedDocument> {
     let mut contents = Vec::new();
     let header = append_contents(reader, packing, bytes, id, &mut contents)?;
     Ok(OwnedDocument {
@@ -205,7 +205,7 @@ pub(crate) fn append_contents(
     bytes: &[u8],
     id: DocumentId,
     contents: &mut Vec<u8>,
-) -> Result<Header, Error> {
+) -> Result<Header> {
     let parts = split(bytes, &id)?;
     match parts.inline {
         Some(mut stripped) if parts.is_stripped => {
@@ -260,6 +260,7 @@ mod tests {
     use bonsaidb_store::{Database, MemoryFolder, Options, Plan, Store};
 
     use super::*;
+    use crate::Error;
     use crate::compression::Compression;
 
     const ID: &[u8] = b"id";
@@ -291,7 +292,7 @@ mod tests {
         inline
     }
 
-    fn read(database: &Database, packing: &Packing, bytes: &[u8]) -> Result<OwnedDocument, Error> {
+    fn read(database: &Database, packing: &Packing, bytes: &[u8]) -> Result<OwnedDocument> {
         let id = DocumentId::try_from(ID).unwrap();
         document(&database.snapshot().unwrap(), packing, bytes, id)
     }

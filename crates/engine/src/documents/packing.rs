@@ -13,7 +13,7 @@ use bonsaidb_store::{Scope, Snapshot, TableId};
 use super::field_names::FieldNames;
 use crate::compression::Compression;
 use crate::tables::{ABSENT, contents_name};
-use crate::{Error, compression};
+use crate::{Error, Result, compression};
 
 /// The encoding bit of compressed bytes.
 const COMPRESSED: u8 = 4;
@@ -59,7 +59,7 @@ impl Packing {
         length: usize,
         id: &[u8],
         contents: &mut Vec<u8>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         match encoding {
             PLAIN if stored.len() == length => contents.extend_from_slice(stored),
             COMPRESSED => compression::decompress(stored, length, contents, || name(id))?,

@@ -9,11 +9,11 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::shown;
 use bonsaidb_store::{self as store, Direction, KeyGap, Read};
 
-use crate::Error;
 use crate::documents::Collection;
 use crate::documents::packed::{self, REVISION_BYTES};
 use crate::limits::{Budget, PageCapacity};
 use crate::tables::{ABSENT, continue_if};
+use crate::{Error, Result};
 
 /// The documents of a collection in one snapshot, or in a plan.
 pub struct Documents<'a, R> {
@@ -65,16 +65,16 @@ impl List {
 
 impl<R: Read> Documents<'_, R> {
     /// Reads a document by id.
-    pub fn get(&self, id: &DocumentId) -> Result<Option<OwnedDocument>, Error> {
+    pub fn get(&self, id: &DocumentId) -> Result<Option<OwnedDocument>> {
         self.visit_value(id, |bytes, id| self.document(bytes, id))
     }
 
-    fn document(&self, bytes: &[u8], id: DocumentId) -> Result<OwnedDocument, Error> {
+    fn document(&self, bytes: &[u8], id: DocumentId) -> Result<OwnedDocument> {
         packed::document(self.reader, &self.collection.packing, bytes, id)
     }
 
     /// Returns the header and the decoded size of a document.
-    pub fn outline(&self, id: &DocumentId) -> Result<Option<(Header, usize)>, Error> {
+    pub fn outline(&self, id: &DocumentId) -> Result<Option<(Header, usize)>> {
         self.visit_value(id, |bytes, id| {
             let length = packed::length(bytes, &id)?;
             Ok((packed::header(bytes, id)?, length))
@@ -84,8 +84,8 @@ impl<R: Read> Documents<'_, R> {
     fn visit_value<T>(
         &self,
         id: &DocumentId,
-        decode: impl Fn(&[u8], DocumentId) -> Result<T, Error>,
-    ) -> Result<Option<T>, Error> {
+        decode: impl Fn(&[u8], DocumentId) -> Result<T>,
+    ) -> Result<Option<T>> {
         if self.collection.documents == ABSENT {
             return Ok(None);
         }
@@ -102,7 +102,7 @@ impl<R: Read> Documents<'_, R> {
         &self,
         ids: &[DocumentId],
         mut budget: Budget,
-    ) -> Result<Vec<OwnedDocument>, Error> {
+    ) -> Result<Vec<OwnedDocument>> {
         let mut ids = ids.to_vec();
         ids.sort_unstable();
         let (mut documents, mut repeated) = (Vec::new(), Budget::REPEATED);
@@ -117,7 +117,7 @@ impl<R: Read> Documents<'_, R> {
     }
 
     /// Returns the next page of a scan, including its damaged documents.
-    pub fn list(&self, list: &mut List, capacity: &mut PageCapacity) -> Result<Page, Error> {
+    pub fn list(&self, list: &mut List, capacity: &mut PageCapacity) -> Result<Page> {
         let mut page = Page::default();
         let is_flat = capacity.flat_bytes.is_some();
         page.flat = FlatDocuments::with_capacity(capacity.flat_bytes.unwrap_or(0));
@@ -146,12 +146,7 @@ impl<R: Read> Documents<'_, R> {
     }
 
     /// Adds a document, or its damage, to a page.
-    fn add(
-        &self,
-        page: &mut Page,
-        id: &[u8],
-        document: Result<OwnedDocument, Error>,
-    ) -> Result<(), Error> {
+    fn add(&self, page: &mut Page, id: &[u8], document: Result<OwnedDocument>) -> Result<()> {
         match document {
             Ok(document) => page.documents.push(document),
             Err(error) if error.is_damaged_data() => {
@@ -177,11 +172,7 @@ impl<R: Read> Documents<'_, R> {
     }
 
     /// Returns the next page of headers.
-    pub fn headers(
-        &self,
-        list: &mut List,
-        capacity: &mut PageCapacity,
-    ) -> Result<Vec<Header>, Error> {
+    pub fn headers(&self, list: &mut List, capacity: &mut PageCapacity) -> Result<Vec<Header>> {
         let mut headers = Vec::new();
         let length = |_: &[u8], id: &[u8]| Ok(REVISION_BYTES + id.len());
         self.scan(list, capacity, length, |bytes, key| {
@@ -192,7 +183,7 @@ impl<R: Read> Documents<'_, R> {
     }
 
     /// Counts the documents in a range of ids. O(n).
-    pub fn count(&self, ids: &Range<DocumentId>) -> Result<u64, Error> {
+    pub fn count(&self, ids: &Range<DocumentId>) -> Result<u64> {
         if self.collection.documents == ABSENT {
             return Ok(0);
         }
@@ -213,9 +204,9 @@ impl<R: Read> Documents<'_, R> {
         &self,
         list: &mut List,
         capacity: &mut PageCapacity,
-        length: impl Fn(&[u8], &[u8]) -> Result<usize, Error>,
-        mut add: impl FnMut(Result<&[u8], Error>, &[u8]) -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        length: impl Fn(&[u8], &[u8]) -> Result<usize>,
+        mut add: impl FnMut(Result<&[u8]>, &[u8]) -> Result<()>,
+    ) -> Result<()> {
         if list.limit == 0 || self.collection.documents == ABSENT {
             return Ok(());
         }
@@ -252,7 +243,7 @@ impl<R: Read> Documents<'_, R> {
 
 impl Documents<'_, store::Snapshot> {
     /// Returns the existing documents for sorted `ids`, including damaged ones.
-    pub fn get_all(&self, ids: &[DocumentId]) -> Result<Page, Error> {
+    pub fn get_all(&self, ids: &[DocumentId]) -> Result<Page> {
         let mut page = Page::default();
         if self.collection.documents != ABSENT {
             page.documents.reserve(ids.len());

@@ -7,12 +7,12 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 use self::trim::Trimmer;
-use crate::Error;
 use crate::context::ChangeObserver;
 use crate::context::Context;
 use crate::index::{CHANGES_MAX, Index, Indexes};
 use crate::sync::lock;
 use crate::tables::continue_if;
+use crate::{Error, Result};
 
 /// A database without commits for this long is idle.
 const IDLE: Duration = Duration::from_secs(3);
@@ -145,7 +145,7 @@ impl Housekeeper {
         self.context.warn_if_failed("building an index", built);
     }
 
-    fn is_large(&self) -> Result<bool, Error> {
+    fn is_large(&self) -> Result<bool> {
         Ok(self.context.store.file_bytes()? >= COMPACTED_BYTES_MIN)
     }
 
@@ -212,7 +212,7 @@ impl Housekeeper {
     }
 
     /// Trims old records, and rebuilds the indexes whose documents are mostly gone.
-    fn remove_garbage(&self) -> Result<(), Error> {
+    fn remove_garbage(&self) -> Result<()> {
         self.trimmer.trim()?;
         for index in self.indexes.iter() {
             if index.is_mostly_deleted(&self.context).unwrap_or(false) {
@@ -231,7 +231,7 @@ impl Housekeeper {
     }
 
     /// Removes garbage, and copies the live rows into a new file. Stops early when the storage closes.
-    pub fn compact(&self) -> Result<(), Error> {
+    pub fn compact(&self) -> Result<()> {
         self.remove_garbage()?;
         let (context, listener) = (&self.context, &self.context.options.compaction);
         listener.track(&context.name, |progress| {
@@ -252,7 +252,7 @@ impl Housekeeper {
     }
 
     /// Converts the documents of earlier versions. Its progress is reported as that of a compaction.
-    pub fn convert(&self) -> Result<(), Error> {
+    pub fn convert(&self) -> Result<()> {
         if !self.needs_conversion() {
             return Ok(());
         }
@@ -275,7 +275,7 @@ impl Housekeeper {
         })
     }
 
-    fn convert_and_compact(&self) -> Result<(), Error> {
+    fn convert_and_compact(&self) -> Result<()> {
         let was_needed = self.needs_conversion();
         self.convert()?;
         if was_needed && self.is_large()? {

@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex, TryLockError};
 
 use bonsaidb_store::{Direction, Plan, Read, Scope, TableId};
 
-use crate::Error;
 use crate::context::Context;
 use crate::documents::changes::ChangePosition;
 use crate::index::Indexes;
@@ -14,6 +13,7 @@ use crate::sync::lock;
 use crate::tables::continue_if;
 use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
 use crate::write::idempotency;
+use crate::{Error, Result};
 
 /// The most rows that one transaction deletes. Small batches cause many checkpoints; large ones delay the syncs of
 /// other transactions.
@@ -47,7 +47,7 @@ impl Trimmer {
     }
 
     /// Deletes changes that no index needs, obsolete auxiliary rows of indexes, and records past their retention.
-    pub fn trim(&self) -> Result<(), Error> {
+    pub fn trim(&self) -> Result<()> {
         let _trimming = lock(&self.trimming);
         let index = self.context.store.snapshot()?.index();
         for collection in self.context.collections.values() {
@@ -73,7 +73,7 @@ impl Trimmer {
     }
 
     /// Deletes expired idempotency records.
-    fn trim_idempotency_records(&self, now_ms: u64) -> Result<(), Error> {
+    fn trim_idempotency_records(&self, now_ms: u64) -> Result<()> {
         let (store, outcomes) = (&self.context.store, self.context.idempotency_table);
         let (mut after, batch) = (Vec::new(), self.trim_batch());
         loop {
@@ -96,7 +96,7 @@ impl Trimmer {
         (self.context.store.memory().bytes() >> 13).clamp(1_024, TRIM_BATCH)
     }
 
-    fn trim_transactions(&self) -> Result<(), Error> {
+    fn trim_transactions(&self) -> Result<()> {
         let now_ms = retention::now_ms();
         let newest = self.context.store.snapshot()?.sequence().as_u64();
         let (log, meta) = (self.context.transaction_log.table, self.context.meta);
@@ -109,12 +109,7 @@ impl Trimmer {
     }
 
     /// Measures a log. Returns its segments, which are stored under `prefix`, and the bytes after the last one.
-    fn measure(
-        &self,
-        records: TableId,
-        prefix: &[u8],
-        now_ms: u64,
-    ) -> Result<(Vec<Segment>, u64), Error> {
+    fn measure(&self, records: TableId, prefix: &[u8], now_ms: u64) -> Result<(Vec<Segment>, u64)> {
         let snapshot = self.context.store.snapshot()?;
         let mut segments = Segment::read_all(&snapshot, self.context.meta, prefix)?;
         let last = segments.last().map_or(0, |segment| segment.last);
@@ -134,7 +129,7 @@ impl Trimmer {
     }
 
     /// Deletes the history up to and including transaction `last`, once a backup holds it.
-    pub fn trim_history(&self, last: u64) -> Result<(), Error> {
+    pub fn trim_history(&self, last: u64) -> Result<()> {
         let history = self.context.transaction_log.history;
         let Some(history) = history.filter(|_| !self.context.is_follower()) else {
             return Ok(());
@@ -146,7 +141,7 @@ impl Trimmer {
     }
 
     /// Warns if the history grows because no backup consumes it.
-    fn warn_of_large_history(&self) -> Result<(), Error> {
+    fn warn_of_large_history(&self) -> Result<()> {
         let bytes = self.history_bytes()?;
         let warned_bytes = self.history_warned_bytes.load(Ordering::Relaxed);
         if bytes >= HISTORY_WARNING_BYTES.max(warned_bytes * 2) {
@@ -161,7 +156,7 @@ impl Trimmer {
     }
 
     /// Returns the size of the history that is not backed up.
-    fn history_bytes(&self) -> Result<u64, Error> {
+    fn history_bytes(&self) -> Result<u64> {
         let Some(history) = self.context.transaction_log.history else {
             return Ok(0);
         };
@@ -170,7 +165,7 @@ impl Trimmer {
         Ok(rest_bytes + segments.iter().map(|segment| segment.bytes).sum::<u64>())
     }
 
-    fn trim_range(&self, table: TableId, start: &[u8], end: &[u8]) -> Result<(), Error> {
+    fn trim_range(&self, table: TableId, start: &[u8], end: &[u8]) -> Result<()> {
         let mut start = Bound::Included(start.to_vec());
         loop {
             self.context.check_open()?;

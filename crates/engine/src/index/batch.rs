@@ -6,11 +6,11 @@ use std::ops::{Bound, ControlFlow};
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
 use bonsaidb_store::{self as store, Direction, Read, Snapshot, TableId};
 
-use crate::Error;
 use crate::documents::changes::{self, ChangePosition};
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{Collection, packed};
 use crate::index::{Cursor, multi_get};
+use crate::{Error, Result};
 
 /// The entries of a short or deleted document take memory too.
 fn documents_max(collection: &Collection) -> usize {
@@ -35,7 +35,7 @@ pub struct Batch<S> {
 
 impl<S: AsMut<Cursor>> Batch<S> {
     /// Reads the next batch after the cursor of `state`.
-    pub fn read(snapshot: &Snapshot, collection: &Collection, mut state: S) -> Result<Self, Error> {
+    pub fn read(snapshot: &Snapshot, collection: &Collection, mut state: S) -> Result<Self> {
         match state.as_mut().scan_from.clone() {
             Some(from) => Self::scan(snapshot, collection, state, &from),
             None => Self::changes(snapshot, collection, state),
@@ -48,7 +48,7 @@ impl<S: AsMut<Cursor>> Batch<S> {
         collection: &Collection,
         mut next: S,
         from: &[u8],
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let mut documents = Vec::new();
         let mut bytes = 0;
         next.as_mut().scan_from = None;
@@ -75,12 +75,7 @@ impl<S: AsMut<Cursor>> Batch<S> {
 
     /// Adds the deleted documents in the batch's id range, which starts at `from`. `emitted` is a table keyed by
     /// indexed ids.
-    pub fn add_gone(
-        &mut self,
-        snapshot: &Snapshot,
-        emitted: TableId,
-        from: &[u8],
-    ) -> Result<(), Error> {
+    pub fn add_gone(&mut self, snapshot: &Snapshot, emitted: TableId, from: &[u8]) -> Result<()> {
         let end = self.next.as_mut().scan_from.clone();
         let end = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let mut gone = Vec::new();
@@ -105,7 +100,7 @@ impl<S: AsMut<Cursor>> Batch<S> {
     }
 
     /// Reads the next documents of the change log, each once.
-    fn changes(snapshot: &Snapshot, collection: &Collection, mut next: S) -> Result<Self, Error> {
+    fn changes(snapshot: &Snapshot, collection: &Collection, mut next: S) -> Result<Self> {
         let mut ids = BTreeSet::new();
         let mut found = DocumentLoader::default();
         let mut is_last = true;
@@ -147,7 +142,7 @@ pub fn read_skipped(
     collection: &Collection,
     skipped: TableId,
     from: &[u8],
-) -> Result<(Vec<Changed>, Option<Vec<u8>>), Error> {
+) -> Result<(Vec<Changed>, Option<Vec<u8>>)> {
     let mut found = DocumentLoader::default();
     let mut next = None;
     for row in snapshot.range_from(skipped, from)? {
@@ -190,7 +185,7 @@ impl DocumentLoader {
         self.ids.len() >= at_once
     }
 
-    fn read(&mut self, snapshot: &Snapshot, collection: &Collection) -> Result<(), Error> {
+    fn read(&mut self, snapshot: &Snapshot, collection: &Collection) -> Result<()> {
         let mut ids = std::mem::take(&mut self.ids);
         ids.sort_unstable();
         let table = collection.documents;
@@ -219,7 +214,7 @@ fn read(
     collection: &Collection,
     id: DocumentId,
     value: Result<impl AsRef<[u8]>, store::Error>,
-) -> Result<Changed, Error> {
+) -> Result<Changed> {
     let mut header = Header {
         id,
         revision: UNKNOWN,

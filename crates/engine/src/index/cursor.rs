@@ -5,7 +5,7 @@ use bonsaidb_store::{LogIndex, Read, Scope, Snapshot};
 
 use crate::documents::changes::{self, ChangePosition};
 use crate::tables::{changes_name, continue_if, table_name};
-use crate::{Error, varint};
+use crate::{Error, Result, varint};
 
 /// The progress of an index.
 ///
@@ -39,7 +39,7 @@ impl Cursor {
         collection: &CollectionName,
         is_lazy: bool,
         limit: u64,
-    ) -> Result<u64, Error> {
+    ) -> Result<u64> {
         let mut behind = 0;
         let mut add = |count| {
             behind += count;

@@ -19,7 +19,7 @@ use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{Plan, Scope, Snapshot};
 pub use cursor::Cursor;
 
-use crate::Error;
+use crate::Result;
 use crate::context::Context;
 use crate::documents::changes::ChangePosition;
 use crate::statistics::ViewStatistics;
@@ -28,7 +28,7 @@ use crate::statistics::ViewStatistics;
 pub const CHANGES_MAX: u64 = 10_000;
 
 /// A function that plans the creation of the wanted tables of one scope, and the removal of the kind's others.
-pub type TableUpdate = Box<dyn Fn(&mut Plan<'_>, Scope) -> Result<(), Error>>;
+pub type TableUpdate = Box<dyn Fn(&mut Plan<'_>, Scope) -> Result<()>>;
 
 /// A kind of index, such as map/reduce views.
 pub trait IndexKind: Sync {
@@ -42,10 +42,10 @@ pub trait IndexKind: Sync {
     fn table_update(&self, schematic: Option<&Schematic>, is_replicated: bool) -> TableUpdate;
 
     /// Opens the indexes of the schema. A read-only database or a replica may lack their tables.
-    fn open(&self, context: &Context, snapshot: &Snapshot) -> Result<Vec<Arc<dyn Index>>, Error>;
+    fn open(&self, context: &Context, snapshot: &Snapshot) -> Result<Vec<Arc<dyn Index>>>;
 
     /// Lists the indexes in a snapshot, by name.
-    fn stored(&self, snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>, Error>;
+    fn stored(&self, snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>>;
 
     /// Adds node-local rows to a log entry from another leader, which wrote to the tables `_written`.
     /// Only a kind with replicated tables needs this.
@@ -66,13 +66,13 @@ pub trait Index: Any + Send + Sync {
     fn name(&self) -> &ViewName;
 
     /// Builds or updates the index until it has every write committed before the call. Stops with an error when the storage closes.
-    fn catch_up(&self, context: &Context) -> Result<(), Error>;
+    fn catch_up(&self, context: &Context) -> Result<()>;
 
     /// Returns whether a build is due that is too long for a query to wait for. The engine then starts it in the background.
-    fn needs_long_build(&self, context: &Context) -> Result<bool, Error>;
+    fn needs_long_build(&self, context: &Context) -> Result<bool>;
 
     /// Returns the first change that the change log must retain for this index. An index that is far behind may restart its cursor instead.
-    fn first_change_needed(&self, context: &Context) -> Result<Option<ChangePosition>, Error>;
+    fn first_change_needed(&self, context: &Context) -> Result<Option<ChangePosition>>;
 
     /// Returns the counters. There is no snapshot while the file of the database is closed.
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics;
@@ -86,7 +86,7 @@ pub trait Index: Any + Send + Sync {
     }
 
     /// Returns whether catching up would free much space, because most indexed documents are deleted.
-    fn is_mostly_deleted(&self, _context: &Context) -> Result<bool, Error> {
+    fn is_mostly_deleted(&self, _context: &Context) -> Result<bool> {
         Ok(false)
     }
 
@@ -96,7 +96,7 @@ pub trait Index: Any + Send + Sync {
     }
 
     /// Removes or merges auxiliary rows. The engine calls this periodically, and before a compaction.
-    fn trim(&self, _context: &Context) -> Result<(), Error> {
+    fn trim(&self, _context: &Context) -> Result<()> {
         Ok(())
     }
 
@@ -121,10 +121,10 @@ pub trait StoredIndex {
     fn name(&self) -> &ViewName;
 
     /// Returns the approximate size of all its tables, in bytes.
-    fn bytes(&self, snapshot: &Snapshot) -> Result<u64, Error>;
+    fn bytes(&self, snapshot: &Snapshot) -> Result<u64>;
 
     /// Counts the documents and changes that are not indexed yet, up to `limit`.
-    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64, Error>;
+    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64>;
 
     /// Compares the index with its documents, and appends a sentence for each problem. `progress` receives numbers of rows read.
     fn verify(
@@ -133,7 +133,7 @@ pub trait StoredIndex {
         schematic: Option<&Schematic>,
         progress: &mut dyn FnMut(u64),
         problems: &mut Vec<String>,
-    ) -> Result<(), Error>;
+    ) -> Result<()>;
 }
 
 /// The open indexes of a database, of all kinds.
@@ -147,7 +147,7 @@ impl Indexes {
         context: &Context,
         snapshot: &Snapshot,
         previous: Option<&Self>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let mut indexes = Vec::new();
         for kind in kinds {
             indexes.extend(kind.open(context, snapshot)?);

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{Direction, Read, TableId};
 
-use crate::Error;
+use crate::Result;
 
 /// The number of rows that the scan may skip, beyond one for each key served.
 const PASSED_MAX: usize = 16;
@@ -15,7 +15,7 @@ pub fn values(
     reader: &impl Read,
     table: TableId,
     keys: &[DocumentId],
-) -> Result<Vec<Option<Vec<u8>>>, Error> {
+) -> Result<Vec<Option<Vec<u8>>>> {
     let mut values = Vec::with_capacity(keys.len());
     if let [first, .., last] = keys {
         let range = (Bound::Included(&first[..]), Bound::Included(&last[..]));
@@ -48,6 +48,7 @@ mod tests {
     use bonsaidb_store::{MemoryFolder, Options, Store};
 
     use super::*;
+    use crate::Error;
 
     fn id(number: u64) -> DocumentId {
         DocumentId::from_u64(number)

@@ -6,7 +6,7 @@ use bonsaidb_core::keyvalue::{
 };
 
 use super::entry::{Entry, VALUE_BYTES_MAX};
-use crate::Error;
+use crate::{Error, Result};
 
 /// The effect of a command on an entry.
 #[derive(Debug, PartialEq)]
@@ -42,7 +42,7 @@ pub(super) fn execute(
     before: Option<&Entry>,
     command: Command,
     now: impl FnOnce() -> Timestamp,
-) -> Result<(Output, Change), Error> {
+) -> Result<(Output, Change)> {
     Ok(match command {
         Command::Set(set) => execute_set(before, set)?,
         Command::SetExpiringIn(mut set, duration) => {
@@ -69,7 +69,7 @@ pub(super) fn execute(
 }
 
 #[inline]
-fn execute_set(before: Option<&Entry>, set: SetCommand) -> Result<(Output, Change), Error> {
+fn execute_set(before: Option<&Entry>, set: SetCommand) -> Result<(Output, Change)> {
     let value = set.value.validate()?;
     if let Value::Bytes(bytes) = &value
         && bytes.len() > VALUE_BYTES_MAX
@@ -110,7 +110,7 @@ fn normal(time: Timestamp) -> Timestamp {
 fn count(
     before: Option<&Entry>,
     change: impl FnOnce(&Numeric) -> Result<Numeric, core::Error>,
-) -> Result<(Output, Change), Error> {
+) -> Result<(Output, Change)> {
     let number = match before.map(|entry| &entry.value) {
         None => change(&Numeric::UnsignedInteger(0))?,
         Some(Value::Numeric(number)) => change(number)?,

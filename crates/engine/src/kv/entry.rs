@@ -13,7 +13,7 @@ use bonsaidb_core::keyvalue::{KeyOperation, Numeric, Timestamp, Value};
 
 use crate::compression::Compression;
 use crate::tables::split_row_key;
-use crate::{Error, compression, varint};
+use crate::{Error, Result, compression, varint};
 
 /// The most bytes of a namespace and key together. They are part of the row keys of both tables.
 pub(super) const KEY_BYTES_MAX: usize = 1 << 19;
@@ -59,12 +59,12 @@ pub(super) fn short_row_key<'a>(
 }
 
 /// Returns the row key of an operation.
-pub(super) fn row_key(operation: &KeyOperation) -> Result<Vec<u8>, Error> {
+pub(super) fn row_key(operation: &KeyOperation) -> Result<Vec<u8>> {
     row_key_of(operation.namespace.as_deref(), &operation.key)
 }
 
 /// Returns the row key for a key in a namespace.
-pub fn row_key_of(namespace: Option<&str>, key: &str) -> Result<Vec<u8>, Error> {
+pub fn row_key_of(namespace: Option<&str>, key: &str) -> Result<Vec<u8>> {
     let namespace = namespace.unwrap_or_default();
     let bytes = namespace.len() + key.len();
     if bytes > KEY_BYTES_MAX {
@@ -141,7 +141,7 @@ impl Entry {
     }
 
     /// Reads the entry that is stored as `bytes` in a row.
-    pub fn decode(row: &[u8], bytes: &[u8]) -> Result<Self, Error> {
+    pub fn decode(row: &[u8], bytes: &[u8]) -> Result<Self> {
         let damaged = || Error::damaged(name(row));
         let (kind, expiration, mut rest) = split(bytes).ok_or_else(damaged)?;
         let number = || rest.try_into().map_err(|_| damaged());

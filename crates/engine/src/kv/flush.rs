@@ -10,12 +10,12 @@ use super::cache::{Batch, Changes, STEP};
 use super::entry::Entry;
 use super::store::{KeyValueStore, damaged, now};
 use super::tables::{EXPIRED_ROWS, Row};
-use crate::Error;
 use crate::changeset;
 use crate::context::Context;
 use crate::kv::journal::{COMMITTED_KEY, Journal};
 use crate::sync::lock;
 use crate::tables::{ABSENT, read_counter};
+use crate::{Error, Result};
 
 /// The delay before a failed flush is retried.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -46,7 +46,7 @@ impl Drop for PlannedBatch<'_> {
 
 impl KeyValueStore {
     /// Flushes all dirty entries, and waits until they are durable.
-    pub fn flush(self: &Arc<Self>) -> Result<(), Error> {
+    pub fn flush(self: &Arc<Self>) -> Result<()> {
         self.context.store.check_process()?;
         let _writing = lock(&self.flushing);
         // One batch suffices. Waiting for later changes too might never end.
@@ -61,7 +61,7 @@ impl KeyValueStore {
     }
 
     /// Refuses further operations, and flushes.
-    pub fn close(self: &Arc<Self>) -> Result<(), Error> {
+    pub fn close(self: &Arc<Self>) -> Result<()> {
         self.abandon();
         if self.context.options.read_only {
             return Ok(()); // Replayed changes stay in the journal.
@@ -77,14 +77,14 @@ impl KeyValueStore {
     }
 
     /// Flushes and disables the cache, once the database is replicated.
-    pub fn disable_cache(self: &Arc<Self>) -> Result<(), Error> {
+    pub fn disable_cache(self: &Arc<Self>) -> Result<()> {
         self.close()?;
         self.release();
         Ok(())
     }
 
     /// Opens the journal, and replays its uncommitted records.
-    pub(super) fn recover(self: &Arc<Self>) -> Result<(), Error> {
+    pub(super) fn recover(self: &Arc<Self>) -> Result<()> {
         if self.tables.keys == ABSENT || self.context.meta == ABSENT {
             return Ok(());
         }
@@ -107,7 +107,7 @@ impl KeyValueStore {
         self.remove_journal()
     }
 
-    fn replay(&self, mut record: &[u8]) -> Result<(), Error> {
+    fn replay(&self, mut record: &[u8]) -> Result<()> {
         let mut key = Vec::new();
         while !record.is_empty() {
             let value = changeset::take(&mut record, &mut key).ok_or_else(damaged)?;
@@ -123,7 +123,7 @@ impl KeyValueStore {
     }
 
     /// Removes the files of the journal if all its records are committed. The next change makes new ones.
-    pub fn remove_journal(&self) -> Result<(), Error> {
+    pub fn remove_journal(&self) -> Result<()> {
         match &mut self.cache.lock().journal {
             Some(journal) if journal.uncommitted().is_none() => journal.remove(),
             _ => Ok(()),
@@ -135,7 +135,7 @@ impl KeyValueStore {
         self: &Arc<Self>,
         planned: Option<PlannedBatch<'_>>,
         pending: Pending<T, Error>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         // The next batch can be planned as soon as `planned` is dropped.
         let submitted = planned.and_then(|mut planned| {
             let mut taken = planned.taken.take()?;
@@ -154,7 +154,7 @@ impl KeyValueStore {
         &'a self,
         plan: &mut Plan<'_>,
         changes: Changes,
-    ) -> Result<PlannedBatch<'a>, Error> {
+    ) -> Result<PlannedBatch<'a>> {
         let planning = lock(&self.planning);
         let undos = self.context.store.rollbacks();
         let mut cache = self.cache.lock();
@@ -242,7 +242,7 @@ impl KeyValueStore {
     }
 
     /// Deletes expired entries, and returns the time of the next check.
-    fn expire(self: &Arc<Self>) -> Result<Option<Instant>, Error> {
+    fn expire(self: &Arc<Self>) -> Result<Option<Instant>> {
         if !self.is_writable() || self.context.store.is_replicated() {
             return Ok(None);
         }

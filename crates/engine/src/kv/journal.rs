@@ -8,7 +8,7 @@
 
 use bonsaidb_store as store;
 
-use crate::Error;
+use crate::Result;
 use crate::changeset;
 use crate::kv::entry::Entry;
 
@@ -34,7 +34,7 @@ impl Journal {
         }
     }
 
-    pub fn remove(&mut self) -> Result<(), Error> {
+    pub fn remove(&mut self) -> Result<()> {
         Ok(self.records.remove()?)
     }
 
@@ -42,7 +42,7 @@ impl Journal {
     pub fn append<'a>(
         &mut self,
         changes: impl IntoIterator<Item = (&'a [u8], Option<&'a Entry>)>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if !self.is_used {
             return Ok(());
         }

@@ -6,8 +6,8 @@ use std::ops::{Bound, ControlFlow};
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
 use super::cache::Key;
-use crate::Error;
 use crate::tables::ABSENT;
+use crate::{Error, Result};
 
 /// A snapshot of the key-value store.
 pub struct KvSnapshot<T> {
@@ -23,8 +23,8 @@ impl<T> KvSnapshot<T> {
     pub fn get(
         &self,
         key: &[u8],
-        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>, Error>,
-    ) -> Result<Option<T>, Error>
+        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>>,
+    ) -> Result<Option<T>>
     where
         T: Clone,
     {
@@ -38,8 +38,8 @@ impl<T> KvSnapshot<T> {
     pub fn stored(
         &self,
         key: &[u8],
-        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>, Error>,
-    ) -> Result<Option<T>, Error> {
+        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>>,
+    ) -> Result<Option<T>> {
         if self.keys == ABSENT {
             return Ok(None);
         }
@@ -59,9 +59,9 @@ impl<T> KvSnapshot<T> {
     pub fn visit(
         &self,
         start: Bound<&[u8]>,
-        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>, Error>,
-        mut visit: impl FnMut(&[u8], Result<&T, Error>) -> Result<ControlFlow<()>, Error>,
-    ) -> Result<(), Error> {
+        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>>,
+        mut visit: impl FnMut(&[u8], Result<&T>) -> Result<ControlFlow<()>>,
+    ) -> Result<()> {
         let range = (start, Bound::Unbounded);
         let mut dirty = self.dirty.range::<[u8], _>(range).peekable();
         let mut flow = ControlFlow::Continue(());

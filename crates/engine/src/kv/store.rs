@@ -14,11 +14,11 @@ use super::command::{self, Change};
 use super::entry::{Entry, SHORT_KEY_BYTES, row_key, row_key_of, short_row_key};
 use super::snapshot::KvSnapshot;
 use super::tables::{EXPIRATIONS_TABLE, KEYS_TABLE, KvTables};
-use crate::Error;
 use crate::context::Context;
 use crate::sync::{Latch, LatchGuard, lock};
 use crate::tables::{ABSENT, continue_if, has_rows, split_row_key};
 use crate::transactions::notifier::Notifier;
+use crate::{Error, Result};
 
 /// The placeholder for a damaged entry that a command overwrites without reading.
 pub(super) const DAMAGED: Entry = Entry {
@@ -51,10 +51,7 @@ pub(super) fn now() -> Timestamp {
 
 impl KeyValueStore {
     /// Returns the expiration time of the key of `operation`.
-    pub fn expiration(
-        self: &Arc<Self>,
-        operation: &KeyOperation,
-    ) -> Result<Option<Timestamp>, Error> {
+    pub fn expiration(self: &Arc<Self>, operation: &KeyOperation) -> Result<Option<Timestamp>> {
         let (mut cache, slot) = self.with_entry(&row_key(operation)?)?;
         Ok(cache.get(slot).and_then(|entry| entry.expiration))
     }
@@ -82,7 +79,7 @@ impl KeyValueStore {
     }
 
     /// Replays the journal, and schedules the deletion of expired entries.
-    pub fn start(self: &Arc<Self>) -> Result<(), Error> {
+    pub fn start(self: &Arc<Self>) -> Result<()> {
         self.recover()?;
         if self.tables.expirations == ABSENT || self.context.options.read_only {
             return Ok(());
@@ -94,7 +91,7 @@ impl KeyValueStore {
     }
 
     /// Executes one operation.
-    pub fn execute(self: &Arc<Self>, operation: KeyOperation) -> Result<Output, Error> {
+    pub fn execute(self: &Arc<Self>, operation: KeyOperation) -> Result<Output> {
         let long;
         let mut buffer = [0; SHORT_KEY_BYTES];
         let key = if let Some(short) = short_row_key(&operation, &mut buffer) {
@@ -141,7 +138,7 @@ impl KeyValueStore {
     }
 
     /// Executes an unconditional command on a key whose entry is damaged.
-    fn replace(self: &Arc<Self>, key: &[u8], command: Command) -> Result<Output, Error> {
+    fn replace(self: &Arc<Self>, key: &[u8], command: Command) -> Result<Output> {
         let (output, change) = command::execute(Some(&DAMAGED), command, now)?;
         if !self.is_writable() {
             return Err(store::Error::ReadOnly.into());
@@ -163,7 +160,7 @@ impl KeyValueStore {
 
     /// Flushes if dirty entries exceed their limit, or the last flush failed. An error refuses the write, so that no
     /// write is acknowledged that is known to be at risk.
-    pub(super) fn apply_back_pressure(self: &Arc<Self>) -> Result<(), Error> {
+    pub(super) fn apply_back_pressure(self: &Arc<Self>) -> Result<()> {
         self.context.store.check_process()?;
         if self.context.store.is_replicated() && !self.context.options.read_only {
             // The cluster node is stopped, so a cached change would never be flushed.
@@ -233,7 +230,7 @@ impl KeyValueStore {
     }
 
     /// Loads the entry of `key`, and returns the latched cache and the slot.
-    pub(super) fn with_entry(&self, key: &[u8]) -> Result<(LatchGuard<'_, Cache>, Slot), Error> {
+    pub(super) fn with_entry(&self, key: &[u8]) -> Result<(LatchGuard<'_, Cache>, Slot)> {
         self.with_entry_read(key, |key| self.tables.read(key))
     }
 
@@ -241,8 +238,8 @@ impl KeyValueStore {
     pub(super) fn with_entry_read(
         &self,
         key: &[u8],
-        read: impl FnOnce(&[u8]) -> Result<Option<Entry>, Error>,
-    ) -> Result<(LatchGuard<'_, Cache>, Slot), Error> {
+        read: impl FnOnce(&[u8]) -> Result<Option<Entry>>,
+    ) -> Result<(LatchGuard<'_, Cache>, Slot)> {
         self.context.store.check_process()?;
         let mut cache = self.cache.lock();
         loop {
@@ -277,18 +274,18 @@ impl KeyValueStore {
     }
 
     /// Returns the committed entry for the key of `operation`, even if it has expired.
-    pub fn committed(self: &Arc<Self>, operation: &KeyOperation) -> Result<Option<Entry>, Error> {
+    pub fn committed(self: &Arc<Self>, operation: &KeyOperation) -> Result<Option<Entry>> {
         self.flush()?; // A no-op, except just after replication was enabled.
         self.tables.read(&row_key(operation)?)
     }
 
     /// Lists keys in the order of their bytes.
-    pub fn list(&self, range: &KeyRange) -> Result<Vec<String>, Error> {
+    pub fn list(&self, range: &KeyRange) -> Result<Vec<String>> {
         self.list_at(range, now())
     }
 
     /// Lists the keys that have not expired at `now`.
-    pub fn list_at(&self, range: &KeyRange, now: Timestamp) -> Result<Vec<String>, Error> {
+    pub fn list_at(&self, range: &KeyRange, now: Timestamp) -> Result<Vec<String>> {
         let row = |key| row_key_of(range.namespace.as_deref(), key);
         let (prefix, after) = (row(&range.prefix)?, range.after.as_deref().map(row));
         let after = after.transpose()?.filter(|after| *after >= prefix);
@@ -328,7 +325,7 @@ impl KeyValueStore {
         &self,
         is_wanted: impl Fn(&[u8]) -> bool,
         take: impl Fn(&Entry) -> Option<T>,
-    ) -> Result<KvSnapshot<T>, Error> {
+    ) -> Result<KvSnapshot<T>> {
         // This opens the file, so that the snapshot under the latch does no I/O.
         let _open = self.context.store.snapshot()?;
         let cache = self.cache.lock();
@@ -343,7 +340,7 @@ impl KeyValueStore {
     }
 
     /// Takes a snapshot of all entries that is consistent with its documents.
-    pub fn full_snapshot(&self) -> Result<KvSnapshot<Entry>, Error> {
+    pub fn full_snapshot(&self) -> Result<KvSnapshot<Entry>> {
         // A transaction on documents and keys is visible before it updates the cache. Wait for that, and block new
         // ones.
         let _planning = lock(&self.planning);

@@ -14,11 +14,11 @@ use super::command::is_unconditional;
 use super::entry::{Entry, decode_time, encode_time};
 use super::store::{DAMAGED, damaged, now};
 use super::transaction::{evaluate, row_keys};
-use crate::Error;
 use crate::changeset::{Changeset, KEYS, key_of};
 use crate::context::Context;
 use crate::tables::{ABSENT, scan};
 use crate::transactions::{KeyRecord, history};
+use crate::{Error, Result};
 
 /// The table of entries.
 pub const KEYS_TABLE: &str = "keys";
@@ -48,7 +48,7 @@ pub struct KvTables {
 }
 
 impl KvTables {
-    pub(super) fn read(&self, key: &[u8]) -> Result<Option<Entry>, Error> {
+    pub(super) fn read(&self, key: &[u8]) -> Result<Option<Entry>> {
         if self.keys == ABSENT {
             return Ok(None);
         }
@@ -60,7 +60,7 @@ impl KvTables {
         &self,
         plan: &mut Plan<'_>,
         rows: impl Iterator<Item = Row<'r>>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let mut record = KeyRecord::default();
         let mut former = Changeset::default();
         let mut is_any = false;
@@ -108,7 +108,7 @@ impl KvTables {
         &self,
         snapshot: &Snapshot,
         now: Timestamp,
-    ) -> Result<(Vec<ExpirationRow>, Option<Timestamp>), Error> {
+    ) -> Result<(Vec<ExpirationRow>, Option<Timestamp>)> {
         let mut rows = scan(snapshot, self.expirations)?;
         let (mut expired, mut next) = (Vec::new(), None);
         rows.visit(|row, _| {
@@ -125,7 +125,7 @@ impl KvTables {
     }
 
     /// Deletes rows of the expiration index that match no entry. Failed flushes leave such rows.
-    pub(super) fn remove_orphans(&self, rows: &[ExpirationRow]) -> Result<(), Error> {
+    pub(super) fn remove_orphans(&self, rows: &[ExpirationRow]) -> Result<()> {
         let removed = self.context.store.submit(|plan| {
             for (time, key) in rows {
                 let entry = plan.get(self.keys, key)?;
@@ -146,7 +146,7 @@ impl KvTables {
         &self,
         plan: &mut Plan<'_>,
         transaction: &KeyTransaction,
-    ) -> Result<Option<Vec<Output>>, Error> {
+    ) -> Result<Option<Vec<Output>>> {
         let replaces = transaction.conditions.is_empty()
             && matches!(&transaction.operations[..], [only] if is_unconditional(&only.command));
         let mut stored = Changes::new();
@@ -165,7 +165,7 @@ impl KvTables {
         Ok(Some(outputs))
     }
 
-    fn guarded(&self, plan: &mut Plan<'_>, key: &[u8]) -> Result<Option<Entry>, Error> {
+    fn guarded(&self, plan: &mut Plan<'_>, key: &[u8]) -> Result<Option<Entry>> {
         let stored = plan.get_guarded(self.keys, key)?;
         stored.map(|value| Entry::decode(key, &value)).transpose()
     }
@@ -177,7 +177,7 @@ impl KvTables {
         stored: &Changes,
         changes: &Changes,
         now: Timestamp,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let rows = stored.iter().filter_map(|(key, before)| {
             let has_expired = before.as_ref().is_some_and(|entry| entry.has_expired(now));
             let entry = changes
@@ -195,7 +195,7 @@ impl KvTables {
     }
 
     /// Deletes expired entries on the leader, without opening the file of an idle database.
-    pub fn remove_expired(&self) -> Result<(), Error> {
+    pub fn remove_expired(&self) -> Result<()> {
         let now = now();
         while self.expirations != ABSENT
             && let Some(snapshot) = self.context.store.snapshot_if_open()?

@@ -15,8 +15,8 @@ use super::command::{self, Change};
 use super::entry::{Entry, VALUE_BYTES_MAX, row_key, row_key_of};
 use super::flush::PlannedBatch;
 use super::store::{KeyValueStore, now};
-use crate::Error;
 use crate::limits::Budget;
+use crate::{Error, Result};
 
 /// The locked keys of a transaction, with their entries.
 pub struct KeyLocks<'a> {
@@ -50,7 +50,7 @@ impl KeyValueStore {
         &self,
         plan: &mut Plan<'_>,
         transaction: &KeyTransaction,
-    ) -> Result<(Vec<Output>, Option<Box<LockedWrite<'_>>>), Error> {
+    ) -> Result<(Vec<Output>, Option<Box<LockedWrite<'_>>>)> {
         if self.context.store.is_replicated() {
             let outputs = self.tables.plan(plan, transaction)?;
             return Ok((outputs.ok_or(Error::ConditionFailed)?, None));
@@ -66,7 +66,7 @@ impl KeyValueStore {
         self: &Arc<Self>,
         write: LockedWrite<'_>,
         pending: Pending<T, Error>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         let result = self.commit_batch(Some(write.batch), pending);
         drop(write.locks);
         result
@@ -76,7 +76,7 @@ impl KeyValueStore {
     pub fn execute_all(
         self: &Arc<Self>,
         transaction: &KeyTransaction,
-    ) -> Result<Option<Vec<Output>>, Error> {
+    ) -> Result<Option<Vec<Output>>> {
         self.apply_back_pressure()?;
         let locks = self.lock_keys(transaction)?;
         let Some((outputs, changes)) = locks.execute(transaction)? else {
@@ -100,7 +100,7 @@ impl KeyValueStore {
     }
 
     /// Locks all keys of a transaction.
-    pub fn lock_keys(&self, transaction: &KeyTransaction) -> Result<KeyLocks<'_>, Error> {
+    pub fn lock_keys(&self, transaction: &KeyTransaction) -> Result<KeyLocks<'_>> {
         let keys = row_keys(transaction)?;
         let mut locks = KeyLocks {
             store: self,
@@ -118,10 +118,7 @@ impl KeyValueStore {
 
 impl KeyLocks<'_> {
     /// Computes the outputs and changes, without applying them.
-    pub fn execute(
-        &self,
-        transaction: &KeyTransaction,
-    ) -> Result<Option<(Vec<Output>, Changes)>, Error> {
+    pub fn execute(&self, transaction: &KeyTransaction) -> Result<Option<(Vec<Output>, Changes)>> {
         let Some((outputs, changes)) = evaluate(&self.entries, transaction, now())? else {
             return Ok(None);
         };
@@ -133,7 +130,7 @@ impl KeyLocks<'_> {
 }
 
 /// Returns the sorted, distinct row keys of a transaction.
-pub(super) fn row_keys(transaction: &KeyTransaction) -> Result<Vec<Vec<u8>>, Error> {
+pub(super) fn row_keys(transaction: &KeyTransaction) -> Result<Vec<Vec<u8>>> {
     let conditions = transaction.conditions.iter();
     let conditions = conditions.map(|one| row_key_of(one.namespace.as_deref(), &one.key));
     let keys = conditions.chain(transaction.operations.iter().map(row_key));
@@ -149,7 +146,7 @@ pub(super) fn evaluate(
     entries: &Changes,
     transaction: &KeyTransaction,
     now: Timestamp,
-) -> Result<Option<(Vec<Output>, Changes)>, Error> {
+) -> Result<Option<(Vec<Output>, Changes)>> {
     let mut changes = Changes::new();
     let current = |changes: &Changes, key: &[u8]| -> Option<Entry> {
         let entry = changes.get(key).or_else(|| entries.get(key));

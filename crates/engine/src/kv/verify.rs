@@ -6,11 +6,11 @@ use bonsaidb_store::{Read, Snapshot, TableId};
 
 use super::entry::Entry;
 use super::tables::expiration_row;
-use crate::Error;
 use crate::tables::{scan, split_row_key};
+use crate::{Error, Result};
 
 /// Returns the key in the expiration index for a stored entry, if it expires.
-pub fn expiration(row: &[u8], value: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+pub fn expiration(row: &[u8], value: &[u8]) -> Result<Option<Vec<u8>>> {
     let expiration = Entry::decode(row, value)?.expiration;
     Ok(expiration.map(|time| expiration_row(time, row)))
 }
@@ -21,7 +21,7 @@ pub fn verify(
     keys: TableId,
     expirations: TableId,
     found: &mut dyn FnMut(String),
-) -> Result<(), Error> {
+) -> Result<()> {
     let mut rows = scan(snapshot, keys)?;
     rows.visit_all(|row, value| {
         let Ok(value) = value else {

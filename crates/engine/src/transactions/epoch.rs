@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use bonsaidb_store::{Plan, Read, Sequence, TableId};
 
-use crate::Error;
+use crate::Result;
 use crate::tables::{ABSENT, read_counter};
 
 /// The row of the meta table with the epoch: 8 bytes, little-endian.
@@ -24,7 +24,7 @@ pub fn begin(plan: &mut Plan<'_>, meta: TableId) {
 }
 
 /// Returns the epoch, or 0 for a database of an earlier format. A damaged row counts as none, so that documents stay readable.
-pub fn read(reader: &impl Read, meta: TableId) -> Result<u64, Error> {
+pub fn read(reader: &impl Read, meta: TableId) -> Result<u64> {
     if meta == ABSENT {
         return Ok(0);
     }

@@ -9,9 +9,9 @@ use bonsaidb_store::{Database, Plan, Scope, Snapshot, TableId};
 
 use super::PIECE_BYTES;
 use super::retention::{HISTORY_SEGMENTS, Segment};
-use crate::Error;
 use crate::changeset::{self, Changeset, State, key_of, split_key};
 use crate::tables::{META_TABLE, scan};
+use crate::{Error, Result};
 
 /// The table of the history.
 pub const HISTORY_TABLE: &str = "history";
@@ -20,7 +20,7 @@ pub const HISTORY_TABLE: &str = "history";
 const DAMAGED: &str = "~damaged";
 
 /// Creates the table if history is to be kept, and drops it if not.
-pub fn update(database: &Database, is_kept: bool) -> Result<(), Error> {
+pub fn update(database: &Database, is_kept: bool) -> Result<()> {
     let found = database.snapshot()?;
     if found.find_table(HISTORY_TABLE, Scope::Replicated).is_some() == is_kept {
         return Ok(());
@@ -48,8 +48,8 @@ pub fn find(snapshot: &Snapshot) -> Option<TableId> {
 pub fn note<T: AsRef<[u8]>>(
     former: &mut Changeset,
     key: &[u8],
-    before: Result<Option<T>, Error>,
-) -> Result<(), Error> {
+    before: Result<Option<T>>,
+) -> Result<()> {
     match before {
         Err(error) if error.is_damaged_value() => former.push(&key_of(DAMAGED, key), None),
         before => former.push(key, before?.as_ref().map(T::as_ref)),
@@ -71,8 +71,8 @@ pub fn append(plan: &mut Plan<'_>, history: TableId, changes: &[u8]) {
 pub fn visit(
     snapshot: &Snapshot,
     history: TableId,
-    mut visit: impl FnMut(u64, Result<Vec<u8>, Error>) -> Result<(), Error>,
-) -> Result<(), Error> {
+    mut visit: impl FnMut(u64, Result<Vec<u8>>) -> Result<()>,
+) -> Result<()> {
     let mut rows = scan(snapshot, history)?;
     let mut last = None;
     rows.visit_all(|key, piece| {
@@ -98,7 +98,7 @@ pub fn visit(
 type Former<'a> = (Vec<u8>, State<&'a [u8]>);
 
 /// Decodes the before-images of a changeset, in order.
-pub fn read(mut changes: &[u8]) -> Result<Vec<Former<'_>>, Error> {
+pub fn read(mut changes: &[u8]) -> Result<Vec<Former<'_>>> {
     let mut read = Vec::new();
     let mut key = Vec::new();
     while !changes.is_empty() {

@@ -12,7 +12,7 @@ use bonsaidb_store::{Read, Snapshot, TableId};
 
 use super::notifier::Notifier;
 use super::{NUMBERS_BYTES, changes, collections, next_record};
-use crate::Error;
+use crate::Result;
 use crate::tables::ABSENT;
 
 /// The size after which a listing ends.
@@ -37,7 +37,7 @@ impl TransactionLog {
         snapshot: &Snapshot,
         id: u64,
         collection: Option<&CollectionName>,
-    ) -> Result<TransactionsAfter, Error> {
+    ) -> Result<TransactionsAfter> {
         let (newest, epoch) = (snapshot.sequence().as_u64(), self.epoch);
         let id = if id == 0 { epoch } else { id };
         let mut page = TransactionsAfter {
@@ -76,7 +76,7 @@ pub fn list(
 
     starting_id: Option<u64>,
     limit: Option<u32>,
-) -> Result<Vec<Executed>, Error> {
+) -> Result<Vec<Executed>> {
     let limit = limit
         .unwrap_or(LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT)
         .min(LIST_TRANSACTIONS_MAX_RESULTS);

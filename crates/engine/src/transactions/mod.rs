@@ -24,9 +24,9 @@ use bonsaidb_core::transaction::{ChangedDocument, ChangedKey, Changes, DocumentC
 use bonsaidb_store::{Entries, Plan, Snapshot, TableId};
 pub use log::{TransactionLog, list};
 
-use crate::Error;
 use crate::tables::{collection_of, scan, split_row_key};
 use crate::varint;
+use crate::{Error, Result};
 
 /// The table of executed transactions.
 pub const TRANSACTIONS_TABLE: &str = "transactions";
@@ -152,7 +152,7 @@ fn append(plan: &mut Plan<'_>, transactions: TableId, record: Vec<u8>) {
 }
 
 /// Fails if a record is unreadable.
-pub fn verify(snapshot: &Snapshot, transactions: TableId) -> Result<(), Error> {
+pub fn verify(snapshot: &Snapshot, transactions: TableId) -> Result<()> {
     let collections = collections(snapshot);
     let mut rows = scan(snapshot, transactions)?.peekable();
     while let Some((_, record)) = next_record(&mut rows)? {
@@ -168,10 +168,7 @@ fn collections(snapshot: &Snapshot) -> HashMap<TableId, CollectionName> {
 }
 
 /// Decodes a record.
-fn changes(
-    record: &[u8],
-    collections: &HashMap<TableId, CollectionName>,
-) -> Result<Changes, Error> {
+fn changes(record: &[u8], collections: &HashMap<TableId, CollectionName>) -> Result<Changes> {
     let changes = match record.split_first() {
         Some((&(DOCUMENTS | WITHOUT_RUNS), _)) => {
             decode(record, collections).map(Changes::Documents)
@@ -183,7 +180,7 @@ fn changes(
 }
 
 /// Reassembles the next record from its pieces.
-fn next_record(rows: &mut Peekable<Entries<'_>>) -> Result<Option<(u64, Vec<u8>)>, Error> {
+fn next_record(rows: &mut Peekable<Entries<'_>>) -> Result<Option<(u64, Vec<u8>)>> {
     while let Some(row) = rows.next() {
         let (key, mut record) = row?;
         let (sequence, number) = key.split_first_chunk().ok_or_else(damaged)?;

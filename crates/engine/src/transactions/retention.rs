@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use bonsaidb_store::{Read, TableId};
 
 use super::damaged;
-use crate::Error;
+use crate::{Error, Result};
 
 /// The key prefix of segments in the meta table. The last id follows, 8 bytes big-endian.
 pub const SEGMENTS: &[u8] = b"transactions/";
@@ -67,7 +67,7 @@ impl Retention {
 
 impl Segment {
     /// Reads the segments under `prefix`, oldest first.
-    pub fn read_all(reader: &impl Read, meta: TableId, prefix: &[u8]) -> Result<Vec<Self>, Error> {
+    pub fn read_all(reader: &impl Read, meta: TableId, prefix: &[u8]) -> Result<Vec<Self>> {
         let mut segments = Vec::new();
         let mut rows = reader.range_from(meta, prefix)?;
         rows.visit(|key, value| {
@@ -87,7 +87,7 @@ impl Segment {
         transactions: TableId,
         last: u64,
         now_ms: u64,
-    ) -> Result<(Vec<Self>, u64), Error> {
+    ) -> Result<(Vec<Self>, u64)> {
         let start = (last + 1).to_be_bytes();
         let mut rows = reader.range_from(transactions, &start)?;
         let mut segments = Vec::new();

@@ -13,7 +13,6 @@ use std::thread;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{DuplicateKey, Import, Plan, Snapshot, Usage};
 
-use crate::Error;
 use crate::index::Batch;
 use crate::tables::has_rows_from;
 use crate::views::entry::Layout;
@@ -22,6 +21,7 @@ use crate::views::mapping::{Emissions, map_all, map_shares};
 use crate::views::update::Indexer;
 use crate::views::write::EntryWriter;
 use crate::views::{State, ViewIndex, emitted, skipped};
+use crate::{Error, Result};
 
 /// Fewer documents are not worth the syncs that an import takes.
 pub(super) const IMPORTED_MIN: usize = 1_024;
@@ -30,7 +30,7 @@ const GATHERED_SHARE: usize = 5;
 
 impl Indexer<'_> {
     /// Indexes the next unscanned documents of `snapshot`.
-    pub fn build_step(&mut self, snapshot: Snapshot, state: State) -> Result<(), Error> {
+    pub fn build_step(&mut self, snapshot: Snapshot, state: State) -> Result<()> {
         let tables = self.index.tables()?;
         let scan_from = state.cursor.scan_from.clone().unwrap_or_default();
         let is_left_over = has_rows_from(&snapshot, tables.emitted, &scan_from)?;
@@ -56,7 +56,7 @@ impl Indexer<'_> {
     }
 
     /// Commits the entries of one batch together with the state.
-    fn write(&mut self, batch: &Batch<State>, is_left_over: bool) -> Result<(), Error> {
+    fn write(&mut self, batch: &Batch<State>, is_left_over: bool) -> Result<()> {
         let mapped = map_all(self.index, self.context, &batch.documents)?;
         self.write_state(&batch.next, |plan| {
             let mut changes = EntryWriter::new(self.index, plan)?;
@@ -79,7 +79,7 @@ impl Indexer<'_> {
         tables: Tables,
         mut snapshot: Snapshot,
         mut batch: Batch<State>,
-    ) -> Result<(Option<State>, Result<(), Error>), Error> {
+    ) -> Result<(Option<State>, Result<()>)> {
         // Fail early if writes fail, and keep the durable cursor at most one bulk load behind.
         self.context.store.flush()?;
         let mut rows = Import::default();
@@ -120,7 +120,7 @@ impl Indexer<'_> {
         rows: &mut Import,
         snapshot: &Snapshot,
         batch: Batch<State>,
-    ) -> Result<(State, Option<Batch<State>>), Error> {
+    ) -> Result<(State, Option<Batch<State>>)> {
         let (view, index) = (self.view, self.index);
         let (collection, threads) = (self.collection, self.context.options.parallelization);
         let Batch {
@@ -158,8 +158,8 @@ impl Indexer<'_> {
     pub fn write_state(
         &self,
         state: &State,
-        with: impl Fn(&mut Plan<'_>) -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        with: impl Fn(&mut Plan<'_>) -> Result<()>,
+    ) -> Result<()> {
         let (index, context) = (self.index, self.context);
         let write = |plan: &mut Plan<'_>| {
             with(plan)?;

@@ -9,13 +9,13 @@ use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::{Plan, Read};
 
-use crate::Error;
 use crate::context::Context;
 use crate::views::mapping::{Emissions, map};
 use crate::views::single_flight::FlightGuard;
 use crate::views::unique_repair::check_repairs;
 use crate::views::write::EntryWriter;
 use crate::views::{ViewIndex, emitted};
+use crate::{Error, Result};
 
 /// The updates of one transaction to the eager views of one collection.
 pub struct EagerUpdates<'a> {
@@ -44,7 +44,7 @@ impl<'a> EagerUpdates<'a> {
         context: &Context,
         id: &DocumentId,
         document: Option<&BorrowedDocument<'_>>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         for (position, view) in self.views.iter().enumerate() {
             let emissions = match document {
                 Some(document) => emissions(view, context, document)?,
@@ -62,7 +62,7 @@ impl<'a> EagerUpdates<'a> {
 
     /// Plans the unique views, after the last operation of the transaction.
     #[inline]
-    pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<(), Error> {
+    pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
         for (view, mapped) in self.views.iter().zip(self.unique.drain(..)) {
             if !mapped.is_empty() {
                 plan_end_state(view, plan, mapped)?;
@@ -81,7 +81,7 @@ pub fn build_eager_views<'a>(
     context: &Context,
     views: impl Iterator<Item = &'a Arc<ViewIndex>>,
     repairs: Option<&[Operation]>,
-) -> Result<Vec<FlightGuard<'a>>, Error> {
+) -> Result<Vec<FlightGuard<'a>>> {
     let mut views = views.filter(|view| !view.is_complete()).collect::<Vec<_>>();
     if views.is_empty() {
         return Ok(Vec::new());
@@ -114,7 +114,7 @@ fn emissions(
     index: &ViewIndex,
     context: &Context,
     document: &BorrowedDocument<'_>,
-) -> Result<Emissions, Error> {
+) -> Result<Emissions> {
     let view = context.schematic.view_by_name(&index.name)?;
     let mapped = map(view, &index.name, document);
     let emissions = mapped.inspect_err(|_| index.counters.add_error())?;
@@ -130,7 +130,7 @@ fn plan_end_state(
     index: &ViewIndex,
     plan: &mut Plan<'_>,
     mut mapped: Vec<(DocumentId, Emissions)>,
-) -> Result<(), Error> {
+) -> Result<()> {
     if !mapped.is_sorted_by(|(one, _), (next, _)| one < next) {
         // Of several writes of one document, the last one counts.
         let mut seen = HashSet::new();

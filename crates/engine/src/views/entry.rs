@@ -25,7 +25,7 @@ use crate::compression::Compression;
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{push_revision, split_revision};
 use crate::views::entry_values::EntryValues;
-use crate::{Error, compression, varint};
+use crate::{Error, Result, compression, varint};
 
 /// The marker of a compressed entry: a revision counter that no document reaches.
 const COMPRESSED: [u8; 4] = [0xff; 4];
@@ -149,7 +149,7 @@ impl Layout {
     }
 
     /// The serialized values of a stored entry.
-    pub fn values(self, stored: &[u8]) -> Result<EntryValues<'_>, Error> {
+    pub fn values(self, stored: &[u8]) -> Result<EntryValues<'_>> {
         let parts = self.split(stored).ok_or_else(|| Error::damaged(AN_ENTRY))?;
         parts.values(|| AN_ENTRY.to_owned())
     }
@@ -165,8 +165,8 @@ impl Layout {
         view: &ViewName,
         (key, stored): (&[u8], &[u8]),
         order: Sort,
-        mut each: impl FnMut(Serialized) -> Result<ControlFlow<()>, Error>,
-    ) -> Result<ControlFlow<()>, Error> {
+        mut each: impl FnMut(Serialized) -> Result<ControlFlow<()>>,
+    ) -> Result<ControlFlow<()>> {
         let name = || format!("an entry of view `{view}`");
         let damaged = || Error::damaged(name());
         let parts = self.split(stored).ok_or_else(damaged)?;
@@ -208,7 +208,7 @@ struct Parts<'b> {
 
 impl<'b> Parts<'b> {
     /// Returns the values. `name` names the entry in errors.
-    fn values(&self, name: impl Fn() -> String) -> Result<EntryValues<'b>, Error> {
+    fn values(&self, name: impl Fn() -> String) -> Result<EntryValues<'b>> {
         match self.length {
             None => Ok(self.value.into()),
             Some(LIST) => EntryValues::list(self.value).ok_or_else(|| Error::damaged(name())),
@@ -500,12 +500,7 @@ mod tests {
         decode(Layout::Unique, &entry.key, &compressed);
     }
 
-    fn decoded(
-        layout: Layout,
-        key: &[u8],
-        value: &[u8],
-        order: Sort,
-    ) -> Result<Vec<Serialized>, Error> {
+    fn decoded(layout: Layout, key: &[u8], value: &[u8], order: Sort) -> Result<Vec<Serialized>> {
         let mut mappings = Vec::new();
         let _ = layout.decode(&view(), (key, value), order, |mapping| {
             mappings.push(mapping);

@@ -8,7 +8,6 @@ use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::{self, ViewKind, ViewUpdatePolicy};
 use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
 
-use crate::Error;
 use crate::compression::Compression;
 use crate::context::Context;
 use crate::documents::Collection;
@@ -23,6 +22,7 @@ use crate::views::reduce_tree::DirtyLog;
 use crate::views::single_flight::SingleFlight;
 use crate::views::snapshot::PinnedSnapshot;
 use crate::views::unreadable::SkippedDocuments;
+use crate::{Error, Result};
 
 /// The number of table generations that old snapshots can still resolve.
 const GENERATIONS_MAX: usize = 64;
@@ -97,7 +97,7 @@ impl Tables {
     }
 
     /// Creates the tables for the rebuild of a lazy view.
-    pub fn create(plan: &mut Plan<'_>, view: &ViewName, state: &State) -> Result<Self, Error> {
+    pub fn create(plan: &mut Plan<'_>, view: &ViewName, state: &State) -> Result<Self> {
         let mut create = |kind: TableRole| plan.table(&kind.name(view, state), kind.scope(state));
         Ok(Self {
             entries: create(TableRole::Entries)?,
@@ -160,17 +160,17 @@ impl ViewIndex {
     }
 
     /// Reads the stored state.
-    pub fn state(&self, reader: &impl Read) -> Result<Option<State>, Error> {
+    pub fn state(&self, reader: &impl Read) -> Result<Option<State>> {
         State::read(reader, self.states, &self.state_key)
     }
 
     /// Returns the table of the documents, if the collection is readable.
-    pub(super) fn documents(&self, context: &Context) -> Result<TableId, Error> {
+    pub(super) fn documents(&self, context: &Context) -> Result<TableId> {
         Ok(context.collection(&self.name.collection)?.documents)
     }
 
     /// Returns the dirty log of the reduce tree.
-    pub(super) fn dirty_log(&self) -> Result<DirtyLog, Error> {
+    pub(super) fn dirty_log(&self) -> Result<DirtyLog> {
         Ok(DirtyLog {
             tables: self.tables()?,
             is_eager: self.policy.is_eager(),
@@ -202,7 +202,7 @@ impl ViewIndex {
     }
 
     /// Returns the current tables. For a lazy view they are stable only within a [flight](super::single_flight).
-    pub fn tables(&self) -> Result<Tables, Error> {
+    pub fn tables(&self) -> Result<Tables> {
         let first = self.tables.ok_or(Error::Store(store::Error::ReadOnly))?;
         if self.policy.is_eager() {
             return Ok(first);
@@ -211,7 +211,7 @@ impl ViewIndex {
     }
 
     /// Returns the oldest generation of tables that exists. A newer one is still being built.
-    pub(super) fn tables_where(&self, is_there: impl Fn(TableId) -> bool) -> Result<Tables, Error> {
+    pub(super) fn tables_where(&self, is_there: impl Fn(TableId) -> bool) -> Result<Tables> {
         let first = self.tables.ok_or(Error::Store(store::Error::ReadOnly))?;
         if self.policy.is_eager() || is_there(first.entries) {
             return Ok(first);
@@ -221,7 +221,7 @@ impl ViewIndex {
         Ok(found.copied().unwrap_or(first))
     }
 
-    pub(super) fn tables_at(&self, snapshot: &Snapshot) -> Result<Tables, Error> {
+    pub(super) fn tables_at(&self, snapshot: &Snapshot) -> Result<Tables> {
         self.tables_where(|table| snapshot.has_table(table))
     }
 
@@ -229,8 +229,8 @@ impl ViewIndex {
     pub(super) fn swap_tables(
         &self,
         tables: Tables,
-        replace: impl FnOnce() -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        replace: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
         {
             let mut rebuilt = self.rebuilt.lock();
             rebuilt.push(tables);

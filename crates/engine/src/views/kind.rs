@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{Scope, Snapshot};
 
-use crate::Error;
+use crate::Result;
 use crate::context::Context;
 use crate::description::{Description, view_row};
 use crate::index::{Index, IndexKind, StoredIndex, TableUpdate};
@@ -35,7 +35,7 @@ impl IndexKind for MapReduce {
         Box::new(move |plan, scope| migrate::update(plan, &wanted, scope))
     }
 
-    fn open(&self, context: &Context, snapshot: &Snapshot) -> Result<Vec<Arc<dyn Index>>, Error> {
+    fn open(&self, context: &Context, snapshot: &Snapshot) -> Result<Vec<Arc<dyn Index>>> {
         let (schematic, mut views) = (&context.schematic, BTreeMap::new());
         for view in schematic.views() {
             let name = view.view_name();
@@ -75,7 +75,7 @@ impl IndexKind for MapReduce {
         Ok(views.into_values().collect())
     }
 
-    fn stored(&self, snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>, Error> {
+    fn stored(&self, snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>> {
         let views = stored_views(snapshot)?.into_iter();
         Ok(views.map(|view| Box::new(view) as _).collect())
     }

@@ -13,7 +13,7 @@ use crate::statistics::{BEHIND_MAX, ViewStatistics};
 use crate::tables::{count_rows, has_at_most};
 use crate::views::build::IMPORTED_MIN;
 use crate::views::{ViewIndex, reduce, rescan};
-use crate::{Error, user_code};
+use crate::{Result, user_code};
 
 impl Index for ViewIndex {
     fn name(&self) -> &ViewName {
@@ -24,7 +24,7 @@ impl Index for ViewIndex {
         self.policy.is_eager()
     }
 
-    fn needs_long_build(&self, context: &Context) -> Result<bool, Error> {
+    fn needs_long_build(&self, context: &Context) -> Result<bool> {
         let snapshot = context.store.snapshot()?;
         let state = self.state(&snapshot)?;
         Ok((context.store.takes_writes() || !self.policy.is_eager())
@@ -34,7 +34,7 @@ impl Index for ViewIndex {
             && !has_at_most(&snapshot, self.documents(context)?, IMPORTED_MIN)?)
     }
 
-    fn is_mostly_deleted(&self, context: &Context) -> Result<bool, Error> {
+    fn is_mostly_deleted(&self, context: &Context) -> Result<bool> {
         let snapshot = context.store.snapshot()?;
         if self.policy.is_eager()
             || self
@@ -50,7 +50,7 @@ impl Index for ViewIndex {
         )
     }
 
-    fn catch_up(&self, context: &Context) -> Result<(), Error> {
+    fn catch_up(&self, context: &Context) -> Result<()> {
         if self.policy.is_eager() {
             self.build(context)
         } else {
@@ -72,7 +72,7 @@ impl Index for ViewIndex {
         self.last.close();
     }
 
-    fn first_change_needed(&self, context: &Context) -> Result<Option<ChangePosition>, Error> {
+    fn first_change_needed(&self, context: &Context) -> Result<Option<ChangePosition>> {
         match context.collections.get(&self.name.collection) {
             Some(collection) if !self.is_eager() => {
                 rescan::first_change_needed(self, context, collection)
@@ -88,7 +88,7 @@ impl Index for ViewIndex {
             .is_ok()
     }
 
-    fn trim(&self, context: &Context) -> Result<(), Error> {
+    fn trim(&self, context: &Context) -> Result<()> {
         // The leader may lack a view of this program.
         let is_missing = context.store.is_replicated() && self.tables().is_err();
         match self.updates.try_begin() {

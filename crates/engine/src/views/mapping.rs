@@ -8,13 +8,13 @@ use bonsaidb_core::schema::view::{self, ViewKind, map};
 use bonsaidb_core::shown;
 use bonsaidb_store::KEY_BYTES_MAX;
 
-use crate::Error;
 use crate::context::Context;
 use crate::documents::packed::UNKNOWN;
 use crate::index::Changed;
 use crate::user_code;
 use crate::views::ViewIndex;
 use crate::views::entry::Layout;
+use crate::{Error, Result};
 
 /// A key up to this length fits, whatever its escaping and document id.
 const LONG_KEY_BYTES: usize = KEY_BYTES_MAX / 4;
@@ -95,7 +95,7 @@ pub fn map(
     view: &dyn view::Serialized,
     name: &ViewName,
     document: &BorrowedDocument<'_>,
-) -> Result<Emissions, Error> {
+) -> Result<Emissions> {
     let id = shown::Id(&document.header.id);
     let what = format_args!("the map function of view `{name}`, for document {id}");
     let mut mappings = user_code::call(what, || view.map(document))?;
@@ -117,7 +117,7 @@ pub fn map_all(
     index: &ViewIndex,
     context: &Context,
     documents: &[Changed],
-) -> Result<Vec<(DocumentId, Emissions)>, Error> {
+) -> Result<Vec<(DocumentId, Emissions)>> {
     let view = context.schematic.view_by_name(&index.name)?;
     let threads = context.options.parallelization;
     let push = |mapped: &mut Vec<_>, id, emissions| mapped.push((id, emissions));
@@ -133,7 +133,7 @@ pub fn map_shares<T: Default + Send>(
     documents: &[Changed],
     threads: usize,
     add: impl Fn(&mut T, DocumentId, Emissions) + Sync,
-) -> Result<Vec<T>, Error> {
+) -> Result<Vec<T>> {
     let map_share = |share: &[Changed]| {
         let mut mapped = T::default();
         for document in share {
@@ -163,7 +163,7 @@ fn map_changed(
     view: &dyn view::Serialized,
     index: &ViewIndex,
     document: &Changed,
-) -> Result<Emissions, Error> {
+) -> Result<Emissions> {
     let (header, reason) = match document {
         Changed::Gone(_) => return Ok(Emissions::default()),
         Changed::Damaged(header) => (

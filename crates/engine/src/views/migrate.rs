@@ -12,7 +12,7 @@ use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
 use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{Plan, Scope, TableId};
 
-use crate::Error;
+use crate::Result;
 use crate::description::{Description, view_row};
 use crate::documents::changes::ChangePosition;
 use crate::index::Cursor;
@@ -101,12 +101,7 @@ impl ViewDefinition {
     }
 
     /// Returns the stored state if it matches the definition, and otherwise the state of a rebuild.
-    fn state(
-        &self,
-        plan: &Plan<'_>,
-        states: TableId,
-        stored: Option<State>,
-    ) -> Result<State, Error> {
+    fn state(&self, plan: &Plan<'_>, states: TableId, stored: Option<State>) -> Result<State> {
         let generation = match stored {
             Some(state) if state.version == self.version && state.policy == self.policy => {
                 let row = view_row(&State::key(&self.name));
@@ -158,7 +153,7 @@ impl ViewDefinition {
 }
 
 /// Migrates the tables and states of one scope to `views`, and drops those of all other views.
-pub fn update(plan: &mut Plan<'_>, views: &[ViewDefinition], scope: Scope) -> Result<(), Error> {
+pub fn update(plan: &mut Plan<'_>, views: &[ViewDefinition], scope: Scope) -> Result<()> {
     let eager = plan.find_table(EAGER_VIEWS_TABLE, Scope::Replicated);
     let states = match scope {
         Scope::Replicated => plan.table(EAGER_VIEWS_TABLE, scope)?,

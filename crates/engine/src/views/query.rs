@@ -11,7 +11,6 @@ use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
 use bonsaidb_core::schema::view::map::{MappedSerializedValue, Serialized};
 use bonsaidb_store::{Read, Snapshot, TableId};
 
-use crate::Error;
 use crate::context::Context;
 use crate::documents::packed::REVISION_BYTES;
 use crate::documents::packed::UNKNOWN;
@@ -23,6 +22,7 @@ use crate::views::ViewSnapshot;
 use crate::views::entry::{EntryRange, Layout};
 use crate::views::reduce::Reduction;
 use crate::views::revisions::fill;
+use crate::{Error, Result};
 
 /// The most changes that are searched for one mapping when the map function is unavailable.
 const SEARCHED_CHANGES_MAX: usize = 4_096;
@@ -90,7 +90,7 @@ impl ViewIndex {
         key: Option<&SerializedQueryKey>,
         order: Sort,
         limit: Option<u32>,
-    ) -> Result<Query, Error> {
+    ) -> Result<Query> {
         let mut ranges = EntryRange::all_of(key);
         if matches!(order, Sort::Descending) {
             ranges.reverse();
@@ -110,7 +110,7 @@ impl ViewIndex {
     }
 
     /// Selects the entries of a query with all its options.
-    pub fn select_query(&self, index: &Snapshot, query: &ViewQuery) -> Result<Query, Error> {
+    pub fn select_query(&self, index: &Snapshot, query: &ViewQuery) -> Result<Query> {
         let mut selected = self.select(index, query.key.as_ref(), query.order, query.limit)?;
         if let Some(Position { key, id, taken }) = &query.after {
             selected.begin_after(self.layout.entry_key(key, id), *taken);
@@ -124,8 +124,8 @@ impl ViewIndex {
         index: &Snapshot,
         query: &mut Query,
         capacity: &mut PageCapacity,
-        mut measure: impl FnMut(&mut Serialized) -> Result<Option<usize>, Error>,
-    ) -> Result<Vec<Serialized>, Error> {
+        mut measure: impl FnMut(&mut Serialized) -> Result<Option<usize>>,
+    ) -> Result<Vec<Serialized>> {
         let limit = query.limit;
         let mut found = Vec::with_capacity(if limit <= 100 { limit } else { 0 });
         if limit == 0 {
@@ -163,7 +163,7 @@ impl ViewIndex {
         snapshot: &ViewSnapshot,
         query: &mut Query,
         capacity: &mut PageCapacity,
-    ) -> Result<Vec<Serialized>, Error> {
+    ) -> Result<Vec<Serialized>> {
         let collection = context.collection(&self.name.collection)?;
         let reader = &snapshot.documents;
         let documents = Documents { reader, collection };
@@ -189,7 +189,7 @@ impl ViewIndex {
         snapshot: &Snapshot,
         document: OwnedDocument,
         mapping: &Serialized,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         let document = BorrowedDocument {
             header: document.header,
             contents: document.contents.into(),
@@ -227,11 +227,7 @@ impl ViewIndex {
     }
 
     /// Returns the reduction of all matching mappings. O(log n) once the reduce tree is current.
-    pub fn reduce(
-        self: &Arc<Self>,
-        context: &Arc<Context>,
-        query: &ViewQuery,
-    ) -> Result<Vec<u8>, Error> {
+    pub fn reduce(self: &Arc<Self>, context: &Arc<Context>, query: &ViewQuery) -> Result<Vec<u8>> {
         Reduction::new(self, context)
             .answer(query.into(), &|reader| reader.reduce(query.key.as_ref()))
     }
@@ -243,14 +239,14 @@ impl ViewIndex {
         context: &Arc<Context>,
         query: &ViewQuery,
         budget: Budget,
-    ) -> Result<Vec<MappedSerializedValue>, Error> {
+    ) -> Result<Vec<MappedSerializedValue>> {
         Reduction::new(self, context).answer(query.into(), &|reader| {
             reader.reduce_grouped(query.key.as_ref(), query.order, query.limit, budget)
         })
     }
 
     /// Returns the source id of each mapping, in query order.
-    pub fn sources(&self, index: &Snapshot, mut query: Query) -> Result<Vec<DocumentId>, Error> {
+    pub fn sources(&self, index: &Snapshot, mut query: Query) -> Result<Vec<DocumentId>> {
         let (mut ids, limit) = (Vec::new(), query.limit);
         self.visit(index, &mut query, |mapping| {
             if ids.len() == limit {
@@ -267,8 +263,8 @@ impl ViewIndex {
         &self,
         index: &Snapshot,
         query: &mut Query,
-        mut each: impl FnMut(Serialized) -> Result<ControlFlow<()>, Error>,
-    ) -> Result<(), Error> {
+        mut each: impl FnMut(Serialized) -> Result<ControlFlow<()>>,
+    ) -> Result<()> {
         let (order, passed) = (query.order, query.passed.as_ref());
         let mut each = |key: &[u8], value: &[u8]| {
             let mut skipped = passed

@@ -5,7 +5,7 @@
 
 use bonsaidb_store::{Plan, Snapshot};
 
-use crate::Error;
+use crate::Result;
 use crate::index::Batch;
 use crate::tables::{has_at_most, has_rows};
 use crate::views::State;
@@ -16,14 +16,14 @@ use crate::views::update::Indexer;
 
 impl Indexer<'_> {
     /// Whether to rebuild in new tables: the index is not empty, and has or had many documents.
-    pub(super) fn needs_shadow_build(&self, snapshot: &Snapshot) -> Result<bool, Error> {
+    pub(super) fn needs_shadow_build(&self, snapshot: &Snapshot) -> Result<bool> {
         Ok(has_rows(snapshot, self.index.tables()?.emitted)?
             && !(has_at_most(snapshot, self.collection.documents, IMPORTED_MIN)?
                 && has_at_most(snapshot, self.index.tables()?.emitted, IMPORTED_MIN)?))
     }
 
     /// Rebuilds the index from a restarted `state`. Changes nothing if the disk cannot hold both generations.
-    pub fn rebuild(&mut self, mut state: State) -> Result<(), Error> {
+    pub fn rebuild(&mut self, mut state: State) -> Result<()> {
         let (index, store) = (self.index, &self.context.store);
         let before = index.tables()?;
         state.format = EntryFormat::Current;
@@ -50,7 +50,7 @@ impl Indexer<'_> {
     }
 
     /// Indexes all documents in empty tables. Returns the state after that.
-    fn fill(&mut self, tables: Tables, mut state: State) -> Result<State, Error> {
+    fn fill(&mut self, tables: Tables, mut state: State) -> Result<State> {
         while state.cursor.scan_from.is_some() {
             self.context.check_open()?;
             let snapshot = self.context.store.snapshot()?;
@@ -63,7 +63,7 @@ impl Indexer<'_> {
     }
 }
 
-fn drop_all(plan: &mut Plan<'_>, tables: Tables) -> Result<(), Error> {
+fn drop_all(plan: &mut Plan<'_>, tables: Tables) -> Result<()> {
     for table in tables.all() {
         plan.drop_table(table)?;
     }

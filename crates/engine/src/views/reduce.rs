@@ -10,15 +10,15 @@ use bonsaidb_core::connection::AccessPolicy;
 use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store as store;
 
-use crate::Error;
 use crate::context::Context;
 use crate::user_code;
 use crate::views::ReadOptions;
 use crate::views::reduce_tree::{Reader, RereduceChecks, TreeMaintainer};
 use crate::views::{Reads, ViewIndex};
+use crate::{Error, Result};
 
 /// A query on a reduce tree.
-type Answer<'a, T> = dyn Fn(&Reader<'_>) -> Result<T, Error> + 'a;
+type Answer<'a, T> = dyn Fn(&Reader<'_>) -> Result<T> + 'a;
 
 /// The in-memory state of the reduce tree of a view.
 #[derive(Debug, Default)]
@@ -54,7 +54,7 @@ impl<'a> Reduction<'a> {
     }
 
     /// Runs a query on the tree. The first one after opening discards a tree that another reduce function built.
-    pub fn answer<T>(&self, options: ReadOptions, answer: &Answer<'_, T>) -> Result<T, Error> {
+    pub fn answer<T>(&self, options: ReadOptions, answer: &Answer<'_, T>) -> Result<T> {
         let is_checked = &self.index.reduce_state.is_reduce_checked;
         let checked = |reader: &Reader<'_>| {
             if reader.has_reduce_tree() && !is_checked.load(Ordering::Acquire) {
@@ -83,7 +83,7 @@ impl<'a> Reduction<'a> {
         &self,
         options: ReadOptions,
         answer: &Answer<'_, T>,
-    ) -> Result<T, Error> {
+    ) -> Result<T> {
         let (maintainer, policy) = (maintainer(self.index, self.context)?, options.policy);
         let (index, reads) = (self.index, Reads::ReduceTree(&maintainer));
         index.with_snapshot(self.context, options, reads, |snapshot| {
@@ -108,7 +108,7 @@ impl<'a> Reduction<'a> {
         policy: AccessPolicy,
         maintainer: &TreeMaintainer<'_>,
         answer: &Answer<'_, T>,
-    ) -> Result<Option<T>, Error> {
+    ) -> Result<Option<T>> {
         if self.index.policy.is_eager() {
             user_code::may_wait_for(&self.index.name)?;
             let _flight = self.index.updates.begin();
@@ -131,7 +131,7 @@ impl<'a> Reduction<'a> {
         &self,
         maintainer: &TreeMaintainer<'_>,
         answer: &Answer<'_, T>,
-    ) -> Result<Option<T>, Error> {
+    ) -> Result<Option<T>> {
         let mut result = None;
         let aborted = self.context.store.derive::<(), Error>(|plan| {
             let maintainer =
@@ -155,7 +155,7 @@ impl<'a> Reduction<'a> {
 pub(super) fn maintainer<'a>(
     index: &'a ViewIndex,
     context: &'a Context,
-) -> Result<TreeMaintainer<'a>, Error> {
+) -> Result<TreeMaintainer<'a>> {
     Ok(TreeMaintainer::new(
         index.dirty_log()?,
         index.layout,
@@ -171,7 +171,7 @@ pub(super) fn apply_dirty<T>(
     context: &Context,
     maintainer: &TreeMaintainer<'_>,
     answer: &Answer<'_, T>,
-) -> Result<T, Error> {
+) -> Result<T> {
     loop {
         let check_open = || context.check_open();
         check_open()?;
@@ -191,7 +191,7 @@ pub(super) fn apply_dirty<T>(
 }
 
 /// Enables the dirty log of an eager view, before its tree is built.
-fn begin_tracking(context: &Context, maintainer: &TreeMaintainer<'_>) -> Result<(), Error> {
+fn begin_tracking(context: &Context, maintainer: &TreeMaintainer<'_>) -> Result<()> {
     let snapshot = context.store.snapshot()?;
     if maintainer.has_mark(&snapshot)? {
         return Ok(());

@@ -7,12 +7,12 @@ use std::sync::atomic::Ordering;
 
 use bonsaidb_store::Snapshot;
 
-use crate::Error;
 use crate::context::Context;
 use crate::documents::Collection;
 use crate::documents::changes::{self, ChangePosition};
 use crate::tables::has_at_most;
 use crate::views::{State, ViewIndex};
+use crate::{Error, Result};
 
 /// The cost of one incremental update, in rebuilt documents. Updates are random writes through the WAL and a memtable;
 /// a rebuild also has to free the old rows.
@@ -26,7 +26,7 @@ pub fn first_change_needed(
     index: &ViewIndex,
     context: &Context,
     collection: &Collection,
-) -> Result<Option<ChangePosition>, Error> {
+) -> Result<Option<ChangePosition>> {
     let snapshot = context.store.snapshot()?;
     let mut state = index.state(&snapshot)?;
     if let Some(behind) = &state
@@ -38,7 +38,7 @@ pub fn first_change_needed(
 }
 
 /// Restarts the cursor, unless an update is running. Returns the state.
-fn schedule_rescan(index: &ViewIndex, context: &Context) -> Result<Option<State>, Error> {
+fn schedule_rescan(index: &ViewIndex, context: &Context) -> Result<Option<State>> {
     let flight = index.updates.try_begin();
     let snapshot = context.store.snapshot()?;
     let state = index.state(&snapshot)?;
@@ -61,7 +61,7 @@ fn is_far_behind(
     snapshot: &Snapshot,
     collection: &Collection,
     state: &State,
-) -> Result<bool, Error> {
+) -> Result<bool> {
     if state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty) {
         return Ok(true); // A full scan is due anyway.
     }
@@ -81,7 +81,7 @@ pub(super) fn is_rebuild_cheaper(
     snapshot: &Snapshot,
     collection: &Collection,
     state: &State,
-) -> Result<bool, Error> {
+) -> Result<bool> {
     let changes = changes::count(snapshot, collection.changes, state.cursor.next_change)?;
     let documents_max = changes.saturating_mul(REBUILDS_PER_CHANGE);
     has_at_most(snapshot, collection.documents, documents_max)

@@ -4,16 +4,12 @@
 use bonsaidb_core::document::Header;
 use bonsaidb_store::{Read, TableId};
 
-use crate::Error;
 use crate::documents::packed;
 use crate::documents::packed::UNKNOWN;
+use crate::{Error, Result};
 
 /// Fills in a revision that is unknown. It stays so if the document is damaged. Returns false if the document is gone.
-pub(super) fn fill(
-    reader: &impl Read,
-    documents: TableId,
-    source: &mut Header,
-) -> Result<bool, Error> {
+pub(super) fn fill(reader: &impl Read, documents: TableId, source: &mut Header) -> Result<bool> {
     let Header { id, revision } = source;
     if *revision != UNKNOWN {
         return Ok(true);

@@ -8,12 +8,12 @@ use std::sync::atomic::Ordering;
 
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
-use crate::Error;
 use crate::tables::continue_if;
 use crate::views::entry::{self, Layout};
 use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
 use crate::views::{State, StoredView};
+use crate::{Error, Result};
 
 /// The number of documents sampled at each end of the collection.
 const AT_EACH_END: usize = 64;
@@ -25,7 +25,7 @@ const KEYS: usize = 32;
 impl Indexer<'_> {
     /// Compares the index with the map function, once after opening. Schedules a rescan and returns true if they
     /// differ.
-    pub fn rescan_if_stale(&self) -> Result<bool, Error> {
+    pub fn rescan_if_stale(&self) -> Result<bool> {
         let (index, context) = (self.index, self.context);
         let is_follower = index.policy.is_eager() && context.is_follower();
         if index.is_map_checked.load(Ordering::Acquire) || is_follower {
@@ -47,7 +47,7 @@ impl Indexer<'_> {
         Ok(is_stale)
     }
 
-    fn sample_differs(&self, snapshot: &Snapshot, state: &State) -> Result<bool, Error> {
+    fn sample_differs(&self, snapshot: &Snapshot, state: &State) -> Result<bool> {
         let index = self.index;
         let stored = StoredView {
             name: index.name.clone(),
@@ -72,7 +72,7 @@ impl Indexer<'_> {
 }
 
 /// Returns the ids at both ends of a collection, and some between them.
-fn spread_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8>>, Error> {
+fn spread_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8>>> {
     let take = |from: &[u8], direction, count| {
         let mut ids = Vec::new();
         let mut rows = snapshot.range(documents, entry::bounds(from, None), direction)?;
@@ -111,7 +111,7 @@ fn first_ids_of_keys(
     snapshot: &Snapshot,
     entries: TableId,
     layout: Layout,
-) -> Result<Vec<Vec<u8>>, Error> {
+) -> Result<Vec<Vec<u8>>> {
     let (mut ids, mut from) = (Vec::new(), Vec::new());
     while ids.len() < KEYS
         && let Some(row) = snapshot.range_from(entries, &from)?.next()

@@ -4,9 +4,9 @@
 
 use std::sync::{Arc, Condvar};
 
-use crate::Error;
 use crate::sync::{Latch, LatchGuard};
 use crate::views::ViewSnapshot;
+use crate::{Error, Result};
 
 /// The exclusive right to update one view.
 #[derive(Debug, Default)]
@@ -37,8 +37,8 @@ impl SingleFlight {
     pub fn share(
         &self,
         serves: impl Fn(&ViewSnapshot) -> bool,
-        work: impl FnOnce() -> Result<ViewSnapshot, Error>,
-    ) -> Result<ViewSnapshot, Error> {
+        work: impl FnOnce() -> Result<ViewSnapshot>,
+    ) -> Result<ViewSnapshot> {
         let mut flight = loop {
             let mut state = self.state.lock();
             if !state.is_running {

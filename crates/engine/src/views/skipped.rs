@@ -7,11 +7,11 @@ use bonsaidb_core::document::{DocumentId, Header, Revision};
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_store::{Read, Scope, Snapshot, TableId};
 
-use crate::Error;
 use crate::documents::{packed, push_revision, split_revision};
 use crate::tables::{scan, table_name};
 use crate::views::StoredView;
 use crate::views::migrate::TableRole;
+use crate::{Error, Result};
 
 /// Appends the row of a document.
 pub(super) fn push((revision, reason): (Revision, &str), bytes: &mut Vec<u8>) {
@@ -19,11 +19,8 @@ pub(super) fn push((revision, reason): (Revision, &str), bytes: &mut Vec<u8>) {
     bytes.extend_from_slice(reason.as_bytes());
 }
 
-/// The revision and the reason in a row.
-pub(super) fn decode(
-    view: &ViewName,
-    (id, row): &(Vec<u8>, Vec<u8>),
-) -> Result<(Header, String), Error> {
+/// The header and the reason in a row.
+pub(super) fn decode(view: &ViewName, (id, row): &(Vec<u8>, Vec<u8>)) -> Result<(Header, String)> {
     let (revision, reason) = split_revision(row)
         .ok_or_else(|| Error::damaged(format!("what view `{view}` leaves out")))?;
     let id = DocumentId::try_from(&id[..])?;
@@ -50,7 +47,7 @@ pub(super) fn is_unchanged(
 
 impl StoredView {
     /// Returns the skipped documents and the reasons, in id order. Omits documents that have changed since.
-    pub fn skipped(&self, snapshot: &Snapshot) -> Result<Vec<(Header, String)>, Error> {
+    pub fn skipped(&self, snapshot: &Snapshot) -> Result<Vec<(Header, String)>> {
         let mut found = Vec::new();
         let skipped = TableRole::Skipped.name(&self.name, &self.state);
         let skipped = snapshot.find_table(&skipped, TableRole::Skipped.scope(&self.state));

@@ -14,7 +14,7 @@ use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
 use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store::Snapshot;
 
-use crate::Error;
+use crate::Result;
 use crate::context::Context;
 use crate::sync::Latch;
 use crate::user_code;
@@ -134,8 +134,8 @@ impl ViewIndex {
         context: &Arc<Context>,
         options: ReadOptions,
         reads: Reads<'_>,
-        answer: impl FnOnce(&ViewSnapshot) -> Result<T, Error>,
-    ) -> Result<T, Error> {
+        answer: impl FnOnce(&ViewSnapshot) -> Result<T>,
+    ) -> Result<T> {
         let policy = options.policy;
         self.record_query();
         let snapshot = self.snapshot(context, policy, reads)?;
@@ -166,7 +166,7 @@ impl ViewIndex {
         context: &Context,
         policy: AccessPolicy,
         reads: Reads<'_>,
-    ) -> Result<ViewSnapshot, Error> {
+    ) -> Result<ViewSnapshot> {
         if self.policy.is_eager() {
             self.build(context)?;
             return Ok(ViewSnapshot::of(context.store.snapshot()?, true));
@@ -183,11 +183,7 @@ impl ViewIndex {
 
     /// Returns the current snapshot if it is consistent, and otherwise the pinned one. Without either, `UpdateAfter`
     /// refreshes first.
-    fn last_consistent(
-        &self,
-        context: &Context,
-        policy: AccessPolicy,
-    ) -> Result<ViewSnapshot, Error> {
+    fn last_consistent(&self, context: &Context, policy: AccessPolicy) -> Result<ViewSnapshot> {
         let now = self.now(context)?;
         if now.is_consistent {
             self.last.replace(&now, context);
@@ -207,7 +203,7 @@ impl ViewIndex {
     }
 
     /// Returns the current snapshot of a lazy view.
-    pub(super) fn now(&self, context: &Context) -> Result<ViewSnapshot, Error> {
+    pub(super) fn now(&self, context: &Context) -> Result<ViewSnapshot> {
         // Loaded first, so that the snapshot contains the update that set it.
         let current_before = self.current_before.load(Ordering::Acquire);
         let snapshot = context.store.snapshot()?;
@@ -221,7 +217,7 @@ impl ViewIndex {
         context: &Context,
         snapshot: &Snapshot,
         current_before: u64,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         let after = snapshot.index().as_u64() + 1;
         if current_before == after {
             return Ok(true);
@@ -299,7 +295,7 @@ mod tests {
             self.query_with_docs(policy).unwrap()
         }
 
-        fn query_with_docs(&self, policy: AccessPolicy) -> Result<usize, Error> {
+        fn query_with_docs(&self, policy: AccessPolicy) -> Result<usize> {
             let query = bonsaidb_core::connection::ViewQuery::new(&self.view.name, None, policy);
             let found = self
                 .db

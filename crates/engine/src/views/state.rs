@@ -14,9 +14,9 @@ use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
 use bonsaidb_store::{self as store, Read, Snapshot, TableId};
 
-use crate::Error;
 use crate::documents::changes::ChangePosition;
 use crate::index::Cursor;
+use crate::{Error, Result};
 
 /// The node-local table with the states of lazy views.
 pub const LAZY_VIEWS_TABLE: &str = "views/lazy";
@@ -87,7 +87,7 @@ impl State {
     }
 
     /// Reads the state under the key of a view.
-    pub fn read(reader: &impl Read, views: TableId, key: &[u8]) -> Result<Option<Self>, Error> {
+    pub fn read(reader: &impl Read, views: TableId, key: &[u8]) -> Result<Option<Self>> {
         let stored = match reader.get(views, key) {
             // A read-only storage cannot create the table.
             Err(store::Error::TableMissing { .. }) => None,

@@ -8,7 +8,7 @@ use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 
-use crate::Error;
+use crate::Result;
 use crate::description::{Description, show_ids, view_row};
 use crate::index::StoredIndex;
 use crate::tables::{scan, table_name};
@@ -29,7 +29,7 @@ pub struct StoredView {
 }
 
 /// All views that have an index, in the order of their names.
-pub fn stored_views(snapshot: &Snapshot) -> Result<Vec<StoredView>, Error> {
+pub fn stored_views(snapshot: &Snapshot) -> Result<Vec<StoredView>> {
     let mut views = Vec::new();
     for (table, scope) in [
         (EAGER_VIEWS_TABLE, Scope::Replicated),
@@ -69,7 +69,7 @@ impl StoredView {
         snapshot: &Snapshot,
         from: Bound<(&[u8], &DocumentId)>,
         limit: usize,
-    ) -> Result<Vec<Serialized>, Error> {
+    ) -> Result<Vec<Serialized>> {
         let layout = self.layout();
         let name = TableRole::Entries.name(&self.name, &self.state);
         let Some(entries) = snapshot.find_table(&name, TableRole::Entries.scope(&self.state))
@@ -107,7 +107,7 @@ impl StoredIndex for StoredView {
         &self.name
     }
 
-    fn bytes(&self, snapshot: &Snapshot) -> Result<u64, Error> {
+    fn bytes(&self, snapshot: &Snapshot) -> Result<u64> {
         let tables = Tables::find(snapshot, &self.name, &self.state)
             .into_iter()
             .flat_map(Tables::all);
@@ -117,7 +117,7 @@ impl StoredIndex for StoredView {
             .sum()
     }
 
-    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64, Error> {
+    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64> {
         let State { cursor, policy, .. } = &self.state;
         cursor.documents_behind(snapshot, &self.name.collection, !policy.is_eager(), limit)
     }
@@ -128,7 +128,7 @@ impl StoredIndex for StoredView {
         schematic: Option<&Schematic>,
         progress: &mut dyn FnMut(u64),
         problems: &mut Vec<String>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let found = self.differences(snapshot, schematic, progress)?;
         let collection = &self.name.collection;
         for (difference, (count, first)) in found.documents {

@@ -8,20 +8,16 @@ use std::collections::HashMap;
 use bonsaidb_core::document::{BorrowedDocument, Header, Revision};
 use bonsaidb_core::transaction::{Command, Operation};
 
-use crate::Error;
 use crate::context::Context;
 use crate::index::Batch;
 use crate::views::ViewIndex;
 use crate::views::mapping::{Emissions, map, map_all};
+use crate::{Error, Result};
 
 /// Fails if the updates in `operations` give a document the key of a document that they do not touch.
 ///
 /// The caller has [paused](ViewIndex::pause_building) the build, so no other thread changes the collection.
-pub fn check_repairs(
-    index: &ViewIndex,
-    context: &Context,
-    operations: &[Operation],
-) -> Result<(), Error> {
+pub fn check_repairs(index: &ViewIndex, context: &Context, operations: &[Operation]) -> Result<()> {
     let view = context.schematic.view_by_name(&index.name)?;
     let mut changed = HashMap::new();
     let of_the_view = |operation: &&Operation| operation.collection == index.name.collection;

@@ -13,7 +13,6 @@ use bonsaidb_core::schema::{ViewName, view};
 use bonsaidb_core::{self as core, IncompleteView};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
-use crate::Error;
 use crate::context::Context;
 use crate::index::batch::read_skipped;
 use crate::sync::Latch;
@@ -24,6 +23,7 @@ use crate::views::mapping::{Emissions, map_all};
 use crate::views::update::Indexer;
 use crate::views::write::EntryWriter;
 use crate::views::{ViewIndex, ViewSnapshot, skipped};
+use crate::{Error, Result};
 
 /// The most skipped documents that a view logs after each opening.
 const REPORTED_MAX: usize = 100;
@@ -110,7 +110,7 @@ impl SkippedDocuments {
         index: &ViewIndex,
         context: &Context,
         snapshot: &Snapshot,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         let is_the_leaders = index.policy.is_eager() && !context.store.takes_writes();
         if context.options.read_only || is_the_leaders || self.was_retried.load(Ordering::Acquire) {
             return Ok(false);
@@ -133,7 +133,7 @@ impl SkippedDocuments {
         index: &ViewIndex,
         context: &Context,
         snapshot: &ViewSnapshot,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if self.is_certain() {
             return Ok(());
         }
@@ -157,7 +157,7 @@ impl SkippedDocuments {
         reader: &impl Read,
         tables: Tables,
         mut counts: impl FnMut(&Header) -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if self.is_certain() || tables.skipped == ABSENT {
             return Ok(());
         }
@@ -184,7 +184,7 @@ impl SkippedDocuments {
     }
 
     /// Records that an eager view is built. Transactions skip no document, so an empty table stays empty.
-    pub(super) fn mark_built(&self, reader: &impl Read, skipped: TableId) -> Result<(), Error> {
+    pub(super) fn mark_built(&self, reader: &impl Read, skipped: TableId) -> Result<()> {
         if skipped == ABSENT || !has_rows(reader, skipped)? {
             self.has_skipped.store(false, Ordering::Release);
             self.was_empty.store(true, Ordering::Release);
@@ -195,7 +195,7 @@ impl SkippedDocuments {
 
 impl Indexer<'_> {
     /// Maps the documents that were skipped before opening, and indexes those that are readable now.
-    pub fn retry_skipped(&mut self) -> Result<(), Error> {
+    pub fn retry_skipped(&mut self) -> Result<()> {
         let (index, context) = (self.index, self.context);
         let mut from = Some(Vec::new());
         while let Some(first) = from {

@@ -11,7 +11,6 @@ use std::sync::atomic::Ordering;
 use bonsaidb_core::schema::view;
 use bonsaidb_store::{self as store, Plan, Snapshot};
 
-use crate::Error;
 use crate::context::Context;
 use crate::documents::Collection;
 use crate::index::Batch;
@@ -24,6 +23,7 @@ use crate::views::rescan::is_rebuild_cheaper;
 use crate::views::single_flight::FlightGuard;
 use crate::views::write::EntryWriter;
 use crate::views::{State, ViewIndex, ViewSnapshot};
+use crate::{Error, Result};
 
 /// The writer of one view during a flight.
 pub(super) struct Indexer<'a> {
@@ -41,7 +41,7 @@ impl<'a> Indexer<'a> {
         index: &'a ViewIndex,
         context: &'a Context,
         reporter: &'a mut ProgressReporter<IndexingProgress>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         index.tables()?;
         Ok(Self {
             index,
@@ -54,7 +54,7 @@ impl<'a> Indexer<'a> {
     }
 
     /// Builds an eager view.
-    fn build(mut self) -> Result<(), Error> {
+    fn build(mut self) -> Result<()> {
         let (snapshot, state) = self.next()?;
         let store = &self.context.store;
         if state.cursor.scan_from.is_some()
@@ -99,7 +99,7 @@ impl<'a> Indexer<'a> {
         mut self,
         now: Option<ViewSnapshot>,
         maintainer: Option<&TreeMaintainer<'_>>,
-    ) -> Result<ViewSnapshot, Error> {
+    ) -> Result<ViewSnapshot> {
         let snapshot = match now {
             Some(now) => now,
             None => self.catch_up(maintainer)?,
@@ -114,7 +114,7 @@ impl<'a> Indexer<'a> {
     /// Indexes the backlog of a lazy view, in batches so that writers are not starved.
     ///
     /// With `maintainer`, the last batch also tries to update the reduce tree.
-    fn catch_up(&mut self, maintainer: Option<&TreeMaintainer<'_>>) -> Result<ViewSnapshot, Error> {
+    fn catch_up(&mut self, maintainer: Option<&TreeMaintainer<'_>>) -> Result<ViewSnapshot> {
         self.retry_skipped()?;
         let mut is_first = true;
         loop {
@@ -157,7 +157,7 @@ impl<'a> Indexer<'a> {
     }
 
     /// Returns the snapshot and state for the next batch. Fails if the storage is closing.
-    pub fn next(&self) -> Result<(Snapshot, State), Error> {
+    pub fn next(&self) -> Result<(Snapshot, State)> {
         self.context.check_open()?;
         let snapshot = self.context.store.snapshot()?;
         let state = self.index.state(&snapshot)?;
@@ -171,7 +171,7 @@ impl<'a> Indexer<'a> {
         &mut self,
         batch: &Batch<State>,
         maintainer: Option<&TreeMaintainer<'_>>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let (index, context) = (self.index, self.context);
         let documents = batch.documents.len() as u64;
         let mapped = map_all(index, context, &batch.documents)?;
@@ -237,7 +237,7 @@ impl ViewIndex {
         &self,
         context: &Context,
         maintainer: Option<&TreeMaintainer<'_>>,
-    ) -> Result<ViewSnapshot, Error> {
+    ) -> Result<ViewSnapshot> {
         let has_reduce_tree = |snapshot: &ViewSnapshot| match maintainer {
             Some(maintainer) => {
                 let maintainer = maintainer.of(self.tables_at(&snapshot.index)?);
@@ -300,7 +300,7 @@ impl ViewIndex {
     }
 
     /// Builds an eager view, unless it is complete.
-    pub fn build(&self, context: &Context) -> Result<(), Error> {
+    pub fn build(&self, context: &Context) -> Result<()> {
         if self.is_complete() {
             return Ok(());
         }

@@ -15,7 +15,6 @@ use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, OwnedDocumen
 use bonsaidb_core::schema::{Schematic, view};
 use bonsaidb_store::{self as store, Read, Scope, Snapshot, TableId};
 
-use crate::Error;
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{Packing, changes, packed};
 use crate::tables::{changes_name, continue_if, scan, table_name};
@@ -24,6 +23,7 @@ use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map};
 use crate::views::reduce_tree::{DirtyLog, RereduceChecks, TreeMaintainer, approx_eq};
 use crate::views::{StoredView, emitted};
+use crate::{Error, Result};
 
 /// The most bytes of documents that a sample reads.
 const BYTES_MAX: usize = 8 << 20;
@@ -61,7 +61,7 @@ pub enum Difference {
 }
 
 impl Differences {
-    fn add(&mut self, difference: Difference, id: &[u8]) -> Result<(), Error> {
+    fn add(&mut self, difference: Difference, id: &[u8]) -> Result<()> {
         let id = DocumentId::try_from(id)?;
         self.documents.entry(difference).or_insert((0, id)).0 += 1;
         Ok(())
@@ -88,7 +88,7 @@ impl StoredView {
         snapshot: &Snapshot,
         schematic: Option<&Schematic>,
         read: &mut dyn FnMut(u64),
-    ) -> Result<Differences, Error> {
+    ) -> Result<Differences> {
         let mut verifier = self.verifier(snapshot)?;
         verifier.emitted(read)?;
         let view = schematic.and_then(|schematic| schematic.view_by_name(&self.name).ok());
@@ -108,7 +108,7 @@ impl StoredView {
         snapshot: &Snapshot,
         view: &dyn view::Serialized,
         ids: &BTreeSet<Vec<u8>>,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         let mut verifier = self.verifier(snapshot)?;
         let packing = Packing::to_read(snapshot, &self.name.collection);
         let mut bytes = 0;
@@ -126,7 +126,7 @@ impl StoredView {
         Ok(!verifier.found.documents.is_empty())
     }
 
-    fn verifier<'a>(&'a self, snapshot: &'a Snapshot) -> Result<Verifier<'a>, Error> {
+    fn verifier<'a>(&'a self, snapshot: &'a Snapshot) -> Result<Verifier<'a>> {
         let documents = snapshot.find_table(&table_name(&self.name.collection), Scope::Replicated);
         let (Some(documents), Some(tables)) = (documents, self.tables(snapshot)) else {
             return Err(Error::damaged(format!(
@@ -149,8 +149,8 @@ impl StoredView {
     pub fn each_document(
         &self,
         snapshot: &Snapshot,
-        look: &mut dyn FnMut(&[u8]) -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        look: &mut dyn FnMut(&[u8]) -> Result<()>,
+    ) -> Result<()> {
         let Some(tables) = self.tables(snapshot) else {
             return Ok(());
         };
@@ -166,7 +166,7 @@ impl StoredView {
     }
 
     /// Returns up to [`CHANGED_MAX`] documents that have changed since they were indexed.
-    fn changed(&self, snapshot: &Snapshot) -> Result<BTreeSet<Vec<u8>>, Error> {
+    fn changed(&self, snapshot: &Snapshot) -> Result<BTreeSet<Vec<u8>>> {
         let (table, mut changed) = (
             snapshot.find_table(&changes_name(&self.name.collection), Scope::Node),
             BTreeSet::new(),
@@ -188,7 +188,7 @@ impl Verifier<'_> {
     }
 
     /// Compares the reverse index with the entries and the documents.
-    fn emitted(&mut self, read: &mut dyn FnMut(u64)) -> Result<(), Error> {
+    fn emitted(&mut self, read: &mut dyn FnMut(u64)) -> Result<()> {
         let mut count = 0;
         let mut rows = scan(self.snapshot, self.tables.emitted)?;
         rows.visit_all(|id, row| {
@@ -208,7 +208,7 @@ impl Verifier<'_> {
     }
 
     /// Returns how many entries the document has.
-    fn emitted_row(&mut self, id: &[u8], row: &[u8]) -> Result<u64, Error> {
+    fn emitted_row(&mut self, id: &[u8], row: &[u8]) -> Result<u64> {
         let document = DocumentId::try_from(id)?;
         let Some(keys) = emitted::decode(row) else {
             self.found.add(Difference::Unreadable, id)?;
@@ -253,7 +253,7 @@ impl Verifier<'_> {
     }
 
     /// Looks for entries that no document emitted, if there are more than `expected`.
-    fn surplus(&mut self, expected: u64, read: &mut dyn FnMut(u64)) -> Result<(), Error> {
+    fn surplus(&mut self, expected: u64, read: &mut dyn FnMut(u64)) -> Result<()> {
         let mut count = 0;
         let mut entries = scan(self.snapshot, self.tables.entries)?;
         entries.visit_all(|_, _| {
@@ -284,11 +284,7 @@ impl Verifier<'_> {
     }
 
     /// Compares the index with the output of the map function.
-    fn mapped(
-        &mut self,
-        view: &dyn view::Serialized,
-        read: &mut dyn FnMut(u64),
-    ) -> Result<(), Error> {
+    fn mapped(&mut self, view: &dyn view::Serialized, read: &mut dyn FnMut(u64)) -> Result<()> {
         let packing = Packing::to_read(self.snapshot, &self.view.name.collection);
         scan(self.snapshot, self.documents)?.visit_all(|id, value| {
             if !self.is_done(id) {
@@ -305,7 +301,7 @@ impl Verifier<'_> {
         })
     }
 
-    fn map(&mut self, view: &dyn view::Serialized, document: OwnedDocument) -> Result<(), Error> {
+    fn map(&mut self, view: &dyn view::Serialized, document: OwnedDocument) -> Result<()> {
         let document = BorrowedDocument {
             header: document.header,
             contents: document.contents.into(),
@@ -386,7 +382,7 @@ impl Verifier<'_> {
         })
     }
 
-    fn reduce_tree(&mut self, view: &dyn view::Serialized) -> Result<(), Error> {
+    fn reduce_tree(&mut self, view: &dyn view::Serialized) -> Result<()> {
         let dirty_log = DirtyLog {
             tables: self.tables,
             is_eager: self.view.state.policy.is_eager(),

@@ -7,13 +7,13 @@ use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_core::shown;
 use bonsaidb_store::{self as store, Plan, Read};
 
-use crate::Error;
 use crate::index::multi_get;
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::mapping::Emissions;
 use crate::views::reduce_tree::{Counts, DirtyLog, Tracking};
 use crate::views::{ViewIndex, emitted, skipped};
+use crate::{Error, Result};
 
 /// The changes of one view's entries in one plan.
 pub(super) struct EntryWriter<'a> {
@@ -32,7 +32,7 @@ pub(super) struct EntryWriter<'a> {
 
 impl<'a> EntryWriter<'a> {
     /// Starts the changes of a view in `plan`.
-    pub(super) fn new(view: &'a ViewIndex, plan: &mut Plan<'_>) -> Result<Self, Error> {
+    pub(super) fn new(view: &'a ViewIndex, plan: &mut Plan<'_>) -> Result<Self> {
         let dirty_log = view.dirty_log()?;
         Ok(Self {
             view,
@@ -55,7 +55,7 @@ impl<'a> EntryWriter<'a> {
         plan: &mut Plan<'_>,
         id: &DocumentId,
         emissions: &Emissions,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let before = plan.get(self.tables.emitted, id)?;
         self.replace_keys(plan, id, before.as_deref(), emissions)?;
         self.put_entries(plan, id, before.as_deref(), emissions)
@@ -66,7 +66,7 @@ impl<'a> EntryWriter<'a> {
         &mut self,
         plan: &mut Plan<'_>,
         mapped: &[(DocumentId, Emissions)],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let ids = mapped.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>();
         let before = multi_get::values(plan, self.tables.emitted, &ids)?;
         self.replace_all_keys(plan, mapped, &before)?;
@@ -79,7 +79,7 @@ impl<'a> EntryWriter<'a> {
         plan: &mut Plan<'_>,
         mapped: &[(DocumentId, Emissions)],
         before: &[Option<Vec<u8>>],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         mapped
             .iter()
             .zip(before)
@@ -93,7 +93,7 @@ impl<'a> EntryWriter<'a> {
         plan: &mut Plan<'_>,
         mapped: &[(DocumentId, Emissions)],
         before: &[Option<Vec<u8>>],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         for ((id, emissions), before) in mapped.iter().zip(before) {
             self.put_entries(plan, id, before.as_deref(), emissions)?;
         }
@@ -107,7 +107,7 @@ impl<'a> EntryWriter<'a> {
         &mut self,
         plan: &mut Plan<'_>,
         mapped: &[(DocumentId, Emissions)],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let before = vec![None; mapped.len()];
         self.replace_all_keys(plan, mapped, &before)?;
         self.put_all_entries(plan, mapped, &before)
@@ -120,7 +120,7 @@ impl<'a> EntryWriter<'a> {
         id: &DocumentId,
         before: Option<&[u8]>,
         emissions: &Emissions,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let before_keys = match before {
             Some(row) => emitted::decode(row).ok_or_else(|| self.damaged_keys(id))?,
             None => Vec::new(),
@@ -153,7 +153,7 @@ impl<'a> EntryWriter<'a> {
         id: &DocumentId,
         before: Option<&[u8]>,
         emissions: &Emissions,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let (layout, kind) = (self.view.layout, self.view.kind);
         let before = before.and_then(emitted::decode).unwrap_or_default();
         for mappings in emissions.entries() {

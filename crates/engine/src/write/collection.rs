@@ -14,7 +14,6 @@ use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_pot::Dictionary;
 use bonsaidb_store::{Plan, Read, Snapshot};
 
-use crate::Error;
 use crate::changeset::{Changeset, key_of};
 use crate::context::Context;
 use crate::documents::IdAssigner;
@@ -22,6 +21,7 @@ use crate::documents::changes::ChangeList;
 use crate::documents::{Collection, overflow, packed};
 use crate::transactions::history;
 use crate::views::{EagerUpdates, ViewIndex};
+use crate::{Error, Result};
 
 /// The part of a transaction that is on one collection.
 pub(super) struct CollectionPlanner<'a> {
@@ -75,7 +75,7 @@ impl<'a> CollectionPlanner<'a> {
     }
 
     /// Plans the unique views, id counters and change log, after the last operation.
-    pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<(), Error> {
+    pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
         self.eager.finish(plan)?;
         self.ids.finish(plan, self.collection);
         self.changes.append_to(plan, self.collection.changes);
@@ -88,7 +88,7 @@ impl<'a> CollectionPlanner<'a> {
         plan: &mut Plan<'_>,
         command: &Command,
         revision: Option<Revision>,
-    ) -> Result<OperationResult, Error> {
+    ) -> Result<OperationResult> {
         let first = || revision.ok_or(Error::InternalCommunication);
         match command {
             Command::Insert { id, contents } => {
@@ -146,7 +146,7 @@ impl<'a> CollectionPlanner<'a> {
         plan: &mut Plan<'_>,
         snapshot: &Snapshot,
         id: &DocumentId,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         let Some(seen) = snapshot.get(self.collection.documents, id)? else {
             return Ok(false);
         };
@@ -156,7 +156,7 @@ impl<'a> CollectionPlanner<'a> {
         Ok(true)
     }
 
-    fn delete(&mut self, plan: &mut Plan<'_>, id: &DocumentId, stored: &[u8]) -> Result<(), Error> {
+    fn delete(&mut self, plan: &mut Plan<'_>, id: &DocumentId, stored: &[u8]) -> Result<()> {
         self.record_before_image(plan, id, Ok(Some(stored)))?;
         plan.delete(self.collection.documents, id.to_vec());
         let before = packed::overflow_length(stored, id)?;
@@ -172,23 +172,18 @@ impl<'a> CollectionPlanner<'a> {
     }
 
     /// Reads a document row, and adds it to the read set.
-    fn stored(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Option<Vec<u8>>, Error> {
+    fn stored(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Option<Vec<u8>>> {
         Ok(plan.get_guarded(self.collection.documents, id)?)
     }
 
-    fn stored_or_missing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Vec<u8>, Error> {
+    fn stored_or_missing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Vec<u8>> {
         self.stored(plan, id)?.ok_or_else(|| {
             let collection = self.collection.name.clone();
             core::Error::DocumentNotFound(collection, Box::new(id.clone())).into()
         })
     }
 
-    fn expect_revision(
-        &self,
-        id: &DocumentId,
-        stored: &[u8],
-        expected: &Revision,
-    ) -> Result<(), Error> {
+    fn expect_revision(&self, id: &DocumentId, stored: &[u8], expected: &Revision) -> Result<()> {
         if packed::revision(stored, id)? == *expected {
             Ok(())
         } else {
@@ -196,7 +191,7 @@ impl<'a> CollectionPlanner<'a> {
         }
     }
 
-    fn conflict(&self, id: DocumentId, stored: &[u8]) -> Result<Error, Error> {
+    fn conflict(&self, id: DocumentId, stored: &[u8]) -> Result<Error> {
         self.context.store.count_conflict();
         let header = packed::header(stored, id)?;
         let collection = self.collection.name.clone();
@@ -210,7 +205,7 @@ impl<'a> CollectionPlanner<'a> {
         id: DocumentId,
         first: Revision,
         contents: &[u8],
-    ) -> Result<OperationResult, Error> {
+    ) -> Result<OperationResult> {
         self.ids.note(plan, self.collection, &id)?;
         self.record_before_image(plan, &id, Ok(None))?;
         self.store(plan, id, first, contents, 0)
@@ -224,7 +219,7 @@ impl<'a> CollectionPlanner<'a> {
         stored: &[u8],
         first: Revision,
         contents: &[u8],
-    ) -> Result<OperationResult, Error> {
+    ) -> Result<OperationResult> {
         let before = packed::overflow_length(stored, &id)?;
         let found = packed::revision(stored, &id)?;
         if found.sha256 == first.sha256
@@ -254,7 +249,7 @@ impl<'a> CollectionPlanner<'a> {
         revision: Revision,
         contents: &[u8],
         before: usize,
-    ) -> Result<OperationResult, Error> {
+    ) -> Result<OperationResult> {
         let packing = &self.collection.packing;
         let is_short = contents.len() <= overflow::INLINE_BYTES_MAX;
         let (inline, pieces) = match is_short.then(|| {
@@ -288,8 +283,8 @@ impl<'a> CollectionPlanner<'a> {
         &mut self,
         plan: &Plan<'_>,
         id: &DocumentId,
-        stored: Result<Option<&[u8]>, Error>,
-    ) -> Result<(), Error> {
+        stored: Result<Option<&[u8]>>,
+    ) -> Result<()> {
         let Some(before_images) = &mut self.before_images else {
             return Ok(());
         };

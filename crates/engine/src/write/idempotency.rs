@@ -26,7 +26,7 @@ use crate::documents::overflow;
 use crate::documents::packing::PLAIN;
 use crate::tables::{continue_if, scan};
 use crate::transactions::retention;
-use crate::{Error, varint};
+use crate::{Error, Result, varint};
 
 /// The table of idempotency records.
 pub const IDEMPOTENCY_TABLE: &str = "outcomes";
@@ -72,7 +72,7 @@ impl<'t> IdempotentWrite<'t> {
     }
 
     /// Returns the recorded result or error of an earlier attempt, if there is one.
-    pub fn find(&mut self, plan: &mut Plan<'_>) -> Result<Option<AppliedWithKeys>, Error> {
+    pub fn find(&mut self, plan: &mut Plan<'_>) -> Result<Option<AppliedWithKeys>> {
         let WriteToken { slot, number, .. } = *self.token;
         self.previous_overflow = 0;
         let Some(row) = plan.get_guarded(self.idempotency_table, &self.key)? else {
@@ -121,7 +121,7 @@ impl<'t> IdempotentWrite<'t> {
         plan: &mut Plan<'_>,
         results: &[OperationResult],
         outputs: &[Output],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let mut outcome = encode(self.operations, results);
         if self.keys.is_some() {
             outcome.extend(serialization::to_vec(&outputs)?);
@@ -135,7 +135,7 @@ impl<'t> IdempotentWrite<'t> {
         &self,
         plan: &mut Plan<'_>,
         error: Option<&bonsaidb_core::Error>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let error = error.map(serialization::to_vec).transpose()?;
         self.put(
             plan,
@@ -192,7 +192,7 @@ impl<'r> SlotRecord<'r> {
         row
     }
 
-    fn decode(row: &'r [u8]) -> Result<Self, Error> {
+    fn decode(row: &'r [u8]) -> Result<Self> {
         Self::split(row).ok_or_else(damaged)
     }
 
@@ -232,7 +232,7 @@ pub fn expired(
     after: &[u8],
     now_ms: u64,
     count: usize,
-) -> Result<Vec<Vec<u8>>, Error> {
+) -> Result<Vec<Vec<u8>>> {
     let range = (Bound::Excluded(after), Bound::Unbounded);
     let mut keys = Vec::new();
     let mut rows = snapshot.range(idempotency_table, range, Direction::Ascending)?;
@@ -252,7 +252,7 @@ pub fn remove_expired(
     idempotency_table: TableId,
     key: &[u8],
     now_ms: u64,
-) -> Result<(), Error> {
+) -> Result<()> {
     let Some(row) = plan.get_guarded(idempotency_table, key)? else {
         return Ok(());
     };
@@ -271,7 +271,7 @@ pub fn remove_expired(
 }
 
 /// Fails if a record is damaged or incomplete.
-pub fn verify(snapshot: &Snapshot, idempotency_table: TableId) -> Result<(), Error> {
+pub fn verify(snapshot: &Snapshot, idempotency_table: TableId) -> Result<()> {
     let mut rows = scan(snapshot, idempotency_table)?;
     rows.visit_all(|key, row| {
         if key.len() == KEY_BYTES

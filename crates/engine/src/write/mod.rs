@@ -26,10 +26,10 @@ pub use pending::PendingWrite;
 pub use restored::{IdCounters, Restored};
 use transaction::TransactionPlanner;
 
-use crate::Error;
 use crate::context::Context;
 use crate::kv::KeyValueStore;
 use crate::views::ViewIndex;
+use crate::{Error, Result};
 
 /// One atomic write.
 #[derive(Clone, Copy, Debug, Default)]
@@ -84,7 +84,7 @@ impl Writer {
     ///
     /// This does not wait for the disk, with one exception: in an unreplicated database, a write with `kv` locks its keys until it is
     /// durable. A future that is not polled must not hold those locks, so such a call blocks.
-    pub fn submit(&self, write: Write<'_>) -> Result<Submitted, Error> {
+    pub fn submit(&self, write: Write<'_>) -> Result<Submitted> {
         // A read-only transaction is idempotent anyway, and recording its result would let a reader commit.
         let token = write.token.filter(|_| !write.is_read_only());
         let mut idempotent = token.map(|token| self.idempotent(token, write));
@@ -107,7 +107,7 @@ impl Writer {
         &self,
         write: Write<'_>,
         mut idempotent: Option<&mut IdempotentWrite<'_>>,
-    ) -> Result<Submitted, Error> {
+    ) -> Result<Submitted> {
         let Write { operations, kv, .. } = write;
         let mut writes = TransactionPlanner::new(self, write.restored);
         let steps = writes.prepare(operations)?;
@@ -153,7 +153,7 @@ impl Writer {
         &self,
         write: Write<'_>,
         error: Option<core::Error>,
-    ) -> Result<Submitted, Error> {
+    ) -> Result<Submitted> {
         let mut idempotent =
             self.idempotent(write.token.ok_or(Error::InternalCommunication)?, write);
         let decided = self
@@ -177,7 +177,7 @@ impl Writer {
         collection: &CollectionName,
         ids: &[DocumentId],
         snapshot: &Snapshot,
-    ) -> Result<PendingWrite<u64>, Error> {
+    ) -> Result<PendingWrite<u64>> {
         if ids.is_empty() {
             return Ok(PendingWrite::Done(Some(0)));
         }

@@ -5,7 +5,7 @@ use std::task::{Context, Poll};
 
 use bonsaidb_store::Pending;
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// The result of a write, available once the write is durable. Dropping it does not cancel the write.
 #[must_use = "only waiting or awaiting shows whether the write committed"]
@@ -19,7 +19,7 @@ pub enum PendingWrite<T> {
 impl<T> PendingWrite<T> {
     /// Blocks until the write is durable and visible.
     #[inline]
-    pub fn wait(self) -> Result<T, Error> {
+    pub fn wait(self) -> Result<T> {
         match self {
             Self::Submitted(pending) => pending.wait(),
             Self::Done(value) => value.ok_or(Error::InternalCommunication),
@@ -39,7 +39,7 @@ impl<T> PendingWrite<T> {
 }
 
 impl<T: Unpin> Future for PendingWrite<T> {
-    type Output = Result<T, Error>;
+    type Output = Result<T>;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match self.get_mut() {

@@ -5,7 +5,7 @@ use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{Plan, Read, Snapshot};
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::Result;
 use crate::context::Context;
 use crate::tables::id_keys;
 
@@ -66,7 +66,7 @@ impl IdCounters {
     }
 
     /// Raises the greatest id. A collection that never had a document takes the gaps as well.
-    pub(super) fn plan(&self, plan: &mut Plan<'_>, context: &Context) -> Result<(), Error> {
+    pub(super) fn plan(&self, plan: &mut Plan<'_>, context: &Context) -> Result<()> {
         let [greatest, longest_gap, last_free] = id_keys(&self.collection);
         if plan.get_guarded(context.meta, &greatest)?.is_none() {
             for (key, value) in [

@@ -10,9 +10,9 @@ use bonsaidb_store::{Pending, Plan, Snapshot};
 
 use super::collection::CollectionPlanner;
 use super::{Restored, Writer};
-use crate::Error;
 use crate::transactions::{COLLECTIONS_MAX, Record, history};
 use crate::views::build_eager_views;
+use crate::{Error, Result};
 
 /// The state of one transaction across its attempts.
 pub(super) struct TransactionPlanner<'a> {
@@ -47,7 +47,7 @@ impl<'a> TransactionPlanner<'a> {
     }
 
     /// Finds the collections of all operations, and hashes their contents.
-    pub fn prepare(&mut self, operations: &[Operation]) -> Result<Vec<Step>, Error> {
+    pub fn prepare(&mut self, operations: &[Operation]) -> Result<Vec<Step>> {
         let mut steps = Vec::with_capacity(operations.len());
         for Operation {
             collection,
@@ -82,7 +82,7 @@ impl<'a> TransactionPlanner<'a> {
     }
 
     /// Returns the position of a collection in this transaction, adding it if needed.
-    fn position(&mut self, name: &CollectionName) -> Result<u32, Error> {
+    fn position(&mut self, name: &CollectionName) -> Result<u32> {
         let is_it = |one: &CollectionPlanner<'_>| one.collection.name == *name;
         let position = if let Some(position) = self.collections.iter().rposition(is_it) {
             position
@@ -116,7 +116,7 @@ impl<'a> TransactionPlanner<'a> {
         plan: &mut Plan<'_>,
         steps: &[Step],
         operations: &[Operation],
-    ) -> Result<Vec<OperationResult>, Error> {
+    ) -> Result<Vec<OperationResult>> {
         let mut results = Vec::with_capacity(steps.len());
         for (step, operation) in steps.iter().zip(operations) {
             let collection = &mut self.collections[step.collection as usize];
@@ -151,7 +151,7 @@ impl<'a> TransactionPlanner<'a> {
         collection: &CollectionName,
         ids: &[DocumentId],
         snapshot: &Snapshot,
-    ) -> Result<Pending<u64, Error>, Error> {
+    ) -> Result<Pending<u64, Error>> {
         let position = self.position(collection)?;
         self.submit(Some(&[]), |writes, plan| {
             for id in ids {
@@ -168,8 +168,8 @@ impl<'a> TransactionPlanner<'a> {
     pub fn submit<T>(
         mut self,
         repairs: Option<&[Operation]>,
-        mut plan_all: impl FnMut(&mut Self, &mut Plan<'_>) -> Result<T, Error>,
-    ) -> Result<Pending<T, Error>, Error> {
+        mut plan_all: impl FnMut(&mut Self, &mut Plan<'_>) -> Result<T>,
+    ) -> Result<Pending<T, Error>> {
         let views = self.collections.iter().flat_map(|one| one.eager.views);
         let _paused = build_eager_views(&self.writer.context, views, repairs)?;
         let pending = self.writer.context.store.submit(|plan| {
@@ -207,7 +207,7 @@ impl<'a> TransactionPlanner<'a> {
     }
 
     /// Plans the effects of the whole transaction, including its log record.
-    pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<(), Error> {
+    pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
         for one in &mut self.collections {
             one.finish(plan)?;
         }

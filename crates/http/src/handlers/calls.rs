@@ -1,9 +1,9 @@
 //! The route that calls custom APIs.
 
-use super::{Problem, Query, RequestContext, Response};
+use super::{Problem, Query, RequestContext, Response, Result};
 
 /// Calls a custom API.
-pub async fn call(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn call(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let Some(apis) = context.access.apis else {
         let detail = "custom APIs are answered by a server: run `serve` before, and then this";
         return Err(Problem::new(404, "api-not-found", detail));

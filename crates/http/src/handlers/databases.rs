@@ -11,11 +11,11 @@ use bonsaidb_local::{self as local, Storage};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Problem, Query, RequestContext, Response};
+use super::{Problem, Query, RequestContext, Response, Result};
 use crate::lookup::{Collection, short};
 
 /// Lists the databases.
-pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let databases = context.storage.list_databases().await?;
     let databases = databases
         .iter()
@@ -33,7 +33,7 @@ struct NewDatabase {
 }
 
 /// Creates a database.
-pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let new = serde_json::from_slice::<NewDatabase>(&context.request.body);
     let new = new.map_err(Error::invalid_json)?;
     let schema = new.schema.parse::<SchemaName>().map_err(Error::from)?;
@@ -48,7 +48,7 @@ pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
 }
 
 /// Deletes a database.
-pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     if query.take("confirm").as_deref() != Some(context.name(0)) {
         return Err(Problem::invalid(format!(
             "to delete this database, repeat its name: `?confirm={}`",
@@ -88,7 +88,7 @@ impl FileStatistics {
 }
 
 /// Describes the collections and views of a database. With `brief`, documents are not counted, which takes a while if there are many.
-pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let database = context.database().await?;
     let is_brief = query.take_flag("brief")?;
     let schematic = database.schematic();

@@ -7,7 +7,7 @@ use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_local::AsyncDatabase;
 use serde_json::{Value, json};
 
-use super::{Problem, Query, Request, RequestContext, Response, import};
+use super::{Problem, Query, Request, RequestContext, Response, Result, import};
 use crate::lookup::{Collection, is_revision};
 
 /// The maximum number of attempts of an unconditional change that conflicts with other writers.
@@ -16,7 +16,7 @@ const ATTEMPTS_MAX: usize = 64;
 pub const IGNORED_MAX: usize = 20;
 
 /// Gets a document.
-pub async fn get(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn get(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let target = DocumentRef::of(&context).await?;
     let document = target.stored().await?;
     let revision = format!("\"{}\"", document.header.revision);
@@ -38,7 +38,7 @@ pub async fn get(context: RequestContext<'_>, _: &mut Query) -> Result<Response,
 }
 
 /// Adds one or several documents.
-pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let database = context.database().await?;
     let collection = Collection::find(&database, context.name(1))?;
     if context.request.is_ndjson() {
@@ -51,7 +51,7 @@ pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
 }
 
 /// Stores a document: an insert with `If-None-Match: *`, an update with `If-Match`, otherwise an overwrite.
-pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let target = DocumentRef::of(&context).await?;
     let DocumentRef {
         database,
@@ -82,7 +82,7 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response,
 }
 
 /// Applies a JSON merge patch (RFC 7396).
-pub async fn patch(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn patch(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let target = DocumentRef::of(&context).await?;
 
     let revision = expected(context.request);
@@ -98,7 +98,7 @@ pub async fn patch(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
 }
 
 /// Deletes a document.
-pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let target = DocumentRef::of(&context).await?;
     let revision = expected(context.request);
     let name = &target.collection.name;
@@ -129,7 +129,7 @@ struct DocumentRef {
 }
 
 impl DocumentRef {
-    async fn of(context: &RequestContext<'_>) -> Result<Self, Problem> {
+    async fn of(context: &RequestContext<'_>) -> Result<Self> {
         let database = context.database().await?;
         let collection = Collection::find(&database, context.name(1))?;
         let id = collection.id(context.name(2))?;
@@ -140,7 +140,7 @@ impl DocumentRef {
         })
     }
 
-    async fn stored(&self) -> Result<OwnedDocument, Problem> {
+    async fn stored(&self) -> Result<OwnedDocument> {
         let name = &self.collection.name;
         let document = self.database.get_from_collection(self.id.clone(), name);
         let missing = || Error::DocumentNotFound(name.clone(), Box::new(self.id.clone()));
@@ -151,8 +151,8 @@ impl DocumentRef {
     async fn change(
         &self,
         revision: Option<&str>,
-        change: impl Fn(OwnedDocument) -> Result<Operation, Problem>,
-    ) -> Result<Response, Problem> {
+        change: impl Fn(OwnedDocument) -> Result<Operation>,
+    ) -> Result<Response> {
         let mut tries = 0;
         loop {
             tries += 1;
@@ -174,7 +174,7 @@ impl DocumentRef {
     }
 
     /// Fails with 412 unless the document has the expected revision.
-    fn check(&self, expected: Option<&str>, header: &Header) -> Result<(), Problem> {
+    fn check(&self, expected: Option<&str>, header: &Header) -> Result<()> {
         match expected {
             Some(expected) if !is_revision(header.revision, expected) => {
                 self.database.as_blocking().count_conflict();
@@ -199,7 +199,7 @@ async fn apply(
     operation: Operation,
     status: u16,
     ignored: &[String],
-) -> Result<Response, Problem> {
+) -> Result<Response> {
     let results = database.apply_transaction(Transaction::from(operation));
     let Some(OperationResult::DocumentUpdated { header, .. }) = results.await?.pop() else {
         return Ok(Response::done());

@@ -20,7 +20,7 @@ use bonsaidb_maintenance::inspect::Contents;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::{BodyStream, Problem, Query, Request, RequestContext, Response};
+use super::{BodyStream, Problem, Query, Request, RequestContext, Response, Result};
 use crate::lookup::{Collection, short};
 use crate::server_sent::{COMMENT, HEARTBEAT_INTERVAL, event};
 
@@ -28,7 +28,7 @@ use crate::server_sent::{COMMENT, HEARTBEAT_INTERVAL, event};
 pub const PATH: &str = "/db/{database}/events";
 
 /// Publishes the body to the topic in the path.
-pub async fn publish(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn publish(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let message = Json::parse(&context.request.body)?;
     let topic = context.name(1).to_owned();
     context.database().await?.publish(&topic, &message).await?;
@@ -37,7 +37,7 @@ pub async fn publish(context: RequestContext<'_>, _: &mut Query) -> Result<Respo
 
 /// Streams the messages of `topics` and the changes of the collections in `changes`. Both may be repeated. Changes
 /// start after the transaction `after`, by default the latest.
-pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let database = context.database().await?;
     let topics = query.take_all("topics");
     let collections = query.take_all("changes").into_iter();
@@ -77,7 +77,7 @@ pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Re
 }
 
 /// Returns the `Last-Event-ID` of a reconnecting client. It overrides `after`, since the URL is unchanged.
-fn last_seen(request: &Request) -> Result<Option<u64>, Problem> {
+fn last_seen(request: &Request) -> Result<Option<u64>> {
     let id = request.header("last-event-id");
     let id = id.filter(|id| !id.is_empty()).map(str::parse);
     let invalid = |_| Problem::invalid("`Last-Event-ID` is the number of a transaction");
@@ -101,7 +101,7 @@ impl Changes {
         database: AsyncDatabase,
         collections: Vec<Collection>,
         after: Option<u64>,
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self> {
         let mut changes = Self {
             database,
             collections,
@@ -132,7 +132,7 @@ impl Changes {
     }
 
     /// Fails if transactions are missing before these.
-    fn check(&self, after: &TransactionsAfter) -> Result<(), Problem> {
+    fn check(&self, after: &TransactionsAfter) -> Result<()> {
         let Err(error) = after.check(self.last) else {
             return Ok(());
         };
@@ -142,7 +142,7 @@ impl Changes {
     }
 
     /// Advances past these transactions, and returns their changes.
-    fn take(&mut self, after: Result<TransactionsAfter, Error>) -> Result<Vec<Item>, Problem> {
+    fn take(&mut self, after: Result<TransactionsAfter, Error>) -> Result<Vec<Item>> {
         let after = after?;
         self.check(&after)?;
         self.last = after.last_id;

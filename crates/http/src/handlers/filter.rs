@@ -11,7 +11,7 @@ use bonsaidb_core::filter::{Budget, Filter};
 use bonsaidb_core::json::Json;
 
 use super::lists::{Item, Items};
-use super::{Problem, Query};
+use super::{Problem, Query, Result};
 use crate::block_in_place::run_cpu_bound;
 use crate::lookup::Collection;
 
@@ -20,7 +20,7 @@ const SCAN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time slice after which a scan yields, and can be cancelled.
 const SLICE: Duration = Duration::from_millis(10);
 
-pub fn take_filter(query: &mut Query, collection: &Collection) -> Result<Option<Filter>, Problem> {
+pub fn take_filter(query: &mut Query, collection: &Collection) -> Result<Option<Filter>> {
     let Some(text) = query.take("where") else {
         return Ok(None);
     };

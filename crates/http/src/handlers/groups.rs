@@ -9,10 +9,10 @@ use serde_json::json;
 
 use super::named::{self, Names};
 use super::statement::{self, StatementJson};
-use super::{Problem, Query, RequestContext, Response};
+use super::{Query, RequestContext, Response, Result};
 
 /// Lists the groups.
-pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
     let groups = PermissionGroup::all_async(&admin).query().await?;
     let groups = groups.iter().map(|group| {
@@ -29,7 +29,7 @@ struct Group {
 }
 
 /// Creates a group, or replaces its statements.
-pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let statements = context.body::<Group>()?.statements.into_iter();
     named::check(context.name(0))?;
     let group = PermissionGroup::named(context.name(0));
@@ -45,12 +45,12 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response,
 }
 
 /// Deletes a group.
-pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     named::delete::<PermissionGroup>(&context.storage.admin().await, context.name(0)).await
 }
 
 /// Lists the roles.
-pub async fn list_roles(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn list_roles(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
     let roles = Role::all_async(&admin).query().await?;
     let groups = roles.iter().flat_map(|role| role.contents.groups.clone());
@@ -69,7 +69,7 @@ struct Membership {
 }
 
 /// Creates a role, or replaces its groups.
-pub async fn put_role(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn put_role(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
     let groups = context.body::<Membership>()?.groups;
     let groups = named::ids::<PermissionGroup>(&admin, &groups).await?;
@@ -79,6 +79,6 @@ pub async fn put_role(context: RequestContext<'_>, _: &mut Query) -> Result<Resp
 }
 
 /// Deletes a role.
-pub async fn delete_role(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn delete_role(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     named::delete::<Role>(&context.storage.admin().await, context.name(0)).await
 }

@@ -11,7 +11,7 @@ use bonsaidb_local::AsyncDatabase;
 use serde_json::json;
 
 use super::documents::IGNORED_MAX;
-use super::{Problem, Query, Request, Response, import_line};
+use super::{Problem, Query, Request, Response, Result, import_line};
 use crate::lookup::Collection;
 
 /// The maximum number of attempts while other writers insert the same ids.
@@ -37,7 +37,7 @@ pub async fn add(
     collection: Collection,
     request: &Request,
     query: &mut Query,
-) -> Result<Response, Problem> {
+) -> Result<Response> {
     let existing = match query.take("existing").as_deref() {
         None | Some("fail") => Existing::Fail,
         Some("skip") => Existing::Skip,
@@ -111,7 +111,7 @@ pub async fn add(
     Err(Problem::new(409, "document-conflict", detail))
 }
 
-fn read(collection: &Collection, body: &[u8], renumber: bool) -> Result<Vec<Document>, Problem> {
+fn read(collection: &Collection, body: &[u8], renumber: bool) -> Result<Vec<Document>> {
     let lines = body.split(|byte| *byte == b'\n').enumerate();
     let lines = lines.filter(|(_, line)| !line.trim_ascii().is_empty());
     let documents = lines.map(|(index, line)| {

@@ -9,7 +9,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::json::Json;
 use bonsaidb_core::schema::json::FromJson;
 
-use super::Problem;
+use super::{Problem, Result};
 use crate::lookup::Collection;
 
 type Fields<'a> = [(Cow<'a, str>, Json<'a>)];
@@ -18,7 +18,7 @@ type Fields<'a> = [(Cow<'a, str>, Json<'a>)];
 const WRAPPERS: [&str; 4] = ["$oid", "$uuid", "$numberInt", "$numberLong"];
 
 /// Reads a line. With `renumber`, only natural ids are kept.
-pub fn read(collection: &Collection, line: &[u8], renumber: bool) -> Result<FromJson, Problem> {
+pub fn read(collection: &Collection, line: &[u8], renumber: bool) -> Result<FromJson> {
     let fields = Json::parse(line)?.fields().unwrap_or_default();
     if has_only(&fields, &["id", "error"]) && fields.len() == 2 && !renumber {
         let detail = "an export has this in the place of a document that it could not read";

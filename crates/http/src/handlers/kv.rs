@@ -12,7 +12,7 @@ use bonsaidb_local::Database;
 use bonsaidb_maintenance::inspect::Contents;
 use serde_json::json;
 
-use super::{Problem, Query, RequestContext, Response};
+use super::{Problem, Query, RequestContext, Response, Result};
 use crate::block_in_place::run_cpu_bound;
 
 const PAGE: u32 = 1_000;
@@ -39,7 +39,7 @@ fn number(body: &[u8]) -> Option<Numeric> {
 
 /// Converts a body to a value. If it equals the JSON of `stored`, that value is kept, since JSON loses type
 /// information.
-fn from_json(body: &[u8], stored: Option<Value>) -> Result<Value, Problem> {
+fn from_json(body: &[u8], stored: Option<Value>) -> Result<Value> {
     let (parsed, plain) = (Json::parse(body)?, serde_json::from_slice(body).ok());
     if let Some(stored) = stored.filter(|stored| Some(to_json(stored)) == plain) {
         return Ok(stored);
@@ -56,7 +56,7 @@ async fn execute_in(
     context: &RequestContext<'_>,
     namespace: Option<String>,
     command: Command,
-) -> Result<Output, Problem> {
+) -> Result<Output> {
     let operation = KeyOperation {
         namespace,
         key: context.name(1).to_owned(),
@@ -75,7 +75,7 @@ fn missing(context: &RequestContext<'_>) -> Problem {
 }
 
 /// Lists keys. With `values`, it includes their values and TTLs in seconds.
-pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let limit = query.take_number("limit")?.unwrap_or(PAGE);
     if limit > PAGE {
         return Err(Problem::invalid(format!("a page has up to {PAGE} keys")));
@@ -157,7 +157,7 @@ fn length(value: &Value) -> usize {
 }
 
 /// Gets the value of a key.
-pub async fn get(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn get(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     match execute_in(&context, query.take("ns"), Command::Get { delete: false }).await? {
         Output::Value(Some(value)) => Ok(Response::json(200, &to_json(&value))?),
         _ => Err(missing(&context)),
@@ -165,7 +165,7 @@ pub async fn get(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
 }
 
 /// Sets the value of a key: always, or if it has none (`If-None-Match: *`). `ttl` is in seconds.
-pub async fn set(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn set(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let namespace = query.take("ns");
     let stored = match execute_in(&context, namespace.clone(), Command::Get { delete: false }).await
     {
@@ -198,7 +198,7 @@ pub async fn set(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
 }
 
 /// Increments a key by the number in the body. The stored number keeps its type.
-pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let amount = number(&context.request.body);
     let amount = amount.ok_or_else(|| Problem::invalid("the body is the number to be added"))?;
     let namespace = query.take("ns");
@@ -237,7 +237,7 @@ fn change(stored: Option<&Numeric>, amount: Numeric) -> Command {
 }
 
 /// Deletes a key.
-pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     match execute_in(&context, query.take("ns"), Command::Delete).await? {
         Output::Status(KeyStatus::NotChanged) => Err(missing(&context)),
         _ => Ok(Response::done()),

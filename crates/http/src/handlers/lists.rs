@@ -13,7 +13,7 @@ use bonsaidb_local::AsyncDatabase;
 use data_encoding::HEXLOWER;
 
 use super::filter::{FilteredItems, take_filter};
-use super::{BodyStream, Problem, Query, Request, RequestContext, Response};
+use super::{BodyStream, Problem, Query, Request, RequestContext, Response, Result};
 use crate::lookup::Collection;
 
 /// The default and maximum number of items per page.
@@ -52,7 +52,7 @@ pub struct Pagination {
 }
 
 impl Pagination {
-    pub fn take(request: &Request, query: &mut Query) -> Result<Self, Problem> {
+    pub fn take(request: &Request, query: &mut Query) -> Result<Self> {
         let order = take_order(query)?;
         let (after, epoch) = query
             .take("after")
@@ -87,11 +87,7 @@ impl Pagination {
     }
 
     /// Starts reading a selection. Fails if the cursor is from another epoch of the database.
-    pub async fn read(
-        &mut self,
-        database: &AsyncDatabase,
-        selection: Selection,
-    ) -> Result<Pages, Problem> {
+    pub async fn read(&mut self, database: &AsyncDatabase, selection: Selection) -> Result<Pages> {
         let mut rest = database.read_in_pages(selection).await?;
         let first = rest.next_page().await?;
         if let Some(Page { epoch, .. }) = first
@@ -111,7 +107,7 @@ impl Pagination {
         &self,
         request: &Request,
         mut items: impl Items + 'static,
-    ) -> Result<Response, Problem> {
+    ) -> Result<Response> {
         if request.accepts_ndjson() {
             return Ok(Response::ndjson(NdjsonBody(items)));
         }
@@ -162,7 +158,7 @@ fn link(target: &str, after: &str) -> String {
 }
 
 /// Parses `after`: a hexadecimal cursor, a dot and the epoch.
-fn token(text: &str) -> Result<(Vec<u8>, Option<u64>), Problem> {
+fn token(text: &str) -> Result<(Vec<u8>, Option<u64>)> {
     let parse = || {
         let (cursor, epoch) = match text.split_once('.') {
             Some((cursor, epoch)) => (cursor, Some(u64::from_str_radix(epoch, 16).ok()?)),
@@ -205,7 +201,7 @@ impl<I: Items> BodyStream for NdjsonBody<I> {
     }
 }
 
-pub fn take_order(query: &mut Query) -> Result<Sort, Problem> {
+pub fn take_order(query: &mut Query) -> Result<Sort> {
     Ok(if query.take_flag("desc")? {
         Sort::Descending
     } else {
@@ -214,7 +210,7 @@ pub fn take_order(query: &mut Query) -> Result<Sort, Problem> {
 }
 
 /// Takes the key range from `key`, `prefix`, or `from` and `to`. The default is unbounded.
-pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>>, Problem> {
+pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>>> {
     let names = ["key", "prefix", "from", "to"];
     let [key, prefix, from, to] = names.map(|name| query.take(name));
     match (key, prefix, from, to) {
@@ -240,7 +236,7 @@ pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>
 }
 
 /// Lists documents.
-pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let database = context.database().await?;
     let collection = Collection::find(&database, context.name(1))?;
     let range = take_range(query, &collection.layout)?;

@@ -5,9 +5,9 @@ use bonsaidb_core::connection::{HasSession, Identity, SensitiveString};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{LoggedIn, Logins, Problem, Query, RequestContext, Response};
+use super::{LoggedIn, Logins, Problem, Query, RequestContext, Response, Result};
 
-fn logins<'a>(context: &RequestContext<'a>) -> Result<&'a dyn Logins, Problem> {
+fn logins<'a>(context: &RequestContext<'a>) -> Result<&'a dyn Logins> {
     context.access.logins.ok_or_else(|| {
         let detail = "these logins are only available over HTTP";
         Problem::new(404, "no-such-path", detail)
@@ -23,7 +23,7 @@ fn identity(identity: Option<&Identity>) -> Value {
 }
 
 /// Returns the caller's identity.
-pub async fn whoami(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn whoami(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let session = context.storage.session();
     let mut whoami = identity(session.and_then(|session| session.identity()));
     if let Some(logins) = context.access.logins
@@ -42,7 +42,7 @@ struct Credentials {
 }
 
 /// Creates a session, and returns a bearer token, or with `?cookie` sets a cookie.
-pub async fn log_in(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn log_in(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let has_cookie = query.take_flag("cookie")?;
     let Credentials { username, password } = context.body()?;
     let login = logins(&context)?.log_in(&username, password).await?;
@@ -50,7 +50,7 @@ pub async fn log_in(context: RequestContext<'_>, query: &mut Query) -> Result<Re
 }
 
 /// Returns the credentials in the body, or in an `HttpOnly` cookie.
-fn credentials_response(login: LoggedIn, has_cookie: bool) -> Result<Response, Problem> {
+fn credentials_response(login: LoggedIn, has_cookie: bool) -> Result<Response> {
     if has_cookie {
         let response = Response::json(200, &json!({ "user": login.username }))?;
         return Ok(response.with_header("set-cookie", login.cookie));
@@ -67,10 +67,7 @@ struct Passwords {
 }
 
 /// Changes the caller's password.
-pub async fn change_password(
-    context: RequestContext<'_>,
-    query: &mut Query,
-) -> Result<Response, Problem> {
+pub async fn change_password(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let has_cookie = query.take_flag("cookie")?;
     let Passwords { password, new } = context.body()?;
     if new.as_str().is_empty() {
@@ -90,10 +87,7 @@ struct SetupRequest {
 }
 
 /// Creates the first administrator.
-pub async fn complete_setup(
-    context: RequestContext<'_>,
-    _: &mut Query,
-) -> Result<Response, Problem> {
+pub async fn complete_setup(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let SetupRequest {
         secret,
         username,
@@ -109,13 +103,13 @@ pub async fn complete_setup(
 }
 
 /// Ends the session.
-pub async fn log_out(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn log_out(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let cookie = logins(&context)?.log_out().await?;
     Ok(Response::done().with_header("set-cookie", cookie))
 }
 
 /// Issues a ticket.
-pub async fn ticket(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn ticket(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let ticket = logins(&context)?.ticket()?;
     Ok(Response::json(200, &json!({ "ticket": ticket }))?)
 }

@@ -7,18 +7,18 @@ use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_local as local;
 use serde::Deserialize;
 
-use super::{Problem, Query, RequestContext, Response};
+use super::{Problem, Query, RequestContext, Response, Result};
 use crate::lookup::short;
 use crate::tasks::problem_json;
 
 /// Compacts a database.
-pub async fn compact(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn compact(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     AsyncConnection::compact(&context.database().await?).await?;
     Ok(Response::done())
 }
 
 /// Verifies all databases.
-pub async fn verify(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn verify(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let problems = context.storage.verify().await?;
     let problems = problems.iter().map(problem_json);
     Ok(Response::json(200, &problems.collect::<Vec<_>>())?)
@@ -31,7 +31,7 @@ struct BackupRequest {
 }
 
 /// Fails if the client may not name folders.
-pub fn check_folders(context: &RequestContext<'_>) -> Result<(), Problem> {
+pub fn check_folders(context: &RequestContext<'_>) -> Result<()> {
     if context.access.is_local {
         return Ok(());
     }
@@ -39,7 +39,7 @@ pub fn check_folders(context: &RequestContext<'_>) -> Result<(), Problem> {
     Err(Problem::new(403, "not-on-this-machine", detail))
 }
 
-fn location(context: &RequestContext<'_>) -> Result<local::DynLocation, Problem> {
+fn location(context: &RequestContext<'_>) -> Result<local::DynLocation> {
     check_folders(context)?;
     let location = serde_json::from_slice::<BackupRequest>(&context.request.body);
     Ok(local::DynLocation::open(
@@ -48,13 +48,13 @@ fn location(context: &RequestContext<'_>) -> Result<local::DynLocation, Problem>
 }
 
 /// Backs up all databases.
-pub async fn back_up(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn back_up(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     context.storage.backup(location(&context)?).await?;
     Ok(Response::done())
 }
 
 /// Restores a backup.
-pub async fn restore(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn restore(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let restored = context.storage.restore(location(&context)?).await;
     restored.map_err(|error| match Error::from(error) {
         Error::DocumentConflict(collection, header) => {

@@ -23,6 +23,6 @@ pub mod users;
 pub mod views;
 
 use crate::message::{BodyStream, Request, Response, non_null};
-use crate::problem::Problem;
+use crate::problem::{Problem, Result};
 use crate::query::Query;
 use crate::request_context::{LoggedIn, Logins, RequestContext};

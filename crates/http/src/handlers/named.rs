@@ -7,7 +7,7 @@ use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb_local::{AsyncDatabase, delete_with_references_async};
 
-use super::{Problem, Response};
+use super::{Problem, Response, Result};
 use crate::lookup::{OTHERS_MAX, not_found};
 
 /// A named document of the admin database.
@@ -38,10 +38,7 @@ named! {
 }
 
 /// Loads a document by name.
-pub async fn find<C: Named>(
-    admin: &AsyncDatabase,
-    name: &str,
-) -> Result<CollectionDocument<C>, Problem> {
+pub async fn find<C: Named>(admin: &AsyncDatabase, name: &str) -> Result<CollectionDocument<C>> {
     match C::load_async(name, admin).await? {
         Some(found) => Ok(found),
         None => Err(missing::<C>(admin, name).await),
@@ -61,7 +58,7 @@ pub async fn missing<C: Named>(admin: &AsyncDatabase, name: &str) -> Problem {
 }
 
 /// Resolves names to sorted, distinct ids.
-pub async fn ids<C: Named>(admin: &AsyncDatabase, names: &[String]) -> Result<Vec<u64>, Problem> {
+pub async fn ids<C: Named>(admin: &AsyncDatabase, names: &[String]) -> Result<Vec<u64>> {
     let mut ids = Vec::new();
     for name in names {
         ids.push(find::<C>(admin, name).await?.header.id);
@@ -75,7 +72,7 @@ pub async fn ids<C: Named>(admin: &AsyncDatabase, names: &[String]) -> Result<Ve
 pub struct Names(HashMap<u64, String>);
 
 impl Names {
-    pub async fn of<C: Named>(admin: &AsyncDatabase, mut ids: Vec<u64>) -> Result<Self, Problem> {
+    pub async fn of<C: Named>(admin: &AsyncDatabase, mut ids: Vec<u64>) -> Result<Self> {
         ids.sort_unstable();
         ids.dedup();
         let found = C::get_multiple_async(&ids, admin).await?.into_iter();
@@ -93,7 +90,7 @@ impl Names {
 }
 
 /// Inserts `contents`, or replaces the document with the same name.
-pub async fn put<C: Named>(admin: &AsyncDatabase, contents: C) -> Result<Response, Problem> {
+pub async fn put<C: Named>(admin: &AsyncDatabase, contents: C) -> Result<Response> {
     if let Some(mut stored) = C::load_async(contents.name(), admin).await? {
         stored.contents = contents;
         stored.update_async(admin).await?;
@@ -105,7 +102,7 @@ pub async fn put<C: Named>(admin: &AsyncDatabase, contents: C) -> Result<Respons
 }
 
 /// Deletes a document by name, and the references to it.
-pub async fn delete<C: Named>(admin: &AsyncDatabase, name: &str) -> Result<Response, Problem> {
+pub async fn delete<C: Named>(admin: &AsyncDatabase, name: &str) -> Result<Response> {
     delete_with_references_async(&find::<C>(admin, name).await?, admin).await?;
     Ok(Response::done())
 }
@@ -114,7 +111,7 @@ pub async fn delete<C: Named>(admin: &AsyncDatabase, name: &str) -> Result<Respo
 const NAME_MAX: usize = 255;
 
 /// Validates a new name.
-pub fn check(name: &str) -> Result<(), Problem> {
+pub fn check(name: &str) -> Result<()> {
     if !name.trim().is_empty() && name.len() <= NAME_MAX && !name.contains(char::is_control) {
         return Ok(());
     }

@@ -6,10 +6,10 @@ use bonsaidb_core::permissions::bonsai::{BonsaiAction, parse_action_name, parse_
 use bonsaidb_core::permissions::{Action, ActionName};
 use serde_json::json;
 
-use super::{Problem, Query, RequestContext, Response, named, statement};
+use super::{Problem, Query, RequestContext, Response, Result, named, statement};
 
 /// Returns whether a user may do an action, and which statements allow it.
-pub async fn can(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn can(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let [user, action, resource] = [
         query.take_required("user")?,
         query.take_required("action")?,
@@ -40,7 +40,7 @@ pub async fn can(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
 
 /// Lists the names of all actions and their prefixes.
 #[allow(clippy::unused_async)] // as all routes are
-pub async fn actions(_: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn actions(_: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let mut names = Vec::<String>::new();
     for action in BonsaiAction::EVERY {
         let segments = action.name().0;

@@ -9,10 +9,10 @@ use bonsaidb_local::statistics::{DatabaseStatistics, Writing};
 use bonsaidb_maintenance::inspect::key_json;
 use serde_json::{Value, json};
 
-use super::{Problem, Query, RequestContext, Response};
+use super::{Query, RequestContext, Response, Result};
 
 /// Returns the status of the storage and its server.
-pub async fn show(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn show(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let statistics = context.storage.statistics().await?;
     let hidden = context.access.hidden;
     let databases = statistics.databases.iter();
@@ -70,7 +70,7 @@ fn describe(database: &DatabaseStatistics) -> Value {
 /// # Errors
 ///
 /// Fails if the time is out of range.
-pub fn rfc3339(time: SystemTime) -> Result<Value, Problem> {
+pub fn rfc3339(time: SystemTime) -> Result<Value> {
     let time = TimestampAsNanoseconds::try_from(time).map_err(Error::from)?;
     let bytes = time.as_ord_bytes();
     let bytes = bytes.map_err(Error::internal)?;

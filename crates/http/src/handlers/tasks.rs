@@ -4,11 +4,11 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, bonsaidb_resource_name};
 
-use super::{Problem, Query, RequestContext, Response, maintenance};
+use super::{Problem, Query, RequestContext, Response, Result, maintenance};
 use crate::tasks::{Kind, TaskRequest, Tasks};
 
 /// Returns the tasks, if the caller may compact all databases.
-fn allowed<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks, Problem> {
+fn allowed<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks> {
     let compact = BonsaiAction::Database(DatabaseAction::Compact);
     context
         .storage
@@ -21,12 +21,12 @@ fn allowed<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks, Problem> {
 
 /// Lists the tasks.
 #[allow(clippy::unused_async)] // as all routes are
-pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     Ok(Response::json(200, &allowed(&context)?.list())?)
 }
 
 /// Begins a task.
-pub async fn begin(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn begin(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let tasks = allowed(&context)?;
     let request = context.body::<TaskRequest>()?;
     let backups = tasks.backups.get();
@@ -56,7 +56,7 @@ pub async fn begin(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
 
 /// Cancels a running task, or removes a finished one.
 #[allow(clippy::unused_async)] // as all routes are
-pub async fn cancel(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn cancel(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     allowed(&context)?.cancel(context.name(0))?;
     Ok(Response::done())
 }

@@ -11,10 +11,10 @@ use serde_json::json;
 
 use super::named::{self, Names};
 use super::status::rfc3339;
-use super::{Problem, Query, RequestContext, Response, non_null};
+use super::{Problem, Query, RequestContext, Response, Result, non_null};
 
 /// Lists the tokens, without their secrets.
-pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
     let tokens = AuthenticationToken::all_async(&admin).query().await?;
     let (mut users, mut roles) = (Vec::new(), Vec::new());
@@ -50,7 +50,7 @@ pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response
         }
         Ok(json)
     });
-    let tokens = tokens.collect::<Result<Vec<_>, Problem>>()?;
+    let tokens = tokens.collect::<Result<Vec<_>>>()?;
     Ok(Response::json(200, &tokens)?)
 }
 
@@ -68,7 +68,7 @@ struct Owner {
 }
 
 /// Creates a token. Its text is not shown again.
-pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
     let owner = context.body::<Owner>()?;
     let identity = match (&owner.user, &owner.role) {
@@ -94,7 +94,7 @@ pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
 }
 
 /// Deletes a token, which revokes its sessions.
-pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
     // The full token is accepted too. Errors must not echo its secret.
     let text = AuthenticationToken::from_text(context.name(0))

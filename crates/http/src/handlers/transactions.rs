@@ -10,7 +10,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::documents::written;
-use super::{Problem, Query, RequestContext, Response};
+use super::{Problem, Query, RequestContext, Response, Result};
 use crate::lookup::{Collection, is_revision};
 
 const STEPS_MAX: usize = 100_000;
@@ -32,7 +32,7 @@ struct Step<'a> {
 }
 
 /// Applies a transaction.
-pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let database = context.database().await?;
     // Counted first, which takes no memory: a step is a hundred times as large as the shortest JSON of one.
     if serde_json::from_slice::<Vec<serde::de::IgnoredAny>>(&context.request.body)
@@ -65,7 +65,7 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
             }
             _ => Ok(Value::Null),
         });
-    let results = results.collect::<Result<Vec<_>, Problem>>()?;
+    let results = results.collect::<Result<Vec<_>>>()?;
     Ok(Response::json(200, &results)?)
 }
 
@@ -74,7 +74,7 @@ async fn operation(
     database: &AsyncDatabase,
     step: &Step<'_>,
     ignored: &mut Vec<String>,
-) -> Result<Operation, Problem> {
+) -> Result<Operation> {
     let commands = [
         ("insert", &step.insert),
         ("update", &step.update),

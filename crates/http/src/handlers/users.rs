@@ -9,10 +9,10 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::named::{self, Names};
-use super::{Problem, Query, RequestContext, Response, non_null};
+use super::{Problem, Query, RequestContext, Response, Result, non_null};
 
 /// Lists the users.
-pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
     let users = User::all_async(&admin).query().await?;
     let ids = |of: fn(&User) -> &Vec<u64>| {
@@ -49,7 +49,7 @@ struct Fields {
 }
 
 impl Fields {
-    fn check(&self) -> Result<(), Problem> {
+    fn check(&self) -> Result<()> {
         if let Some(password) = &self.password {
             if password.is_empty() {
                 return Err(Error::invalid_json("`password` is empty").into());
@@ -61,7 +61,7 @@ impl Fields {
 }
 
 /// Refuses a new password that is too long, as a fault of the request.
-pub fn check_length(password: &SensitiveString) -> Result<(), Problem> {
+pub fn check_length(password: &SensitiveString) -> Result<()> {
     let max = Storage::PASSWORD_BYTES_MAX;
     if password.len() > max {
         return Err(Error::invalid_json(format!("a password has at most {max} bytes")).into());
@@ -70,7 +70,7 @@ pub fn check_length(password: &SensitiveString) -> Result<(), Problem> {
 }
 
 /// Creates a user.
-pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let mut fields = context.body::<Fields>()?;
     fields.check()?;
     let name = fields.name.take();
@@ -88,7 +88,7 @@ pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
 }
 
 /// Updates the fields that the body has.
-pub async fn change(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn change(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let mut fields = context.body::<Fields>()?;
     fields.check()?;
     let (storage, admin) = (context.storage, context.storage.admin().await);
@@ -121,7 +121,7 @@ pub async fn change(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
 }
 
 /// Deletes a user.
-pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     match context.storage.delete_user(context.name(0)).await {
         Err(Error::UserNotFound) => {
             let admin = context.storage.admin().await;
@@ -148,7 +148,7 @@ struct Changes {
 }
 
 impl Changes {
-    async fn find(admin: &AsyncDatabase, fields: Fields) -> Result<Self, Problem> {
+    async fn find(admin: &AsyncDatabase, fields: Fields) -> Result<Self> {
         let groups = match &fields.groups {
             Some(names) => Some(named::ids::<PermissionGroup>(admin, names).await?),
             None => None,
@@ -164,7 +164,7 @@ impl Changes {
         })
     }
 
-    async fn apply(self, storage: &AsyncStorage, id: u64, user: &User) -> Result<(), Problem> {
+    async fn apply(self, storage: &AsyncStorage, id: u64, user: &User) -> Result<()> {
         if let Some(password) = self.password {
             storage.set_user_password(id, password).await?;
         }

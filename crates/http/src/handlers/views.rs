@@ -12,7 +12,7 @@ use bonsaidb_maintenance::inspect::{Contents, key_json};
 use serde_json::{Value, json};
 
 use super::lists::{Item, Items, Pages, Pagination, take_order, take_range};
-use super::{Problem, Query, RequestContext, Response};
+use super::{Problem, Query, RequestContext, Response, Result};
 use crate::lookup::{Collection, View};
 
 /// The number of groups that are written between yields, and the size limit of the response.
@@ -20,7 +20,7 @@ const GROUPS_AT_ONCE: usize = 1_000;
 const GROUPS_BYTES_MAX: usize = 64 << 20;
 
 /// Queries a view.
-pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let database = context.database().await?;
     let collection = Collection::find(&database, context.name(1))?;
     let view = View::find(&database, &collection, context.name(2))?;
@@ -92,7 +92,7 @@ fn cursor(Position { key, id, taken }: &Position) -> Vec<u8> {
     [&length.to_le_bytes()[..], &taken.to_le_bytes(), key, id].concat()
 }
 
-fn position(cursor: &[u8]) -> Result<Position, Problem> {
+fn position(cursor: &[u8]) -> Result<Position> {
     let parts = || {
         let (length, rest) = cursor.split_first_chunk()?;
         let (taken, rest) = rest.split_first_chunk()?;

@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use super::source::Source;
 use super::{INTERVAL, Live, OwnerQuota, QueryKey, SHARE_BYTES, too_many};
 use crate::message::{Body, Method, Request};
-use crate::problem::Problem;
+use crate::problem::{Problem, Result};
 use crate::server_sent::event;
 
 /// The number of hash bytes in an event id.
@@ -35,7 +35,7 @@ pub struct Evaluation {
 }
 
 impl Evaluation {
-    fn new(result: Result<Vec<u8>, Problem>) -> Self {
+    fn new(result: Result<Vec<u8>>) -> Self {
         let (body, problem) = match result {
             Ok(body) => (body, None),
             Err(problem) => (
@@ -92,7 +92,7 @@ impl Group {
     }
 
     /// Runs the query with the group's permissions.
-    async fn evaluate(&self) -> Result<Vec<u8>, Problem> {
+    async fn evaluate(&self) -> Result<Vec<u8>> {
         let live = &self.live.0;
         let _permits = (
             self.share.permits.acquire().await,

@@ -14,7 +14,7 @@ use super::group::{Evaluation, Latest};
 use super::source::Source;
 use super::{Live, QueryKey};
 use crate::message::{BodyStream, Request, Response};
-use crate::problem::Problem;
+use crate::problem::{Problem, Result};
 use crate::server_sent::{COMMENT, HEARTBEAT_INTERVAL};
 
 const PIECE_BYTES: usize = 64 << 10;
@@ -26,7 +26,7 @@ pub async fn listen(
     request: &Request,
     pattern: &str,
     names: &[String],
-) -> Result<Response, Problem> {
+) -> Result<Response> {
     let missing = |detail| Problem::new(406, "not-live", detail);
     let source = Source::of(pattern, names);
     let source = source.ok_or_else(|| missing("this route does not support live queries"))?;
@@ -78,7 +78,7 @@ struct Listener {
 
 impl Listener {
     /// Joins the query's group, and waits for a result. Also returns whether its evaluation started after this call.
-    async fn join(&mut self) -> Result<(Arc<Evaluation>, bool), Problem> {
+    async fn join(&mut self) -> Result<(Arc<Evaluation>, bool)> {
         let (latest, is_new) = self.live.join(
             &self.key,
             &self.source,

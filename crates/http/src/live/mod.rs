@@ -27,7 +27,7 @@ pub use self::listener::listen;
 use self::source::Source;
 pub use self::source::is_live;
 use crate::message::{Request, Response};
-use crate::problem::Problem;
+use crate::problem::{Problem, Result};
 
 /// The minimum interval between evaluations of a group.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -136,7 +136,7 @@ impl Live {
         key: &QueryKey,
         source: &Source,
         owner: Option<&Identity>,
-    ) -> Result<(watch::Receiver<Latest>, bool), Problem> {
+    ) -> Result<(watch::Receiver<Latest>, bool)> {
         let mut groups = lock(&self.0.groups);
         if let Some(latest) = groups.get(key) {
             let listener = latest.subscribe();

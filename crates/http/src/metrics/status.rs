@@ -3,11 +3,12 @@
 use bonsaidb_server::internal::{ServerState, SlowRequest};
 use serde_json::{Map, Value, json};
 
-use crate::gateway::{Problem, ServerStatus};
+use crate::gateway::ServerStatus;
 use crate::handlers::status::rfc3339;
+use crate::problem::Result;
 
 impl ServerStatus for ServerState {
-    fn status(&self) -> Result<Map<String, Value>, Problem> {
+    fn status(&self) -> Result<Map<String, Value>> {
         let metrics = &self.metrics;
         let expiry = self.certificates.expires_at();
         let connections = metrics.connections();
@@ -34,7 +35,7 @@ impl ServerStatus for ServerState {
     }
 }
 
-fn describe(request: &SlowRequest) -> Result<Value, Problem> {
+fn describe(request: &SlowRequest) -> Result<Value> {
     Ok(json!({
         "operation": request.operation,
         "transport": request.protocol.label(),

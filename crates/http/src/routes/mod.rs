@@ -19,11 +19,11 @@ use crate::handlers::{
     status, tasks, tokens, transactions, users, views,
 };
 use crate::message::{Method, Request, Response};
-use crate::problem::Problem;
+use crate::problem::{Problem, Result};
 use crate::query::{Query, decode};
 use crate::request_context::RequestContext;
 
-type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Result<Response, Problem>> + Send + 'a>>;
+type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Result<Response>> + Send + 'a>>;
 type Handler = for<'a> fn(RequestContext<'a>, &'a mut Query) -> ResponseFuture<'a>;
 
 /// A route.
@@ -95,7 +95,7 @@ impl Route {
     }
 
     /// Fails if a request has a precondition that this route would not check.
-    pub(crate) fn check_preconditions(&self, request: &Request) -> Result<(), Problem> {
+    pub(crate) fn check_preconditions(&self, request: &Request) -> Result<()> {
         for name in [IF_MATCH.name, IF_NONE_MATCH.name] {
             // Caches send it with any read, and a full response is always correct.
             let is_optional = name == IF_NONE_MATCH.name && self.method == Method::Get;
@@ -298,7 +298,7 @@ POST "/restore" CREATE_DATABASE "Restore the databases of a backup" => maintenan
 }
 
 /// Returns the route of a request, and its path parameters.
-pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>), Problem> {
+pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>)> {
     for route in ROUTES.iter().filter(|route| route.method == method) {
         if let Some(names) = names(route.path, path)? {
             return Ok((route, names));
@@ -322,7 +322,7 @@ pub fn methods(path: &str) -> String {
 }
 
 /// Returns the path parameters, if `path` matches `pattern`.
-fn names(pattern: &str, path: &str) -> Result<Option<Vec<String>>, Problem> {
+fn names(pattern: &str, path: &str) -> Result<Option<Vec<String>>> {
     let (mut expected, mut found) = (pattern.split('/'), path.split('/'));
     let mut names = Vec::new();
     loop {

@@ -8,7 +8,7 @@ use super::{PATH_PARAMETERS, ROUTES, Route, name_of};
 use crate::handlers::events;
 use crate::live::is_live;
 use crate::message::{EVENT_STREAM, Method, NDJSON, Response};
-use crate::problem::Problem;
+use crate::problem::Result;
 use crate::query::Query;
 use crate::request_context::RequestContext;
 
@@ -32,7 +32,7 @@ const PROBLEMS: &[(u16, &str)] = &[
 
 /// Describes all routes.
 #[allow(clippy::unused_async)] // as all routes are
-pub async fn describe(_: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn describe(_: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     Ok(Response::json(200, &description())?)
 }
 

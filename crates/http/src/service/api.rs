@@ -18,6 +18,7 @@ use super::streaming_body::GuardedStream;
 use super::{Http, problem_response};
 use crate::custom_apis::find_api;
 use crate::gateway::{self, Access, Method, Problem, respond};
+use crate::problem::Result;
 
 /// The timeout until a response starts.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -64,7 +65,7 @@ impl Http {
         meter: &Arc<Meter>,
         (host, site): (&str, &Origin),
         request: Request<RequestBody>,
-    ) -> Result<Response<HttpBody>, Problem> {
+    ) -> Result<Response<HttpBody>> {
         caller.admit(&self.server).await?;
         let method = method(request.method())?;
         // CSRF protection: a form on another site could act as its visitor, or as an anonymous local client.
@@ -175,7 +176,7 @@ pub(super) fn add_challenge(response: &mut Response<HttpBody>) {
     }
 }
 
-pub(super) fn method(method: &hyper::Method) -> Result<Method, Problem> {
+pub(super) fn method(method: &hyper::Method) -> Result<Method> {
     Ok(match *method {
         hyper::Method::GET | hyper::Method::HEAD => Method::Get,
         hyper::Method::POST => Method::Post,

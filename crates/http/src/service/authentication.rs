@@ -17,6 +17,7 @@ use super::client::HttpClient;
 use super::cookie::Cookie;
 use super::origin::Origin;
 use crate::gateway::{LoggedIn, Logins, Problem};
+use crate::problem::Result;
 use crate::tickets::random_secret;
 
 /// The authentication state of a request.
@@ -40,7 +41,7 @@ impl<'a> Authenticator<'a> {
         headers: &HeaderMap,
         (host, site): (&str, &Origin),
         ticket: Option<&str>,
-    ) -> Result<Self, Problem> {
+    ) -> Result<Self> {
         let cookie = Cookie::of(host, caller.is_secure || caller.is_proxy);
         let bearer = headers.get(header::AUTHORIZATION);
         let of_cookie = cookie.find(headers).filter(|_| *site == Origin::Same);
@@ -92,7 +93,7 @@ impl<'a> Authenticator<'a> {
         &self,
         username: &str,
         password: SensitiveString,
-    ) -> Result<AsyncStorage, Problem> {
+    ) -> Result<AsyncStorage> {
         let http = self.http;
         self.caller.check_privacy()?;
         let anonymous = self.caller.client.anonymous();
@@ -115,16 +116,12 @@ impl<'a> Authenticator<'a> {
     }
 
     /// Creates a session for a user whose password this request has just set.
-    async fn log_in_again(&self, username: &str, id: u64) -> Result<LoggedIn, Problem> {
+    async fn log_in_again(&self, username: &str, id: u64) -> Result<LoggedIn> {
         let login = User::assume_identity_async(id, &self.http.server.state.storage).await?;
         self.create_session(username, login).await
     }
 
-    async fn create_session(
-        &self,
-        username: &str,
-        login: AsyncStorage,
-    ) -> Result<LoggedIn, Problem> {
+    async fn create_session(&self, username: &str, login: AsyncStorage) -> Result<LoggedIn> {
         let sessions = &self.http.server.state.sessions;
         let token = SensitiveString(sessions.create_bearer(&login, &random_secret()?).await?);
         let created = sessions
@@ -148,7 +145,7 @@ fn refused(detail: &str) -> Problem {
 
 #[async_trait]
 impl Logins for Authenticator<'_> {
-    async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn, Problem> {
+    async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn> {
         let login = self.check_password(username, password).await?;
         self.create_session(username, login).await
     }
@@ -166,7 +163,7 @@ impl Logins for Authenticator<'_> {
         secret: &SensitiveString,
         username: &str,
         password: SensitiveString,
-    ) -> Result<LoggedIn, Problem> {
+    ) -> Result<LoggedIn> {
         self.caller.check_privacy()?;
         let (setup, storage) = (&self.http.state.setup, &self.http.server.state.storage);
         let created = setup.complete(storage, secret, username, password).await?;
@@ -181,7 +178,7 @@ impl Logins for Authenticator<'_> {
         &self,
         present: SensitiveString,
         new: SensitiveString,
-    ) -> Result<LoggedIn, Problem> {
+    ) -> Result<LoggedIn> {
         let session = self.storage().session();
         let identity = session.and_then(|session| session.identity());
         let Some(Identity::User { id, username }) = identity else {
@@ -193,7 +190,7 @@ impl Logins for Authenticator<'_> {
         self.log_in_again(username, *id).await
     }
 
-    async fn log_out(&self) -> Result<String, Problem> {
+    async fn log_out(&self) -> Result<String> {
         if let Some(session) = &self.session {
             self.http
                 .server
@@ -205,7 +202,7 @@ impl Logins for Authenticator<'_> {
         Ok(self.cookie.clear())
     }
 
-    fn ticket(&self) -> Result<String, Problem> {
+    fn ticket(&self) -> Result<String> {
         // Chained tickets would turn one leaked URL into a lasting login.
         let session = self.session.clone().filter(|_| !self.is_by_ticket);
         let session =

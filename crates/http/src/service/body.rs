@@ -16,6 +16,7 @@ use hyper::{Request, Response, StatusCode};
 use tokio::time::timeout;
 
 use crate::gateway::{self, BODY_BYTES_MAX, BodyStream, Problem};
+use crate::problem::Result;
 
 /// The timeout for receiving a request body.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
@@ -53,7 +54,7 @@ const SMALL_BYTES: usize = 64 << 10;
 pub(super) async fn read(
     request: Request<RequestBody>,
     quota: Option<&Quota>,
-) -> Result<(Vec<u8>, MemoryPermit), Problem> {
+) -> Result<(Vec<u8>, MemoryPermit)> {
     let limit = if quota.is_some() {
         BODY_BYTES_MAX
     } else {

@@ -10,6 +10,7 @@ use tokio::sync::OnceCell;
 
 use super::{Http, Settings};
 use crate::gateway::Problem;
+use crate::problem::Result;
 
 /// The client of a connection, or of one request from a router.
 #[derive(Debug)]
@@ -65,7 +66,7 @@ impl HttpClient {
     }
 
     /// Refuses credentials on a connection that others can read.
-    pub fn check_privacy(&self) -> Result<(), Problem> {
+    pub fn check_privacy(&self) -> Result<()> {
         if self.is_private() {
             return Ok(());
         }
@@ -74,7 +75,7 @@ impl HttpClient {
     }
 
     /// Fails if the client may not connect, or the backend rejects it.
-    pub async fn admit(&self, server: &ServerHandle) -> Result<(), Problem> {
+    pub async fn admit(&self, server: &ServerHandle) -> Result<()> {
         let refused = |detail: &String| Problem::new(403, "not-admitted", detail.clone());
         if self.is_from_router {
             // A router exposes no connection for the backend to decide on.

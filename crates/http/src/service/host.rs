@@ -8,6 +8,7 @@ use super::Http;
 use super::body::RequestBody;
 use super::client::HttpClient;
 use crate::gateway::Problem;
+use crate::problem::Result;
 
 impl Http {
     /// Returns the request's host and port, if the server is known by that name. Otherwise a page could point its own
@@ -16,7 +17,7 @@ impl Http {
         &self,
         caller: &HttpClient,
         request: &Request<RequestBody>,
-    ) -> Result<String, Problem> {
+    ) -> Result<String> {
         let headers = request.headers();
         let by_proxy = headers.get("x-forwarded-host");
         let host = by_proxy.filter(|_| caller.is_proxy);

@@ -16,8 +16,8 @@ use super::body::{HttpBody, RequestBody};
 use super::client::HttpClient;
 use super::origin::Origin;
 use super::{Http, api, is_upgrade, problem_response};
-use crate::gateway::Problem;
 use crate::metrics::{CONTENT_TYPE, render};
+use crate::problem::Result;
 use crate::routes::RequestLabels;
 
 /// Custom APIs may be long polls, so they are left out of the slow-request log.
@@ -109,7 +109,7 @@ impl Http {
     pub(super) async fn render_metrics(
         &self,
         storage: &AsyncStorage,
-    ) -> Result<Response<HttpBody>, Problem> {
+    ) -> Result<Response<HttpBody>> {
         let statistics = storage.statistics().await?;
         let state = &self.server.state;
         let expiry = state.certificates.expires_at();

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
-use argon2::{Argon2, Params, ParamsBuilder, Version};
+use argon2::{Argon2, Params, Version};
 use bonsaidb_core::circulate::flume::{self, Receiver};
 use bonsaidb_core::connection::SensitiveString;
 
@@ -282,7 +282,7 @@ mod tests {
 
     fn with(iterations: u32) -> Arc<Passwords> {
         let mut configuration = ArgonConfiguration::for_this_machine();
-        let mut params = ParamsBuilder::new();
+        let mut params = argon2::ParamsBuilder::new();
         params.m_cost(16).p_cost(1).t_cost(iterations);
         configuration.params = ArgonParams::Params(params);
         Arc::new(Passwords::new(configuration))

@@ -5,9 +5,9 @@ use serde::de::{
 };
 
 use super::name::Name;
-use crate::Error;
 use crate::reader::{Reader, Token};
 use crate::scalar::key_text;
+use crate::{Error, Result};
 
 #[cold]
 fn too_many() -> Error {
@@ -18,7 +18,7 @@ pub(super) fn visit_list<'de, V: Visitor<'de>>(
     reader: &mut Reader<'de>,
     count: usize,
     visitor: V,
-) -> Result<V::Value, Error> {
+) -> Result<V::Value> {
     reader.enter()?;
     let mut elements = Elements {
         reader,
@@ -44,10 +44,7 @@ impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
     type Error = Error;
 
     #[inline]
-    fn next_element_seed<T: DeserializeSeed<'de>>(
-        &mut self,
-        seed: T,
-    ) -> Result<Option<T::Value>, Error> {
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
         if self.next == self.count {
             return Ok(None);
         }
@@ -76,7 +73,7 @@ impl<'a, 'de> Entries<'a, 'de> {
         reader: &'a mut Reader<'de>,
         left: Option<usize>,
         visitor: V,
-    ) -> Result<V::Value, Error> {
+    ) -> Result<V::Value> {
         reader.enter()?;
         let mut entries = Self {
             reader,
@@ -100,7 +97,7 @@ impl<'a, 'de> Entries<'a, 'de> {
 }
 
 #[inline]
-fn leave_map(reader: &mut Reader<'_>, mut left: Option<usize>) -> Result<(), Error> {
+fn leave_map(reader: &mut Reader<'_>, mut left: Option<usize>) -> Result<()> {
     reader.leave();
     if reader.has_entry(&mut left) {
         Err(too_many())
@@ -112,10 +109,7 @@ fn leave_map(reader: &mut Reader<'_>, mut left: Option<usize>) -> Result<(), Err
 impl<'de> MapAccess<'de> for Entries<'_, 'de> {
     type Error = Error;
 
-    fn next_key_seed<K: DeserializeSeed<'de>>(
-        &mut self,
-        seed: K,
-    ) -> Result<Option<K::Value>, Error> {
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>> {
         if !self.reader.has_entry(&mut self.left) {
             return Ok(None);
         }
@@ -123,7 +117,7 @@ impl<'de> MapAccess<'de> for Entries<'_, 'de> {
         seed.deserialize(&mut *self.reader).map(Some)
     }
 
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value> {
         match seed.deserialize(&mut *self.reader) {
             Ok(value) => Ok(value),
             Err(error) => Err(self.in_entry(error)),
@@ -150,7 +144,7 @@ impl<'a, 'de> Fields<'a, 'de> {
         reader: &'a mut Reader<'de>,
         expected: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Error> {
+    ) -> Result<V::Value> {
         let left = match reader.token()? {
             Token::Map(count) => count,
             Token::List(count) => return visit_list(reader, count, visitor),
@@ -168,7 +162,7 @@ impl<'a, 'de> Fields<'a, 'de> {
     }
 
     #[inline]
-    fn next_name(&mut self) -> Result<Option<&'de str>, Error> {
+    fn next_name(&mut self) -> Result<Option<&'de str>> {
         if !self.reader.has_entry(&mut self.left) {
             return Ok(None);
         }
@@ -183,10 +177,7 @@ impl<'de> MapAccess<'de> for Fields<'_, 'de> {
     type Error = Error;
 
     #[inline]
-    fn next_key_seed<K: DeserializeSeed<'de>>(
-        &mut self,
-        seed: K,
-    ) -> Result<Option<K::Value>, Error> {
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>> {
         match self.next_name()? {
             Some(name) => seed.deserialize(Name(name)).map(Some),
             None => Ok(None),
@@ -194,7 +185,7 @@ impl<'de> MapAccess<'de> for Fields<'_, 'de> {
     }
 
     #[inline]
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value> {
         match seed.deserialize(&mut *self.reader) {
             Ok(value) => Ok(value),
             Err(error) => Err(error.in_field(self.name)),
@@ -223,7 +214,7 @@ enum Form {
 }
 
 impl<'a, 'de> Variant<'a, 'de> {
-    pub fn read(reader: &'a mut Reader<'de>, type_name: &'static str) -> Result<Self, Error> {
+    pub fn read(reader: &'a mut Reader<'de>, type_name: &'static str) -> Result<Self> {
         let (name, form) = match reader.token()? {
             Token::Text(name) => (name, Form::Unit),
             Token::Variant if reader.is_version_0() => {
@@ -244,10 +235,7 @@ impl<'a, 'de> Variant<'a, 'de> {
         Ok(Self { reader, name, form })
     }
 
-    fn fields<T>(
-        self,
-        read: impl FnOnce(&mut Reader<'de>) -> Result<T, Error>,
-    ) -> Result<T, Error> {
+    fn fields<T>(self, read: impl FnOnce(&mut Reader<'de>) -> Result<T>) -> Result<T> {
         let left = match self.form {
             Form::Unit => return Err(self.mismatch("has fields, and was stored without")),
             Form::Fields(left) => left,
@@ -270,7 +258,7 @@ impl<'de> EnumAccess<'de> for Variant<'_, 'de> {
     type Error = Error;
     type Variant = Self;
 
-    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Error> {
+    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self)> {
         let variant = seed.deserialize(Name(self.name))?;
         Ok((variant, self))
     }
@@ -279,7 +267,7 @@ impl<'de> EnumAccess<'de> for Variant<'_, 'de> {
 impl<'de> VariantAccess<'de> for Variant<'_, 'de> {
     type Error = Error;
 
-    fn unit_variant(self) -> Result<(), Error> {
+    fn unit_variant(self) -> Result<()> {
         if matches!(self.form, Form::Unit | Form::Either) {
             Ok(())
         } else if matches!(self.reader.peek()?, Token::Unit(_)) {
@@ -289,11 +277,11 @@ impl<'de> VariantAccess<'de> for Variant<'_, 'de> {
         }
     }
 
-    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Error> {
+    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value> {
         self.fields(|reader| seed.deserialize(reader))
     }
 
-    fn tuple_variant<V: Visitor<'de>>(self, count: usize, visitor: V) -> Result<V::Value, Error> {
+    fn tuple_variant<V: Visitor<'de>>(self, count: usize, visitor: V) -> Result<V::Value> {
         self.fields(|reader| reader.deserialize_tuple_struct("", count, visitor))
     }
 
@@ -301,7 +289,7 @@ impl<'de> VariantAccess<'de> for Variant<'_, 'de> {
         self,
         fields: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Error> {
+    ) -> Result<V::Value> {
         self.fields(|reader| Fields::visit(reader, fields, visitor))
     }
 }

@@ -7,10 +7,10 @@ use serde::de::Visitor;
 
 use super::access::{Entries, visit_list};
 use super::visit_bytes_as_list;
-use crate::Error;
 use crate::guess::Guess;
 use crate::reader::{Reader, Token};
 use crate::scalar::key_text;
+use crate::{Error, Result};
 
 /// The value passed to a visitor.
 enum Visited<'de> {
@@ -22,7 +22,7 @@ enum Visited<'de> {
 pub(super) fn visit<'de, V: Visitor<'de>>(
     reader: &mut Reader<'de>,
     visitor: V,
-) -> Result<V::Value, Error> {
+) -> Result<V::Value> {
     let token = match next(reader, type_name::<V>())? {
         Visited::Token(token) => token,
         Visited::Text(text) => return visitor.visit_string(text),
@@ -52,7 +52,7 @@ pub(super) fn visit<'de, V: Visitor<'de>>(
 }
 
 /// Reads the next token, and makes the [guesses](crate::guess) about it. `visitor` is the name of the visitor's type.
-fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Visited<'de>, Error> {
+fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Visited<'de>> {
     let (is_key, entered) = (reader.is_at_key(), reader.entered_somes());
     let token = match reader.token()? {
         // A nested option would have called `deserialize_option`, so the type has no outer one.

@@ -12,7 +12,7 @@ use super::packed::{self, PackedLeaf, common_prefix};
 use super::page::{BLOCK_BYTES, Branch, PageRef};
 use super::page_writer::PageWriter;
 use super::row_buffer::RowBuffer;
-use crate::error::Error;
+use crate::error::Result;
 use crate::rows::TABLE_BYTES;
 
 /// A leaf of several rows grows up to this length, if it would waste much otherwise. A longer row has a leaf of its own.
@@ -60,7 +60,7 @@ impl<'w, 'a> Builder<'w, 'a> {
         key: &[u8],
         value: &[u8],
         stored: Option<RowChecksum>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let length = key.len() + value.len();
         let checksum = || stored.unwrap_or_else(|| RowChecksum::of(key, value));
         if length > LEAF_BYTES_MAX {
@@ -80,7 +80,7 @@ impl<'w, 'a> Builder<'w, 'a> {
     }
 
     /// Adds an unchanged leaf with a single row.
-    pub fn push_single(&mut self, leaf: PageRef, key: &[u8]) -> Result<(), Error> {
+    pub fn push_single(&mut self, leaf: PageRef, key: &[u8]) -> Result<()> {
         self.end_leaves_before(key)?;
         self.push_child(0, (leaf, key.to_vec()))
     }
@@ -91,7 +91,7 @@ impl<'w, 'a> Builder<'w, 'a> {
         root: PageRef,
         height: usize,
         [lower, upper]: [&[u8]; 2],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.write_leaves(Some(lower))?;
         (0..height).try_for_each(|below| self.end_branches(below))?;
         self.push_child(height, (root, upper.to_vec()))
@@ -113,7 +113,7 @@ impl<'w, 'a> Builder<'w, 'a> {
     }
 
     /// Returns the root, unless there are no rows.
-    pub fn finish(mut self) -> Result<Option<PageRef>, Error> {
+    pub fn finish(mut self) -> Result<Option<PageRef>> {
         self.write_leaves(Some(&[]))?;
         let mut height = 0;
         loop {
@@ -126,7 +126,7 @@ impl<'w, 'a> Builder<'w, 'a> {
         }
     }
 
-    fn end_leaves_before(&mut self, next: &[u8]) -> Result<(), Error> {
+    fn end_leaves_before(&mut self, next: &[u8]) -> Result<()> {
         match self.rows.len().checked_sub(1) {
             Some(last) => self.write_leaves(Some(&separator(self.rows.key(last), next))),
             None => Ok(()),
@@ -134,7 +134,7 @@ impl<'w, 'a> Builder<'w, 'a> {
     }
 
     /// Writes the waiting rows: all of them, given the separator at their `end`, or else those that later ones cannot affect.
-    fn write_leaves(&mut self, end: Option<&[u8]>) -> Result<(), Error> {
+    fn write_leaves(&mut self, end: Option<&[u8]>) -> Result<()> {
         let (mut start, all) = (0, self.rows.len());
         while start < all && (end.is_some() || self.rows.bytes_from(start) > LOOKAHEAD_BYTES) {
             let mut count = self.fill_leaf(start..all);
@@ -196,12 +196,12 @@ impl<'w, 'a> Builder<'w, 'a> {
         count
     }
 
-    fn push_page(&mut self, height: usize, separator: Vec<u8>) -> Result<(), Error> {
+    fn push_page(&mut self, height: usize, separator: Vec<u8>) -> Result<()> {
         let page = self.pages.write(&mut self.page)?;
         self.push_child(height, (page, separator))
     }
 
-    fn push_child(&mut self, height: usize, child: Child) -> Result<(), Error> {
+    fn push_child(&mut self, height: usize, child: Child) -> Result<()> {
         self.levels
             .resize_with(self.levels.len().max(height + 1), Default::default);
         let (children, bytes) = &mut self.levels[height];
@@ -213,7 +213,7 @@ impl<'w, 'a> Builder<'w, 'a> {
         Ok(())
     }
 
-    fn end_branches(&mut self, height: usize) -> Result<(), Error> {
+    fn end_branches(&mut self, height: usize) -> Result<()> {
         while self
             .levels
             .get(height)
@@ -225,7 +225,7 @@ impl<'w, 'a> Builder<'w, 'a> {
     }
 
     /// Writes a parent for the first pages of one height.
-    fn write_branch(&mut self, height: usize) -> Result<(), Error> {
+    fn write_branch(&mut self, height: usize) -> Result<()> {
         let (children, bytes) = &mut self.levels[height];
         let mut used = Branch::HEADER_BYTES;
         let fits = |child: &&Child| {

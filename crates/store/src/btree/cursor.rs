@@ -14,7 +14,7 @@ use super::page_file::Page;
 use super::pinned::Pinned;
 use super::row_buffer::RowBuffer;
 use super::tree::Child;
-use crate::error::Error;
+use crate::error::Result;
 use crate::memory::{Reuse, prefetch_start};
 use crate::rows::{Direction, KeyRange, is_less};
 
@@ -159,7 +159,7 @@ impl<'t> Cursor<'t> {
 
     /// Moves to the next row, and returns whether there is one. After an error, it goes on after the page that failed.
     #[inline]
-    pub fn advance(&mut self) -> Result<bool, Error> {
+    pub fn advance(&mut self) -> Result<bool> {
         if let Some(root) = self.root.take() {
             match self.tree.root(root)? {
                 pinned if pinned.page[0] == BRANCH => self.enter_pinned(pinned),
@@ -214,7 +214,7 @@ impl<'t> Cursor<'t> {
         Ok(false)
     }
 
-    fn enter(&mut self, at: PageRef, page: Page) -> Result<(), Error> {
+    fn enter(&mut self, at: PageRef, page: Page) -> Result<()> {
         let span = &self.span;
         let (rest, node) = match page[0] {
             BRANCH if self.path.len() < LEVELS_MAX => {

@@ -8,7 +8,7 @@ use std::ops::Range;
 use super::Tree;
 use super::header::{Commit, SLOT_BYTES};
 use super::page::{FREE_LIST, checksum, offset_of, push_number, used_bytes};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::memory::Reuse;
 use crate::rows::ALL_KEYS;
 use crate::varint;
@@ -19,7 +19,7 @@ pub(super) struct FreeList(BTreeMap<u64, u64>);
 
 impl FreeList {
     /// Returns the free blocks of a commit. If its page is missing or damaged, all branches are read for that.
-    pub fn of(tree: &Tree) -> Result<Self, Error> {
+    pub fn of(tree: &Tree) -> Result<Self> {
         let mut free = match Self::stored(tree) {
             Ok(Some(free)) => free,
             Ok(None) | Err(Error::Corrupted { .. }) => match Self::computed(tree) {
@@ -35,7 +35,7 @@ impl FreeList {
     }
 
     /// Takes all blocks of the file as used: any may be below a damaged branch.
-    fn after_end(tree: &Tree) -> Result<Self, Error> {
+    fn after_end(tree: &Tree) -> Result<Self> {
         let length = tree
             .file
             .backing()?
@@ -44,7 +44,7 @@ impl FreeList {
         Ok(Self([(length.div_ceil(offset_of(1)), u64::MAX)].into()))
     }
 
-    pub fn stored(tree: &Tree) -> Result<Option<Self>, Error> {
+    pub fn stored(tree: &Tree) -> Result<Option<Self>> {
         let Some(at) = tree.commit.free_list else {
             return Ok(None);
         };
@@ -52,7 +52,7 @@ impl FreeList {
         free.map(Some).ok_or_else(|| tree.file.damaged(at))
     }
 
-    pub fn computed(tree: &Tree) -> Result<Self, Error> {
+    pub fn computed(tree: &Tree) -> Result<Self> {
         let mut free = Self([(1, u64::MAX)].into());
         tree.walk(ALL_KEYS, &mut |extent, _| free.remove(extent))?;
         Ok(free)

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
-use crate::error::{Error, is_full};
+use crate::error::{Error, Result, is_full};
 use crate::fs::WAL_FOLDER;
 
 const OPEN: u8 = 0;
@@ -73,7 +73,7 @@ impl FileIdentity {
     }
 
     /// Fails if the file has been closed under a snapshot.
-    pub(crate) fn check_open(&self) -> Result<(), Error> {
+    pub(crate) fn check_open(&self) -> Result<()> {
         if self.is_open() {
             Ok(())
         } else {

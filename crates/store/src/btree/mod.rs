@@ -44,7 +44,7 @@ use self::page_file::PageFile;
 pub(crate) use self::tree::Tree;
 use self::update::{Abort, Batch, Edit};
 use self::writer::Writer;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::fs::Backing;
 use crate::ids::TableId;
 use crate::memory::MemoryBudget;
@@ -92,7 +92,7 @@ impl BTreeFile {
         file: Arc<dyn Backing>,
         memory: &Arc<MemoryBudget>,
         read_only: bool,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let identity = Arc::new(identity);
         let file = Arc::new(PageFile::new(
             Arc::clone(&identity),
@@ -115,7 +115,7 @@ impl BTreeFile {
     }
 
     /// Sets the dirty flag durably. From then on the WAL may be ahead of the file.
-    pub(crate) fn mark_dirty(&self) -> Result<(), Error> {
+    pub(crate) fn mark_dirty(&self) -> Result<()> {
         if !self.is_dirty() {
             let mut writer = lock(&self.writer);
             writer.mark_dirty(&*self.file.backing()?, true)?;
@@ -125,7 +125,7 @@ impl BTreeFile {
     }
 
     /// Makes the last commit durable, before the WAL or the free list rely on it.
-    pub(crate) fn sync_header(&self) -> Result<(), Error> {
+    pub(crate) fn sync_header(&self) -> Result<()> {
         lock(&self.writer).sync_header(&*self.file.backing()?)
     }
 
@@ -135,24 +135,24 @@ impl BTreeFile {
     }
 
     /// Returns the tree of the last commit.
-    pub(crate) fn tree(&self) -> Result<Arc<Tree>, Error> {
+    pub(crate) fn tree(&self) -> Result<Arc<Tree>> {
         self.identity.check_open()?;
         Ok(Arc::clone(&lock(&self.writer).tree))
     }
 
     /// Returns the row with the file's WAL position. Files of format 1 have none.
-    pub(crate) fn wal_position(&self) -> Result<Option<Vec<u8>>, Error> {
+    pub(crate) fn wal_position(&self) -> Result<Option<Vec<u8>>> {
         self.tree()?
             .get(&to_row_key(TableId::META, WAL_POSITION_KEY))
     }
 
     /// Returns the bytes of all pages of the last commit.
-    pub(crate) fn used_bytes(&self) -> Result<u64, Error> {
+    pub(crate) fn used_bytes(&self) -> Result<u64> {
         lock(&self.writer).used_bytes()
     }
 
     /// Fails unless the stored free list has exactly the blocks that the tree does not use.
-    pub(crate) fn check_free_list(&self) -> Result<(), Error> {
+    pub(crate) fn check_free_list(&self) -> Result<()> {
         let tree = self.tree()?;
         match FreeList::stored(&tree)? {
             Some(stored) if stored != FreeList::computed(&tree)? => Err(self
@@ -163,7 +163,7 @@ impl BTreeFile {
     }
 
     /// Commits a write set.
-    pub(crate) fn write(&self, writes: &Writes) -> Result<Arc<Tree>, Error> {
+    pub(crate) fn write(&self, writes: &Writes) -> Result<Arc<Tree>> {
         self.commit_all(&[], &mut edits(writes), &PackedTables::default())
     }
 
@@ -174,7 +174,7 @@ impl BTreeFile {
         is_wanted: &dyn Fn(&[u8]) -> bool,
         more: &Writes,
         packed: &PackedTables,
-    ) -> Result<Arc<Tree>, Error> {
+    ) -> Result<Arc<Tree>> {
         let rows = memtable.range(u64::MAX, ALL_KEYS, Direction::Ascending);
         let mut rows = rows
             .filter(|row| is_wanted(row.row_key()))
@@ -196,7 +196,7 @@ impl BTreeFile {
         &self,
         rows: impl Iterator<Item = Row<'r>>,
         packed: &PackedTables,
-    ) -> Result<ControlFlow<DuplicateKey, Arc<Tree>>, Error> {
+    ) -> Result<ControlFlow<DuplicateKey, Arc<Tree>>> {
         self.commit(Batch {
             cleared: &[],
             edits: &mut rows.map(Edit::Insert),
@@ -210,7 +210,7 @@ impl BTreeFile {
         ranges: impl IntoIterator<Item = KeyRange<'r>>,
         rows: impl IntoIterator<Item = Row<'r>>,
         packed: &PackedTables,
-    ) -> Result<Arc<Tree>, Error> {
+    ) -> Result<Arc<Tree>> {
         let cleared = &ranges.into_iter().map(Span::new).collect::<Vec<_>>();
         self.commit_all(cleared, &mut rows.into_iter().map(Edit::Insert), packed)
     }
@@ -220,7 +220,7 @@ impl BTreeFile {
         cleared: &[Span],
         edits: &mut dyn Iterator<Item = Edit<'_>>,
         packed: &PackedTables,
-    ) -> Result<Arc<Tree>, Error> {
+    ) -> Result<Arc<Tree>> {
         let batch = Batch {
             cleared,
             edits,
@@ -231,7 +231,7 @@ impl BTreeFile {
             .ok_or_else(|| self.identity.corrupted("a row is outside of its range"))
     }
 
-    fn commit(&self, batch: Batch<'_, '_>) -> Result<ControlFlow<DuplicateKey, Arc<Tree>>, Error> {
+    fn commit(&self, batch: Batch<'_, '_>) -> Result<ControlFlow<DuplicateKey, Arc<Tree>>> {
         self.mark_dirty()?;
         let mut writer = lock(&self.writer);
         match writer.commit(batch) {
@@ -242,7 +242,7 @@ impl BTreeFile {
     }
 
     /// Closes the file, which fails its remaining snapshots. It stays dirty unless `is_complete`.
-    pub(crate) fn close(&self, deleted: bool, is_complete: bool) -> Result<(), Error> {
+    pub(crate) fn close(&self, deleted: bool, is_complete: bool) -> Result<()> {
         self.identity.mark_closed(deleted);
         let mut writer = lock(&self.writer);
         let backing = self.file.close().filter(|_| is_complete && !self.read_only);

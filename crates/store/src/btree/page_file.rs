@@ -9,7 +9,7 @@ use super::FileIdentity;
 use super::leaf::Leaf;
 use super::page::{PageRef, offset_of};
 use super::read_ahead::RandomReadAhead;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::fs::Backing;
 use crate::memory::{MemoryBudget, PREFETCH_KEYS, Reuse};
 use crate::rows::{VALUE_BYTES_MAX, open_row_value};
@@ -46,7 +46,7 @@ impl PageFile {
         }
     }
 
-    pub fn backing(&self) -> Result<Arc<dyn Backing>, Error> {
+    pub fn backing(&self) -> Result<Arc<dyn Backing>> {
         lock(&self.backing)
             .clone()
             .ok_or_else(|| self.identity.closed_error())
@@ -60,13 +60,13 @@ impl PageFile {
 
     /// Returns a page, or [`Error::Corrupted`] if it is damaged.
     #[inline]
-    pub fn page(&self, at: PageRef, reuse: Reuse) -> Result<Page, Error> {
+    pub fn page(&self, at: PageRef, reuse: Reuse) -> Result<Page> {
         self.page_near(at, 0, reuse)
     }
 
     /// Like `page`, and prefetches the bytes before `offset`.
     #[inline]
-    pub fn page_near(&self, at: PageRef, offset: usize, reuse: Reuse) -> Result<Page, Error> {
+    pub fn page_near(&self, at: PageRef, offset: usize, reuse: Reuse) -> Result<Page> {
         match self
             .memory
             .cache
@@ -86,7 +86,7 @@ impl PageFile {
         )
     }
 
-    fn load(&self, at: PageRef, reuse: Reuse) -> Result<Page, Error> {
+    fn load(&self, at: PageRef, reuse: Reuse) -> Result<Page> {
         let (backing, cache, key) = (self.backing()?, &self.memory.cache, (self.number, at.block));
 
         if reuse == Reuse::Likely

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::FileIdentity;
 use super::free_list::FreeList;
 use super::page::{BLOCK_BYTES, PageRef, checksum, offset_of, used_bytes};
-use crate::error::Error;
+use crate::error::Result;
 use crate::fs::Backing;
 
 const BUFFER_BYTES: usize = 128 << 10;
@@ -43,7 +43,7 @@ impl<'a> PageWriter<'a> {
     }
 
     /// Writes a page, and leaves `page` empty.
-    pub fn write(&mut self, page: &mut Vec<u8>) -> Result<PageRef, Error> {
+    pub fn write(&mut self, page: &mut Vec<u8>) -> Result<PageRef> {
         let checksum = checksum(&page[..used_bytes(page).expect("the page was just built")]);
         page.resize(page.len().next_multiple_of(BLOCK_BYTES), 0);
         let blocks = (page.len() / BLOCK_BYTES) as u64;
@@ -69,7 +69,7 @@ impl<'a> PageWriter<'a> {
         })
     }
 
-    pub fn flush(&mut self) -> Result<(), Error> {
+    pub fn flush(&mut self) -> Result<()> {
         if !self.buffer.is_empty() {
             self.file
                 .write(self.offset, &self.buffer)

@@ -11,7 +11,7 @@ use super::packed::PackedLeaf;
 use super::page::{BRANCH, Branch, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, offset_of};
 use super::page_file::{Page, PageFile};
 use super::pinned::Pinned;
-use crate::error::Error;
+use crate::error::Result;
 use crate::memory::{Reservation, Reuse, Usage, prefetch_start};
 use crate::rows::{KeyRange, is_less};
 
@@ -45,7 +45,7 @@ impl Tree {
         }
     }
 
-    pub(super) fn root(&self, at: PageRef) -> Result<&Pinned, Error> {
+    pub(super) fn root(&self, at: PageRef) -> Result<&Pinned> {
         if let Some(root) = self.root.get() {
             return Ok(root);
         }
@@ -55,7 +55,7 @@ impl Tree {
 
     /// Returns the first page on the way to a key that is not pinned, or the root if that is a leaf.
     #[inline]
-    fn descend(&self, root: PageRef, key: &[u8]) -> Result<(PageRef, Page), Error> {
+    fn descend(&self, root: PageRef, key: &[u8]) -> Result<(PageRef, Page)> {
         let mut pinned = self.root(root)?;
         if pinned.page[0] != BRANCH {
             return Ok((root, Arc::clone(&pinned.page)));
@@ -76,7 +76,7 @@ impl Tree {
         parent: &'t Pinned,
         index: usize,
         key: &[u8],
-    ) -> Result<Child<'t>, Error> {
+    ) -> Result<Child<'t>> {
         if let Some(child) = parent.child(index) {
             return Ok(Child::Pinned(child));
         }
@@ -95,7 +95,7 @@ impl Tree {
     }
 
     /// Calls `visitor` if there is a row with this key: with its value, or with `None` if that is damaged.
-    pub fn find(&self, key: &[u8], visitor: &mut dyn FnMut(Option<&[u8]>)) -> Result<(), Error> {
+    pub fn find(&self, key: &[u8], visitor: &mut dyn FnMut(Option<&[u8]>)) -> Result<()> {
         let Some(root) = self.commit.root else {
             return Ok(());
         };
@@ -133,14 +133,14 @@ impl Tree {
     }
 
     /// Returns a copy of a value, unless it is missing or damaged.
-    pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+    pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let mut found = None;
         self.find(key, &mut |value| found = value.map(<[u8]>::to_vec))?;
         Ok(found)
     }
 
     /// Returns the number of levels above the leaves.
-    pub(super) fn height(&self, root: PageRef) -> Result<usize, Error> {
+    pub(super) fn height(&self, root: PageRef) -> Result<usize> {
         let mut page = Arc::clone(&self.root(root)?.page);
         for height in 0..LEVELS_MAX {
             if page[0] != BRANCH {
@@ -152,7 +152,7 @@ impl Tree {
     }
 
     /// Returns the length of all leaves that may have rows of a range. It reads only branches.
-    pub fn leaf_bytes(&self, range: KeyRange<'_>) -> Result<u64, Error> {
+    pub fn leaf_bytes(&self, range: KeyRange<'_>) -> Result<u64> {
         let mut blocks = 0;
         self.walk(range, &mut |extent, height| {
             blocks += if height == 0 {
@@ -171,7 +171,7 @@ impl Tree {
         &self,
         range: KeyRange<'_>,
         each: &mut dyn FnMut(Range<u64>, usize) -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let Some(root) = self.commit.root else {
             return Ok(());
         };

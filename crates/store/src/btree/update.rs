@@ -12,7 +12,7 @@ use super::page::{BRANCH, Branch, Fences, LEAF, PACKED, PageRef, WIDE_LEAF, is_w
 use super::page_file::Page;
 use super::page_writer::PageWriter;
 use super::{PackedTables, Tree};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::TableId;
 use crate::memory::Reuse;
 use crate::memtable::MemtableRow;
@@ -149,7 +149,7 @@ impl Update<'_, '_, '_> {
         }
     }
 
-    fn read(&self, at: PageRef, height: usize, fences: Fences<'_>) -> Result<Page, Error> {
+    fn read(&self, at: PageRef, height: usize, fences: Fences<'_>) -> Result<Page> {
         let page = self.tree.file.page(at, Reuse::Never)?;
         let leaf = Leaf::new(&page);
         match (page[0], height) {

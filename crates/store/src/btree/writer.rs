@@ -20,7 +20,7 @@ use super::page_file::PageFile;
 use super::page_writer::PageWriter;
 use super::update::{Abort, Batch, update};
 use super::{Cursor, Tree};
-use crate::error::Error;
+use crate::error::Result;
 use crate::fs::Backing;
 use crate::ids::TableId;
 use crate::rows::Direction;
@@ -45,7 +45,7 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Reads the last commit. An empty file gets its header with the first one.
-    pub fn open(file: &Arc<PageFile>) -> Result<Self, Error> {
+    pub fn open(file: &Arc<PageFile>) -> Result<Self> {
         let (backing, identity) = (file.backing()?, &file.identity);
         let corrupted = |detail: &str| identity.corrupted(detail);
         let length = backing
@@ -86,7 +86,7 @@ impl Writer {
     }
 
     /// Sets or clears the dirty flag, durably.
-    pub fn mark_dirty(&mut self, backing: &dyn Backing, is_dirty: bool) -> Result<(), Error> {
+    pub fn mark_dirty(&mut self, backing: &dyn Backing, is_dirty: bool) -> Result<()> {
         let header = self.header.with_dirty(is_dirty);
         if header != self.header || self.is_header_stale {
             self.write_header(backing, &header)?;
@@ -95,7 +95,7 @@ impl Writer {
         Ok(())
     }
 
-    fn write_header(&mut self, backing: &dyn Backing, header: &Header) -> Result<(), Error> {
+    fn write_header(&mut self, backing: &dyn Backing, header: &Header) -> Result<()> {
         let identity = &self.tree.file.identity;
         if self.has_failed_sync {
             return Err(identity.io("sync", io::Error::other("an earlier sync has failed")));
@@ -110,7 +110,7 @@ impl Writer {
     }
 
     /// Makes the header durable that was read: a process that was killed may have left it in the cache of the operating system.
-    pub fn sync_header(&mut self, backing: &dyn Backing) -> Result<(), Error> {
+    pub fn sync_header(&mut self, backing: &dyn Backing) -> Result<()> {
         // After a failed sync, only another write makes it dirty again.
         self.is_header_stale = true;
         match self.mark_dirty(backing, self.is_dirty()) {
@@ -123,12 +123,7 @@ impl Writer {
     }
 
     /// Writes a commit to the spare slot, and flips the header.
-    fn activate(
-        &mut self,
-        backing: &dyn Backing,
-        commit: &Commit,
-        is_dirty: bool,
-    ) -> Result<(), Error> {
+    fn activate(&mut self, backing: &dyn Backing, commit: &Commit, is_dirty: bool) -> Result<()> {
         let prepared = self.header.with_spare(commit);
         self.write_header(backing, &prepared)?;
         let committed = prepared.flipped().with_dirty(is_dirty);
@@ -189,7 +184,7 @@ impl Writer {
         Ok((commit, replaced))
     }
 
-    fn free(&mut self) -> Result<&FreeList, Error> {
+    fn free(&mut self) -> Result<&FreeList> {
         let free = self
             .free
             .take()
@@ -198,12 +193,12 @@ impl Writer {
     }
 
     /// Returns the bytes of all pages of the last commit.
-    pub fn used_bytes(&mut self) -> Result<u64, Error> {
+    pub fn used_bytes(&mut self) -> Result<u64> {
         Ok(offset_of(self.free()?.used_blocks()))
     }
 
     /// Clears the dirty flag, and cuts off its free end if it was written.
-    pub fn close(&mut self, backing: &dyn Backing) -> Result<(), Error> {
+    pub fn close(&mut self, backing: &dyn Backing) -> Result<()> {
         self.mark_dirty(backing, false)?;
         if self.free.is_some() && self.tree.commit.free_list.is_some() {
             truncate(backing, self.tree.commit.blocks, 0);
@@ -223,7 +218,7 @@ fn truncate(backing: &dyn Backing, end: u64, slack_bytes: u64) {
 }
 
 /// Appends leaves with a copy of the system rows. Salvage could recover nothing without the catalog.
-fn push_system_rows(tree: &Tree, page: &mut Vec<u8>) -> Result<(), Error> {
+fn push_system_rows(tree: &Tree, page: &mut Vec<u8>) -> Result<()> {
     let end = TableId::FIRST.to_bytes();
     let mut cursor = Cursor::new(
         tree,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::header::Header;
 use super::keys::MasterKeys;
 use super::xts::{BLOCK_BYTES, Xts};
-use crate::error::Error;
+use crate::error::Result;
 use crate::fs::{Backing, DATA_FILE, Folder, OpenMode};
 
 /// The maximum size of one encrypted write.
@@ -143,11 +143,11 @@ impl Backing for EncryptedFile {
 ///
 /// # Errors
 ///
-/// [`Error::Io`].
+/// [`Error::Io`](crate::Error::Io).
 pub fn find_encrypted(
     folder: &dyn Folder,
     wanted: impl Fn(&str) -> bool,
-) -> Result<Option<PathBuf>, Error> {
+) -> Result<Option<PathBuf>> {
     for name in folder.names("")?.iter().filter(|name| wanted(name)) {
         if has_encrypted_file(folder, name)? {
             return Ok(Some(folder.locate(&format!("{name}/{DATA_FILE}"))));
@@ -156,7 +156,7 @@ pub fn find_encrypted(
     Ok(None)
 }
 
-pub(crate) fn has_encrypted_file(folder: &dyn Folder, database: &str) -> Result<bool, Error> {
+pub(crate) fn has_encrypted_file(folder: &dyn Folder, database: &str) -> Result<bool> {
     let path = format!("{database}/{DATA_FILE}");
     let io = |source| folder.error("read", &path, source);
     Ok(folder.exists(&path).map_err(io)?

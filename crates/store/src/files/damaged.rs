@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use super::{DatabaseFiles, NEW_FILE};
 use crate::encryption;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::fs::{Backing, DATA_FILE, OpenMode};
 
 /// The name of a replaced damaged file. Later ones get a numeric suffix.
@@ -14,12 +14,12 @@ const DAMAGED_FILE: &str = "data.redb.damaged";
 
 impl DatabaseFiles {
     /// Returns whether a crash interrupted the swap between its two renames.
-    pub(crate) fn is_being_salvaged(&self) -> Result<bool, Error> {
+    pub(crate) fn is_being_salvaged(&self) -> Result<bool> {
         Ok(!self.exists(DATA_FILE)? && self.exists(NEW_FILE)? && self.exists(DAMAGED_FILE)?)
     }
 
     /// Returns the name that the next damaged file gets, and that of the last one.
-    fn damaged_names(&self) -> Result<(String, Option<String>), Error> {
+    fn damaged_names(&self) -> Result<(String, Option<String>)> {
         let (mut name, mut last) = (DAMAGED_FILE.to_owned(), None);
         let mut number = 1;
         while self.exists(&name)? {
@@ -33,7 +33,7 @@ impl DatabaseFiles {
     }
 
     /// Opens a file that may be damaged. Rolls back an interrupted swap first.
-    pub(crate) fn open_damaged(&self) -> Result<Arc<dyn Backing>, Error> {
+    pub(crate) fn open_damaged(&self) -> Result<Arc<dyn Backing>> {
         if self.is_being_salvaged()?
             && let Some(last) = self.damaged_names()?.1
         {
@@ -65,7 +65,7 @@ impl DatabaseFiles {
     }
 
     /// Swaps in the replacement, and returns the new path of the damaged file.
-    pub(crate) fn install_salvaged(&self) -> Result<PathBuf, Error> {
+    pub(crate) fn install_salvaged(&self) -> Result<PathBuf> {
         let (name, _) = self.damaged_names()?;
         self.rename(DATA_FILE, &name)?;
         if let Err(error) = self.rename(NEW_FILE, DATA_FILE) {

@@ -8,17 +8,13 @@ use std::sync::atomic::Ordering;
 use super::{DELETED_FILE, DatabaseFiles};
 use crate::encryption;
 use crate::encryption::MasterKeys;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::fs::{Backing, DATA_FILE, OpenMode};
 use crate::wal::Record;
 
 impl DatabaseFiles {
     /// Wraps a file for decryption if it is encrypted.
-    pub(super) fn decrypted(
-        &self,
-        path: &str,
-        file: Arc<dyn Backing>,
-    ) -> Result<Arc<dyn Backing>, Error> {
+    pub(super) fn decrypted(&self, path: &str, file: Arc<dyn Backing>) -> Result<Arc<dyn Backing>> {
         if !self.io("read", path, encryption::is_encrypted(&*file))? {
             return Ok(file);
         }
@@ -40,7 +36,7 @@ impl DatabaseFiles {
         path: &str,
         file: Arc<dyn Backing>,
         is_encrypted: bool,
-    ) -> Result<Arc<dyn Backing>, Error> {
+    ) -> Result<Arc<dyn Backing>> {
         if !is_encrypted {
             return Ok(file);
         }
@@ -48,7 +44,7 @@ impl DatabaseFiles {
     }
 
     /// Returns the master keys, or an error if the store has none.
-    pub(crate) fn keys(&self) -> Result<&MasterKeys, Error> {
+    pub(crate) fn keys(&self) -> Result<&MasterKeys> {
         let keys = self.keys.as_ref();
         keys.ok_or_else(|| {
             self.encrypted(
@@ -66,7 +62,7 @@ impl DatabaseFiles {
     }
 
     /// Decrypts a WAL or journal record.
-    pub(crate) fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, Error> {
+    pub(crate) fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>> {
         let decrypted = self.keys()?.decrypt(associated, encrypted);
         decrypted.map_err(|reason| self.encrypted(format!("a WAL record: {reason}")))
     }
@@ -78,12 +74,12 @@ impl DatabaseFiles {
 
     /// Rewraps the data keys with the current master key. The caller holds the `file_lock` of an open database, or the
     /// registry slot of a closed one.
-    pub(crate) fn renew_keys(&self) -> Result<(), Error> {
+    pub(crate) fn renew_keys(&self) -> Result<()> {
         // One that is being deleted may get its name back.
         self.renew_keys_of(&[DATA_FILE, DELETED_FILE])
     }
 
-    pub(crate) fn renew_keys_of(&self, names: &[&str]) -> Result<(), Error> {
+    pub(crate) fn renew_keys_of(&self, names: &[&str]) -> Result<()> {
         for name in names {
             // The database's name may belong to an unrelated file.
             if !self.exists(name)? {
@@ -104,7 +100,7 @@ impl DatabaseFiles {
     }
 
     /// Returns false if one of the two copies of the data key is damaged.
-    pub(crate) fn has_intact_key(&self) -> Result<bool, Error> {
+    pub(crate) fn has_intact_key(&self) -> Result<bool> {
         if !self.is_encrypted() {
             return Ok(true);
         }
@@ -115,7 +111,7 @@ impl DatabaseFiles {
     }
 
     /// Returns the plaintext of a WAL record. An encrypted database accepts only encrypted records.
-    pub(crate) fn open_record<'r>(&self, record: &'r Record) -> Result<Cow<'r, [u8]>, Error> {
+    pub(crate) fn open_record<'r>(&self, record: &'r Record) -> Result<Cow<'r, [u8]>> {
         match &record.associated {
             None if self.is_encrypted() => {
                 Err(self.encrypted("a WAL record is not encrypted".to_owned()))

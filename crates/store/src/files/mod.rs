@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use crate::btree::{BTreeFile, FileIdentity, was_closed};
 use crate::encryption::MasterKeys;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::fs::{Backing, DATA_FILE, Folder, OpenMode, parent};
 use crate::memory::MemoryBudget;
 use crate::sync::lock;
@@ -70,17 +70,17 @@ impl DatabaseFiles {
         format!("{}/{file}", self.database)
     }
 
-    fn io<T>(&self, action: &'static str, path: &str, result: io::Result<T>) -> Result<T, Error> {
+    fn io<T>(&self, action: &'static str, path: &str, result: io::Result<T>) -> Result<T> {
         result.map_err(|source| self.folder.error(action, path, source))
     }
 
     /// Opens the file `name` in the database's folder, without decrypting it.
-    pub(crate) fn open_file(&self, name: &str, mode: OpenMode) -> Result<Arc<dyn Backing>, Error> {
+    pub(crate) fn open_file(&self, name: &str, mode: OpenMode) -> Result<Arc<dyn Backing>> {
         let path = self.path(name);
         self.io("open", &path, self.folder.open(&path, mode))
     }
 
-    fn btree(&self, file: Arc<dyn Backing>, read_only: bool) -> Result<Arc<BTreeFile>, Error> {
+    fn btree(&self, file: Arc<dyn Backing>, read_only: bool) -> Result<Arc<BTreeFile>> {
         let path = self.data_path();
         let identity = FileIdentity::new(self.database.clone(), path);
         let btree = Arc::new(BTreeFile::open(identity, file, &self.memory, read_only)?);
@@ -90,7 +90,7 @@ impl DatabaseFiles {
         Ok(btree)
     }
 
-    fn open_existing(&self, mode: OpenMode) -> Result<Option<Arc<dyn Backing>>, Error> {
+    fn open_existing(&self, mode: OpenMode) -> Result<Option<Arc<dyn Backing>>> {
         let path = self.path(DATA_FILE);
         let file = match self.folder.open(&path, mode) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -108,7 +108,7 @@ impl DatabaseFiles {
     }
 
     /// Returns whether the file is dirty, so that some commits may be only in the WAL.
-    pub(crate) fn needs_wal(&self) -> Result<bool, Error> {
+    pub(crate) fn needs_wal(&self) -> Result<bool> {
         let Some(file) = self.open_existing(OpenMode::Read)? else {
             return Ok(false);
         };
@@ -120,7 +120,7 @@ impl DatabaseFiles {
     }
 
     /// Opens the file, which must be there.
-    pub(crate) fn open(&self, read_only: bool) -> Result<Arc<BTreeFile>, Error> {
+    pub(crate) fn open(&self, read_only: bool) -> Result<Arc<BTreeFile>> {
         let mode = if read_only {
             OpenMode::Read
         } else {
@@ -133,7 +133,7 @@ impl DatabaseFiles {
     }
 
     /// Creates the database file as a copy of `content`, which must be cleanly closed.
-    pub(crate) fn create(&self, content: &dyn Backing, is_encrypted: bool) -> Result<(), Error> {
+    pub(crate) fn create(&self, content: &dyn Backing, is_encrypted: bool) -> Result<()> {
         self.remove_if_there(SNAPSHOT_FILE)?;
         self.remove_leftovers()?;
         let folder = self.folder.create_folder(&self.database);
@@ -143,7 +143,7 @@ impl DatabaseFiles {
         created.inspect_err(|_| self.discard(NEW_FILE))
     }
 
-    fn create_new(&self, content: &dyn Backing, is_encrypted: bool) -> Result<(), Error> {
+    fn create_new(&self, content: &dyn Backing, is_encrypted: bool) -> Result<()> {
         let path = self.path(NEW_FILE);
         let file = self.io("create", &path, self.folder.open(&path, OpenMode::Create))?;
         let file = self.begin(&path, file, is_encrypted)?;
@@ -152,11 +152,7 @@ impl DatabaseFiles {
         self.rename(NEW_FILE, DATA_FILE)
     }
 
-    pub(crate) fn create_file(
-        &self,
-        name: &str,
-        is_encrypted: bool,
-    ) -> Result<Arc<BTreeFile>, Error> {
+    pub(crate) fn create_file(&self, name: &str, is_encrypted: bool) -> Result<Arc<BTreeFile>> {
         let path = self.path(name);
         let file = self.io("create", &path, self.folder.open(&path, OpenMode::Create))?;
         let file = self.begin(&path, file, is_encrypted)?;
@@ -168,14 +164,14 @@ impl DatabaseFiles {
     }
 
     /// Renames a file durably.
-    fn rename(&self, from: &str, to: &str) -> Result<(), Error> {
+    fn rename(&self, from: &str, to: &str) -> Result<()> {
         let (from, to) = (self.path(from), self.path(to));
         self.io("rename", &from, self.folder.rename(&from, &to))?;
         self.folder.sync_names(&self.database)
     }
 
     /// Returns the length of the database file.
-    pub(crate) fn bytes(&self) -> Result<u64, Error> {
+    pub(crate) fn bytes(&self) -> Result<u64> {
         if !self.exists(DATA_FILE)? {
             return Ok(0); // It has nothing yet.
         }
@@ -185,7 +181,7 @@ impl DatabaseFiles {
     }
 
     /// Fails if the file was removed from outside. It can be written still, but all of it is gone once it is closed.
-    pub(crate) fn check_present(&self) -> Result<(), Error> {
+    pub(crate) fn check_present(&self) -> Result<()> {
         // A running deletion has renamed the file. It may be waiting for the WAL, and so for the caller.
         let Ok(is_deleted) = self.is_deleted.try_lock() else {
             return Ok(());
@@ -197,16 +193,16 @@ impl DatabaseFiles {
         self.io("write", &self.path(DATA_FILE), Err(source))
     }
 
-    fn exists(&self, name: &str) -> Result<bool, Error> {
+    fn exists(&self, name: &str) -> Result<bool> {
         self.folder.has(&self.path(name))
     }
 
-    fn remove_if_there(&self, name: &str) -> Result<(), Error> {
+    fn remove_if_there(&self, name: &str) -> Result<()> {
         self.folder.remove_if_exists(&self.path(name))
     }
 
     /// Removes temporary files that cannot be resumed.
-    pub(crate) fn remove_leftovers(&self) -> Result<(), Error> {
+    pub(crate) fn remove_leftovers(&self) -> Result<()> {
         for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE] {
             self.remove_if_there(leftover)?;
         }
@@ -234,17 +230,17 @@ impl DatabaseFiles {
     }
 
     /// Returns whether a deletion was begun and not finished.
-    pub(crate) fn is_being_deleted(&self) -> Result<bool, Error> {
+    pub(crate) fn is_being_deleted(&self) -> Result<bool> {
         self.exists(DELETED_FILE)
     }
 
     /// Rolls back an unfinished deletion.
-    pub(crate) fn restore(&self) -> Result<(), Error> {
+    pub(crate) fn restore(&self) -> Result<()> {
         self.rename(DELETED_FILE, DATA_FILE)
     }
 
     /// Removes what is left of a deleted database, and the folder if there is nothing else in it.
-    pub(crate) fn remove(&self) -> Result<(), Error> {
+    pub(crate) fn remove(&self) -> Result<()> {
         self.remove_if_there(SNAPSHOT_FILE)?;
         let deleted = self.folder.open(&self.path(DELETED_FILE), OpenMode::Write);
         self.remove_leftovers()?;
@@ -261,7 +257,7 @@ impl DatabaseFiles {
     }
 
     /// Replaces the database file by the compacted one.
-    pub(crate) fn install_compacted(&self, is_encrypted: bool) -> Result<(), Error> {
+    pub(crate) fn install_compacted(&self, is_encrypted: bool) -> Result<()> {
         let is_deleted = lock(&self.is_deleted);
         if *is_deleted {
             return Err(Error::DatabaseDeleted(self.database.clone()));
@@ -291,7 +287,7 @@ impl DatabaseFiles {
     }
 
     /// Closes all files, which fails the remaining snapshots. `is_complete` says whether all commits are checkpointed.
-    pub(crate) fn close(&self, deleted: bool, is_complete: bool) -> Result<(), Error> {
+    pub(crate) fn close(&self, deleted: bool, is_complete: bool) -> Result<()> {
         let btrees = std::mem::take(&mut *lock(&self.btrees));
         let mut result = Ok(());
         for btree in btrees.iter().filter_map(Weak::upgrade) {

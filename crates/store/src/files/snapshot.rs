@@ -5,12 +5,12 @@ use std::sync::Arc;
 use super::{DatabaseFiles, SNAPSHOT_FILE};
 use crate::btree::BTreeFile;
 use crate::encryption;
-use crate::error::Error;
+use crate::error::Result;
 use crate::fs::{DATA_FILE, IncrementalSync, OpenMode, reclaim};
 
 impl DatabaseFiles {
     /// Creates an empty snapshot file.
-    pub(crate) fn create_snapshot(&self, is_encrypted: bool) -> Result<Arc<BTreeFile>, Error> {
+    pub(crate) fn create_snapshot(&self, is_encrypted: bool) -> Result<Arc<BTreeFile>> {
         self.remove_if_there(SNAPSHOT_FILE)?;
         let path = self.path(SNAPSHOT_FILE);
         let created = self
@@ -34,12 +34,12 @@ impl DatabaseFiles {
         self.btree(file, false).ok()
     }
 
-    pub(crate) fn has_snapshot(&self) -> Result<bool, Error> {
+    pub(crate) fn has_snapshot(&self) -> Result<bool> {
         self.exists(SNAPSHOT_FILE)
     }
 
     /// Replaces the database file by the snapshot. Both must be closed.
-    pub(crate) fn install_snapshot(&self) -> Result<(), Error> {
+    pub(crate) fn install_snapshot(&self) -> Result<()> {
         let old = self.folder.open(&self.path(DATA_FILE), OpenMode::Write);
         self.rename(SNAPSHOT_FILE, DATA_FILE)?;
         if let Ok(old) = old {

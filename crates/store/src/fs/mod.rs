@@ -19,7 +19,7 @@ pub use self::disk::{DiskFolder, write_secret};
 pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;
 pub(crate) use self::reclaim::reclaim;
-use crate::error::{Error, SYNC};
+use crate::error::{Error, Result, SYNC};
 
 /// The access mode of [`Folder::open`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -218,24 +218,24 @@ impl dyn Folder {
     }
 
     /// Like [`Folder::list`], with the store's error type.
-    pub(crate) fn names(&self, path: &str) -> Result<Vec<String>, Error> {
+    pub(crate) fn names(&self, path: &str) -> Result<Vec<String>> {
         self.list(path)
             .map_err(|source| self.error("list", path, source))
     }
 
     /// Like [`Folder::exists`], with the store's error type.
-    pub(crate) fn has(&self, path: &str) -> Result<bool, Error> {
+    pub(crate) fn has(&self, path: &str) -> Result<bool> {
         self.exists(path)
             .map_err(|source| self.error("look for", path, source))
     }
 
     /// Like [`Folder::sync`], with the store's error type.
-    pub(crate) fn sync_names(&self, path: &str) -> Result<(), Error> {
+    pub(crate) fn sync_names(&self, path: &str) -> Result<()> {
         self.sync(path)
             .map_err(|source| self.error(SYNC, path, source))
     }
 
-    pub(crate) fn remove_if_exists(&self, path: &str) -> Result<(), Error> {
+    pub(crate) fn remove_if_exists(&self, path: &str) -> Result<()> {
         match self.remove(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed.map_err(|source| self.error("remove", path, source)),

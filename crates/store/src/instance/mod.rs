@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub use self::pending::Pending;
 pub(crate) use self::wal_writer::WalWriter;
 use crate::checkpoint::Checkpointer;
-use crate::error::Error;
+use crate::error::Result;
 use crate::file_cache::{CachedFile, FileCache};
 use crate::files::{DatabaseFiles, SNAPSHOT_FILE};
 use crate::options::Options;
@@ -45,7 +45,7 @@ impl Instance {
         cache: &Arc<FileCache>,
         wal_writer: &Arc<WalWriter>,
         counters: Counters,
-    ) -> Result<Arc<Self>, Error> {
+    ) -> Result<Arc<Self>> {
         let limits = Limits {
             transaction: options.transaction_bytes_max,
             memtable: options.memtable_bytes_max,
@@ -106,7 +106,7 @@ impl Instance {
     }
 
     /// Encrypts all future WAL records of this database.
-    pub(crate) fn encrypt_streams(&self) -> Result<(), Error> {
+    pub(crate) fn encrypt_streams(&self) -> Result<()> {
         let keys = self.files.keys()?;
         self.pipeline.encrypt(keys);
         self.raft_log().inspect(|raft_log| raft_log.encrypt(keys));
@@ -122,7 +122,7 @@ impl Instance {
     }
 
     /// Refuses new writes, waits for the admitted ones, checkpoints them, and closes the file.
-    pub(crate) fn close(&self, stop: Stop) -> Result<(), Error> {
+    pub(crate) fn close(&self, stop: Stop) -> Result<()> {
         let stopped = self.pipeline.stop(stop);
         self.sweeper.worker.join();
         self.checkpointer.close(stop, stopped)

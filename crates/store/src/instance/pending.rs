@@ -6,7 +6,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Instant;
 
 use super::Instance;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::txn::CommitQueueEntry;
 
 /// The result of a [submitted](crate::Database::submit) transaction. [Wait](Self::wait) for it, or await it.
@@ -101,7 +101,7 @@ impl PendingCommit {
         }
     }
 
-    pub(crate) fn wait(&mut self) -> Result<(), Error> {
+    pub(crate) fn wait(&mut self) -> Result<()> {
         self.is_finished = true;
         self.database.finish(&self.entry, self.changes_tables)?;
         if let Some(since) = self.since {
@@ -110,7 +110,7 @@ impl PendingCommit {
         Ok(())
     }
 
-    fn poll(&mut self, waker: &Waker) -> Poll<Result<(), Error>> {
+    fn poll(&mut self, waker: &Waker) -> Poll<Result<()>> {
         self.database.process.check()?;
         let pipeline = &self.database.pipeline;
         if pipeline.is_ready(&self.entry) {

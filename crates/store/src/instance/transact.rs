@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use super::pending::PendingCommit;
 use super::{Instance, Pending};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::LogIndex;
 use crate::txn::{Admission, Attempts, CommitQueueEntry, Draft, Head, Kind, Plan};
 
@@ -22,7 +22,7 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Instance {
     /// Refuses writes to a read-only store, and from within a plan.
-    pub(crate) fn check_write(&self) -> Result<(), Error> {
+    pub(crate) fn check_write(&self) -> Result<()> {
         self.process.check()?;
         if self.checkpointer.read_only {
             return Err(Error::ReadOnly);
@@ -36,11 +36,7 @@ impl Instance {
     }
 
     /// Waits until an admitted write set is committed.
-    pub(crate) fn finish(
-        &self,
-        entry: &CommitQueueEntry,
-        changes_tables: bool,
-    ) -> Result<(), Error> {
+    pub(crate) fn finish(&self, entry: &CommitQueueEntry, changes_tables: bool) -> Result<()> {
         let finished = self.pipeline.wait_for(entry);
         self.checkpointer.start_due_checkpoint();
         if finished.is_ok() && changes_tables {
@@ -70,7 +66,7 @@ impl Instance {
         self: &Arc<Self>,
         kind: Kind,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
-    ) -> Result<Pending<(T, Option<LogIndex>), E>, Error> {
+    ) -> Result<Pending<(T, Option<LogIndex>), E>> {
         let mut last = None;
         let submitted = self.plan_until_admitted(kind, &mut |planned| {
             last = None; // The outcome of an outdated attempt may hold what this one needs.
@@ -85,7 +81,7 @@ impl Instance {
         self: &Arc<Self>,
         kind: Kind,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
-    ) -> Result<Pending<Option<LogIndex>, Error>, Error> {
+    ) -> Result<Pending<Option<LogIndex>, Error>> {
         self.check_write()?;
         self.file.apply_back_pressure()?;
         let pending = |result, entry| Pending {
@@ -138,7 +134,7 @@ impl Instance {
         head: &Head,
         kind: Kind,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
-    ) -> Result<Option<Draft>, Error> {
+    ) -> Result<Option<Draft>> {
         let mut planned = Plan::new(head, kind);
         let has_succeeded = {
             let _planning = Planning::begin(self);

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use super::OnProgress;
 use super::import::Import;
 use crate::btree::{BTreeFile, PackedTables};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::files::COMPACT_FILE;
 use crate::ids::Stream;
 use crate::instance::Instance;
@@ -28,11 +28,7 @@ use crate::rows::split_row_key;
 const PIECE_BYTES: usize = 4 << 20;
 
 /// Compacts the file of a database. With `encrypts`, it encrypts a plaintext file and skips an encrypted one.
-pub(crate) fn compact(
-    inner: &Instance,
-    encrypts: bool,
-    progress: OnProgress<'_>,
-) -> Result<(), Error> {
+pub(crate) fn compact(inner: &Instance, encrypts: bool, progress: OnProgress<'_>) -> Result<()> {
     inner.sweeper.sweep()?;
     let _file_lock = inner.file.lock_file()?;
     if encrypts && inner.files.is_encrypted() {
@@ -50,11 +46,7 @@ pub(crate) fn compact(
 }
 
 /// Returns the caller holds `file_lock`.
-fn fill_and_exchange(
-    inner: &Instance,
-    is_encrypted: bool,
-    progress: OnProgress<'_>,
-) -> Result<(), Error> {
+fn fill_and_exchange(inner: &Instance, is_encrypted: bool, progress: OnProgress<'_>) -> Result<()> {
     let mut compaction = Compaction {
         packed: inner.checkpointer.packed_tables(),
         fresh: inner.files.create_file(COMPACT_FILE, is_encrypted)?,
@@ -99,7 +91,7 @@ struct Compaction {
 
 impl Compaction {
     /// Copies the next piece.
-    fn copy_piece(&mut self, published: &Version) -> Result<(), Error> {
+    fn copy_piece(&mut self, published: &Version) -> Result<()> {
         let after = self.cursor.as_deref();
         let mut piece = Import::default();
         let mut last = None;
@@ -123,7 +115,7 @@ impl Compaction {
     }
 
     /// Brings the rows already copied to the state of a checkpoint.
-    fn carry_over(&self, stream: Stream, frozen: &FrozenMemtable) -> Result<(), Error> {
+    fn carry_over(&self, stream: Stream, frozen: &FrozenMemtable) -> Result<()> {
         // The WAL position sorts first, so the first piece has copied it.
         let progress = progress_rows(stream, frozen.progress);
         let is_copied = |row_key: &[u8]| Some(row_key) <= self.cursor.as_deref();

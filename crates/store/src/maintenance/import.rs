@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::{Scope, TableId};
 use crate::instance::Instance;
 use crate::mvcc::Layer;
@@ -200,7 +200,7 @@ fn prefix(key: &[u8]) -> u64 {
 }
 
 /// Writes rows to the file, unless one of their keys exists.
-pub(crate) fn import(inner: &Instance, rows: &mut Import) -> Result<Option<DuplicateKey>, Error> {
+pub(crate) fn import(inner: &Instance, rows: &mut Import) -> Result<Option<DuplicateKey>> {
     inner.check_write()?;
     if let Some(error) = rows.error.take() {
         return Err(error);
@@ -238,7 +238,7 @@ pub(crate) fn import(inner: &Instance, rows: &mut Import) -> Result<Option<Dupli
     Ok(None)
 }
 
-fn check_tables(inner: &Instance, rows: &Import) -> Result<(), Error> {
+fn check_tables(inner: &Instance, rows: &Import) -> Result<()> {
     inner.pipeline.check_usable()?;
     let mut tables = rows.tables.keys().copied();
     if inner.pipeline.quorum().is_some()
@@ -252,7 +252,7 @@ fn check_tables(inner: &Instance, rows: &Import) -> Result<(), Error> {
 }
 
 /// Returns whether a memtable or a queued write set overlaps the rows' key range.
-fn is_in_memory(inner: &Instance, rows: &Import) -> Result<bool, Error> {
+fn is_in_memory(inner: &Instance, rows: &Import) -> Result<bool> {
     let head = inner.pipeline.head()?.ok_or(Error::Closed)?;
     for (table, first, last) in rows.tables() {
         let range = (Bound::Included(first), Bound::Included(last));

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use super::{OnProgress, compact};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::fs::WAL_FOLDER;
 use crate::instance::Instance;
 use crate::registry::Registry;
@@ -16,11 +16,7 @@ use crate::wal::WalClient;
 ///
 /// The WAL comes first, because a retry is triggered only by a plaintext file. Segments that busy or unopenable
 /// databases retain are removed after their next checkpoint.
-pub(crate) fn encrypt(
-    inner: &Instance,
-    store: &Registry,
-    progress: OnProgress<'_>,
-) -> Result<(), Error> {
+pub(crate) fn encrypt(inner: &Instance, store: &Registry, progress: OnProgress<'_>) -> Result<()> {
     inner.encrypt_streams()?;
     rotate_wal(store, |inner| {
         if let Ok(_file_lock) = inner.checkpointer.file_lock.try_lock() {
@@ -36,7 +32,7 @@ pub(crate) fn encrypt(
 }
 
 /// Rotates all encrypted files and the WAL to the current master key.
-pub(crate) fn renew_keys(store: &Registry) -> Result<(), Error> {
+pub(crate) fn renew_keys(store: &Registry) -> Result<()> {
     // Also those that are just being made or deleted: their folders are there, and their slots are locked.
     for name in store.folder_names()? {
         let slot = store.slot(&name)?;
@@ -64,7 +60,7 @@ pub(crate) fn renew_keys(store: &Registry) -> Result<(), Error> {
     })
 }
 
-fn flush(inner: &Instance) -> Result<(), Error> {
+fn flush(inner: &Instance) -> Result<()> {
     // A suspended database has everything in its file.
     if !inner.pipeline.is_suspended() {
         inner.checkpointer.flush_locked()?;
@@ -76,10 +72,7 @@ fn flush(inner: &Instance) -> Result<(), Error> {
 }
 
 /// Rotates the WAL, and checkpoints each database with `flush`. Returns whether the old segments are gone.
-fn rotate_wal(
-    store: &Registry,
-    flush: impl Fn(&Arc<Instance>) -> Result<(), Error>,
-) -> Result<bool, Error> {
+fn rotate_wal(store: &Registry, flush: impl Fn(&Arc<Instance>) -> Result<()>) -> Result<bool> {
     let Some(wal) = store.wal() else {
         return Ok(true);
     };

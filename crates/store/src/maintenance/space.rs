@@ -1,6 +1,6 @@
 //! Space reclamation after deletions: tombstones in the memtable, free pages in the file, and old WAL segments.
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::instance::Instance;
 use crate::registry::Registry;
 use crate::wal::WalClient;
@@ -13,7 +13,7 @@ const FILE_BYTES_MIN: u64 = 8 << 20;
 const WAL_BYTES_MIN: u64 = 2 << 20;
 
 /// Checkpoints if there are many tombstones.
-pub(crate) fn drop_tombstones(inner: &Instance) -> Result<(), Error> {
+pub(crate) fn drop_tombstones(inner: &Instance) -> Result<()> {
     if inner.pipeline.last_published().active.tombstones() >= TOMBSTONES_MIN {
         let _file_lock = inner.file.lock_file()?;
         inner.checkpointer.flush_locked()?;
@@ -22,7 +22,7 @@ pub(crate) fn drop_tombstones(inner: &Instance) -> Result<(), Error> {
 }
 
 /// Returns the used bytes of a large file that was written since it was opened, if they are less than a third of it.
-pub(crate) fn sparse_bytes(inner: &Instance) -> Result<Option<u64>, Error> {
+pub(crate) fn sparse_bytes(inner: &Instance) -> Result<Option<u64>> {
     let btree = || std::sync::Arc::clone(&inner.pipeline.last_published().stored.btree);
     if inner.checkpointer.read_only
         || inner.pipeline.is_suspended()

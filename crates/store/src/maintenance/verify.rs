@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::OnProgress;
-use crate::error::{Error, KeyGap, display_key};
+use crate::error::{Error, KeyGap, Result, display_key};
 use crate::ids::{LogIndex, TableId};
 use crate::instance::Instance;
 use crate::mvcc::{FileVersion, Merge, ScanItem, Version};
@@ -78,7 +78,7 @@ impl Verification {
 /// 3. the system rows match the catalog and progress in memory,
 /// 4. the file is not ahead of what was committed,
 /// 5. the free list has exactly the blocks that no page uses.
-pub(crate) fn verify(inner: &Instance, progress: OnProgress<'_>) -> Result<Verification, Error> {
+pub(crate) fn verify(inner: &Instance, progress: OnProgress<'_>) -> Result<Verification> {
     // Holding the version keeps its pages from being reused.
     let (published, opened) = {
         let _file_lock = inner.file.lock_file()?;
@@ -110,7 +110,7 @@ pub(crate) fn verify(inner: &Instance, progress: OnProgress<'_>) -> Result<Verif
 }
 
 /// Returns the same version over a newly opened file, because cached pages could hide corruption on disk.
-fn from_disk(inner: &Instance, published: &Version) -> Result<Version, Error> {
+fn from_disk(inner: &Instance, published: &Version) -> Result<Version> {
     let btree = inner.files.open(true)?;
     let stored = FileVersion::new(btree.tree()?, btree, published.stored.progress);
     Ok(Version {
@@ -119,11 +119,7 @@ fn from_disk(inner: &Instance, published: &Version) -> Result<Version, Error> {
     })
 }
 
-fn read(
-    published: &Version,
-    report: &mut Verification,
-    progress: OnProgress<'_>,
-) -> Result<(), Error> {
+fn read(published: &Version, report: &mut Verification, progress: OnProgress<'_>) -> Result<()> {
     let catalog = &published.catalog;
     let mut strays: BTreeMap<TableId, u64> = BTreeMap::new();
     let read = visit(
@@ -178,7 +174,7 @@ fn read_tables(
     report: &mut Verification,
     progress: OnProgress<'_>,
     error: &Error,
-) -> Result<(), Error> {
+) -> Result<()> {
     report.problems.clear();
     for (name, table) in published.catalog.names() {
         let rows = published.merged(table, ALL_KEYS, Direction::Ascending);
@@ -204,7 +200,7 @@ fn visit(
     report: &mut Verification,
     progress: OnProgress<'_>,
     mut visitor: impl FnMut(&mut Verification, &[u8], &[u8]),
-) -> Result<(), Error> {
+) -> Result<()> {
     let name = |table| published.catalog.name(table).map(str::to_owned);
     let mut count = 0;
     let flow = rows.visit(&mut |row| {

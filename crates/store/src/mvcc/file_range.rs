@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use super::Version;
 use crate::btree::Cursor;
-use crate::error::{Error, KeyGap};
+use crate::error::{Error, KeyGap, Result};
 use crate::ids::TableId;
 use crate::rows::{ALL_KEYS, Direction, KeyRange, TABLE_BYTES, split_row_key, with_row_range};
 
@@ -84,7 +84,7 @@ impl<'a> FileRange<'a> {
 
     /// Moves to the next row.
     #[inline]
-    pub(crate) fn advance(&mut self) -> Result<(), Error> {
+    pub(crate) fn advance(&mut self) -> Result<()> {
         self.lost = None;
         let Some(cursor) = &mut self.cursor else {
             return Ok(());

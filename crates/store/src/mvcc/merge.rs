@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 
 use super::ScanItem;
 use super::file_range::FileRange;
-use crate::error::Error;
+use crate::error::Result;
 use crate::memtable::MemtableRange;
 use crate::rows::{Direction, KeyRange, is_empty_range};
 use crate::write_set::{Effect, TableWrites};
@@ -93,7 +93,7 @@ impl<'a> Merge<'a> {
     pub(crate) fn visit(
         &mut self,
         mut visitor: &mut dyn FnMut(ScanItem<'_>) -> ControlFlow<()>,
-    ) -> Result<ControlFlow<()>, Error> {
+    ) -> Result<ControlFlow<()>> {
         while let Some(first) = self.first_layer() {
             self.read_ahead()?;
             let order = self.order_of_stored(self.layers[first].key().unwrap_or_default());
@@ -128,7 +128,7 @@ impl<'a> Merge<'a> {
         }
     }
 
-    fn read_ahead(&mut self) -> Result<(), Error> {
+    fn read_ahead(&mut self) -> Result<()> {
         if !std::mem::replace(&mut self.is_ahead, true) {
             self.stored.advance()?;
         }

@@ -4,7 +4,7 @@ use std::iter::FusedIterator;
 use std::ops::{Bound, ControlFlow};
 
 use super::{Merge, ScanItem};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::TableId;
 use crate::rows::{Direction, KeyRange};
 
@@ -17,7 +17,7 @@ pub trait Read {
     /// [`Error::TableMissing`], [`Error::Damaged`] when the value does not match its checksum,
     /// [`Error::Closed`] or [`Error::DatabaseDeleted`] when the database was closed meanwhile,
     /// and [`Error::Io`] or [`Error::Corrupted`] when the file cannot be read.
-    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error>;
+    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>>;
 
     /// Calls `visitor` with the value under `key` and returns whether there is one. A snapshot copies
     /// nothing for it. No lock is held while `visitor` runs.
@@ -30,7 +30,7 @@ pub trait Read {
         table: TableId,
         key: &[u8],
         visitor: &mut dyn FnMut(&[u8]),
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         let value = self.get(table, key)?;
         Ok(value.map(|value| visitor(&value)).is_some())
     }
@@ -54,14 +54,14 @@ pub trait Read {
         table: TableId,
         range: KeyRange<'_>,
         direction: Direction,
-    ) -> Result<Entries<'a>, Error>;
+    ) -> Result<Entries<'a>>;
 
     /// Returns the entries of `table` from the key `first` on, in ascending order.
     ///
     /// # Errors
     ///
     /// Those of [`Read::range`].
-    fn range_from(&self, table: TableId, first: &[u8]) -> Result<Entries<'_>, Error> {
+    fn range_from(&self, table: TableId, first: &[u8]) -> Result<Entries<'_>> {
         let range = (Bound::Included(first), Bound::Unbounded);
         self.range(table, range, Direction::Ascending)
     }
@@ -78,7 +78,7 @@ pub trait Read {
         table: TableId,
         range: KeyRange<'_>,
         direction: Direction,
-    ) -> Result<Entries<'a>, Error> {
+    ) -> Result<Entries<'a>> {
         let mut entries = self.range(table, range, direction)?;
         entries.merge.stored.skip_damage(range);
         Ok(entries)
@@ -111,7 +111,7 @@ impl<'a> Entries<'a> {
     /// # Errors
     ///
     /// Those of [`Entries::visit`].
-    pub fn keys(self, limit: usize) -> Result<Vec<Vec<u8>>, Error> {
+    pub fn keys(self, limit: usize) -> Result<Vec<Vec<u8>>> {
         self.take(limit).map(|row| Ok(row?.0)).collect()
     }
 
@@ -135,7 +135,7 @@ impl<'a> Entries<'a> {
     /// Those of [`Read::get`] but [`Error::Damaged`], and what `visitor` returns. After an error there are no more entries.
     pub fn visit_all<E: From<Error>>(
         &mut self,
-        mut visitor: impl FnMut(&[u8], Result<&[u8], Error>) -> Result<ControlFlow<()>, E>,
+        mut visitor: impl FnMut(&[u8], Result<&[u8]>) -> Result<ControlFlow<()>, E>,
     ) -> Result<(), E> {
         if self.has_ended {
             return Ok(());
@@ -165,7 +165,7 @@ impl<'a> Entries<'a> {
 }
 
 impl Iterator for Entries<'_> {
-    type Item = Result<(Vec<u8>, Vec<u8>), Error>;
+    type Item = Result<(Vec<u8>, Vec<u8>)>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let mut entry = None;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Entries, Read, Version};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::memory::PREFETCH_KEYS;
 use crate::rows::{Direction, KeyRange};
@@ -47,7 +47,7 @@ impl Snapshot {
     /// # Errors
     ///
     /// Those of [`Read::get`].
-    pub fn table_bytes(&self, table: TableId) -> Result<u64, Error> {
+    pub fn table_bytes(&self, table: TableId) -> Result<u64> {
         self.published.table_bytes(table)
     }
 
@@ -61,7 +61,7 @@ impl Snapshot {
         &self,
         table: TableId,
         keys: &[&[u8]],
-        mut visitor: impl FnMut(usize, Result<&[u8], Error>) -> Result<(), E>,
+        mut visitor: impl FnMut(usize, Result<&[u8]>) -> Result<(), E>,
     ) -> Result<(), E> {
         let published = &*self.published;
         published.check_table(table)?;
@@ -101,7 +101,7 @@ impl Read for Snapshot {
         true
     }
 
-    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.published.check_table(table)?;
         self.published.row(table, key)
     }
@@ -111,7 +111,7 @@ impl Read for Snapshot {
         table: TableId,
         key: &[u8],
         visitor: &mut dyn FnMut(&[u8]),
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         self.published.check_table(table)?;
         let visited = self.published.visit_row(table, key, visitor)?;
         Ok(visited.is_some())
@@ -122,7 +122,7 @@ impl Read for Snapshot {
         table: TableId,
         range: KeyRange<'_>,
         direction: Direction,
-    ) -> Result<Entries<'a>, Error> {
+    ) -> Result<Entries<'a>> {
         self.published.check_table(table)?;
         self.published.range(table, range, direction)
     }

@@ -13,7 +13,7 @@ use super::file_range::{FileRange, Lost};
 use super::{Entries, Layer, Merge};
 use crate::btree::{BTreeFile, Cursor, FileIdentity, Tree};
 use crate::catalog::Catalog;
-use crate::error::{Error, display_key};
+use crate::error::{Error, Result, display_key};
 use crate::ids::{Progress, TableId};
 use crate::memtable::Memtable;
 use crate::rows::{
@@ -47,7 +47,7 @@ impl FileVersion {
         }
     }
 
-    pub(crate) fn tree(&self) -> Result<&Tree, Error> {
+    pub(crate) fn tree(&self) -> Result<&Tree> {
         self.btree.identity.check_open()?;
         self.tree.as_deref().ok_or(Error::Closed)
     }
@@ -89,7 +89,7 @@ impl Version {
         self.memtables().map(Memtable::bytes).sum()
     }
 
-    pub(crate) fn table_bytes(&self, table: TableId) -> Result<u64, Error> {
+    pub(crate) fn table_bytes(&self, table: TableId) -> Result<u64> {
         let tree = self.stored.tree()?;
         let bytes = with_row_range(table, ALL_KEYS, |range| {
             let rows = self
@@ -108,7 +108,7 @@ impl Version {
     }
 
     /// Refuses a table that this state does not have.
-    pub(crate) fn check_table(&self, table: TableId) -> Result<(), Error> {
+    pub(crate) fn check_table(&self, table: TableId) -> Result<()> {
         if self.catalog.contains(table) {
             Ok(())
         } else {
@@ -124,7 +124,7 @@ impl Version {
     }
 
     /// Reads one row of any table, also of a dropped one.
-    pub(crate) fn row(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+    pub(crate) fn row(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.visit_row(table, key, <[u8]>::to_vec)
     }
 
@@ -134,7 +134,7 @@ impl Version {
         table: TableId,
         key: &[u8],
         visitor: impl FnOnce(&[u8]) -> T,
-    ) -> Result<Option<T>, Error> {
+    ) -> Result<Option<T>> {
         let tree = self.stored.tree()?;
         with_row_key(table, key, |row_key| {
             for memtable in self.memtables() {
@@ -160,7 +160,7 @@ impl Version {
         table: TableId,
         range: KeyRange<'_>,
         direction: Direction,
-    ) -> Result<Entries<'_>, Error> {
+    ) -> Result<Entries<'_>> {
         Ok(Entries::new(self.merged(table, range, direction)?))
     }
 
@@ -170,7 +170,7 @@ impl Version {
         table: TableId,
         range: KeyRange<'_>,
         direction: Direction,
-    ) -> Result<Merge<'_>, Error> {
+    ) -> Result<Merge<'_>> {
         let layers = self.layers(table, range, direction);
         let stored = self.stored_range(table, range, direction)?;
         Ok(Merge::new(layers.into_iter(), stored, direction))
@@ -209,20 +209,20 @@ impl Version {
         table: TableId,
         range: KeyRange<'_>,
         direction: Direction,
-    ) -> Result<FileRange<'_>, Error> {
+    ) -> Result<FileRange<'_>> {
         let tree = self.stored.tree()?;
         let range = with_row_range(table, range, |bounds| Cursor::new(tree, bounds, direction));
         Ok(FileRange::new(self, Some(table), range, direction))
     }
 
     /// Reads every row in the file, in ascending order. Keys are returned with their table's number.
-    pub(crate) fn all_stored_rows(&self, after: Option<&[u8]>) -> Result<Entries<'_>, Error> {
+    pub(crate) fn all_stored_rows(&self, after: Option<&[u8]>) -> Result<Entries<'_>> {
         let stored = self.stored_rows_after(after)?;
         let merge = Merge::new(std::iter::empty(), stored, Direction::Ascending);
         Ok(Entries::new(merge))
     }
 
-    fn stored_rows_after(&self, after: Option<&[u8]>) -> Result<FileRange<'_>, Error> {
+    fn stored_rows_after(&self, after: Option<&[u8]>) -> Result<FileRange<'_>> {
         let tree = self.stored.tree()?;
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let mut cursor = Cursor::new(tree, (start, Bound::Unbounded), Direction::Ascending);
@@ -236,7 +236,7 @@ impl Version {
     }
 
     /// Reads every row there is after `after`, in ascending order. Keys are returned with their table's number.
-    pub(crate) fn all_rows(&self, after: Option<&[u8]>) -> Result<Merge<'_>, Error> {
+    pub(crate) fn all_rows(&self, after: Option<&[u8]>) -> Result<Merge<'_>> {
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let all = (start, Bound::Unbounded);
         let layers = self.memtables().map(|memtable| {
@@ -248,7 +248,7 @@ impl Version {
     }
 
     /// Returns the first keys of a table, whatever their values are.
-    pub(crate) fn row_keys(&self, table: TableId, count: usize) -> Result<Vec<Vec<u8>>, Error> {
+    pub(crate) fn row_keys(&self, table: TableId, count: usize) -> Result<Vec<Vec<u8>>> {
         let mut rows = self.merged(table, ALL_KEYS, Direction::Ascending)?;
         let mut keys = Vec::new();
         let _ = rows.visit(&mut |row| {

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::{Content, Entry, EntryId, Proposal, SyncPoint};
-use crate::error::Error;
+use crate::error::Result;
 use crate::files::DatabaseFiles;
 use crate::ids::LogIndex;
 use crate::wal::{HARD_STATE, Record};
@@ -38,11 +38,7 @@ pub(crate) struct RaftLogCache {
 
 impl RaftLogCache {
     /// Rebuilds the cache from recovered WAL records.
-    pub(crate) fn read(
-        state: Vec<u8>,
-        records: &[Record],
-        files: &DatabaseFiles,
-    ) -> Result<Self, Error> {
+    pub(crate) fn read(state: Vec<u8>, records: &[Record], files: &DatabaseFiles) -> Result<Self> {
         let mut cache = Self {
             state: Arc::new(state),
             ..Self::default()

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use crate::error::Error;
+use crate::error::Result;
 use crate::ids::{LogIndex, Sequence, TableId};
 use crate::metadata::{MEMBERS_KEY, TERM_KEY};
 use crate::mvcc::Version;
@@ -175,7 +175,7 @@ pub struct Proposal {
 pub type Members = (EntryId, Vec<u8>);
 
 /// Returns the id of the last entry applied to a version.
-pub(crate) fn last_entry(published: &Version) -> Result<EntryId, Error> {
+pub(crate) fn last_entry(published: &Version) -> Result<EntryId> {
     let term = published.row(TableId::META, TERM_KEY)?;
     let term = term.and_then(|term| Some(*term.first_chunk()?));
     Ok(EntryId {
@@ -185,7 +185,7 @@ pub(crate) fn last_entry(published: &Version) -> Result<EntryId, Error> {
 }
 
 /// Returns the membership as of a version.
-pub(crate) fn read_members(published: &Version) -> Result<Option<Members>, Error> {
+pub(crate) fn read_members(published: &Version) -> Result<Option<Members>> {
     let row = published.row(TableId::META, MEMBERS_KEY)?;
     Ok(row.and_then(|row| {
         let (position, members) = row.split_at_checked(16)?;

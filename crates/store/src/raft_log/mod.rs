@@ -18,7 +18,7 @@ pub(crate) use self::cache::RaftLogCache;
 pub use self::entry::{Content, Entry, EntryId, Members, Proposal, Step, WriteSet};
 pub(crate) use self::entry::{last_entry, read_members, set_members};
 use crate::encryption::MasterKeys;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::files::{DatabaseFiles, SNAPSHOT_FILE};
 use crate::ids::{LogIndex, Progress, Stream};
 use crate::sync::lock;
@@ -106,7 +106,7 @@ impl RaftLog {
     /// # Errors
     ///
     /// [`Error::CommitFailed`] if the WAL is poisoned.
-    pub fn append(&self, steps: impl IntoIterator<Item = (EntryId, Step)>) -> Result<(), Error> {
+    pub fn append(&self, steps: impl IntoIterator<Item = (EntryId, Step)>) -> Result<()> {
         let mut cache = lock(&self.cache);
         for (id, step) in steps {
             let (content, taken) = match step {
@@ -138,7 +138,7 @@ impl RaftLog {
         progress: Progress,
         kind: (u8, u64),
         content: &Arc<Vec<u8>>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if cache.has_ended {
             return Err(Error::Closed);
         }
@@ -161,7 +161,7 @@ impl RaftLog {
     /// # Errors
     ///
     /// [`Error::CommitFailed`]. If [the disk was full](Error::is_disk_full), everything stays queued: try again.
-    pub fn sync(&self) -> Result<(), Error> {
+    pub fn sync(&self) -> Result<()> {
         self.sync_up_to(self.sync_point())
     }
 
@@ -175,7 +175,7 @@ impl RaftLog {
     /// # Errors
     ///
     /// Those of [`sync`](Self::sync).
-    pub fn sync_up_to(&self, point: SyncPoint) -> Result<(), Error> {
+    pub fn sync_up_to(&self, point: SyncPoint) -> Result<()> {
         let mut attempts = 0;
         while self.wal.durable() < point.0 {
             attempts += 1;
@@ -205,13 +205,13 @@ impl RaftLog {
     /// # Errors
     ///
     /// [`Error::CommitFailed`] if the WAL is poisoned.
-    pub fn save(&self, state: Vec<u8>) -> Result<(), Error> {
+    pub fn save(&self, state: Vec<u8>) -> Result<()> {
         let mut cache = lock(&self.cache);
         cache.state = Arc::new(state);
         self.save_state(&mut cache)
     }
 
-    fn save_state(&self, cache: &mut RaftLogCache) -> Result<(), Error> {
+    fn save_state(&self, cache: &mut RaftLogCache) -> Result<()> {
         let progress = Progress {
             records: cache.last_record + 1,
             index: cache.released.index,
@@ -226,7 +226,7 @@ impl RaftLog {
     }
 
     /// Registers the stream with the WAL.
-    pub(crate) fn register(self: &Arc<Self>) -> Result<(), Error> {
+    pub(crate) fn register(self: &Arc<Self>) -> Result<()> {
         let mut cache = lock(&self.cache);
         let client = Arc::downgrade(self);
         self.wal
@@ -263,7 +263,7 @@ impl RaftLog {
     }
 
     /// Lets the WAL drop the purged entries, and the records through `record` whose index is at most `stored`.
-    pub(crate) fn release(&self, stored: LogIndex, record: u64) -> Result<(), Error> {
+    pub(crate) fn release(&self, stored: LogIndex, record: u64) -> Result<()> {
         let mut cache = lock(&self.cache);
         cache.released = cache.released.max(cache.last_up_to(stored, record));
         if cache.released != cache.saved_released || (1..=record).contains(&cache.state_record) {

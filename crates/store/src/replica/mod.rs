@@ -22,7 +22,7 @@ use std::sync::Arc;
 pub use self::snapshot_format::BlockHash;
 pub use self::snapshot_receiver::SnapshotReceiver;
 pub use self::snapshot_sender::{RaftSnapshot, RaftSnapshotMeta};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::LogIndex;
 use crate::instance::Instance;
 use crate::raft_log::{
@@ -33,7 +33,7 @@ use crate::txn::{Kind, Plan, Quorum};
 use crate::wal::WalClient;
 
 /// A callback that adds node-local writes to an entry from another leader.
-pub type LocalEffects<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error>;
+pub type LocalEffects<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<()>;
 
 /// The consensus protocol's handle of a replicated database; see [`Store::replica`](crate::Store::replica). Other code
 /// uses an ordinary [`Database`](crate::Database), which accepts transactions on the leader.
@@ -65,7 +65,7 @@ impl Replica {
     /// # Errors
     ///
     /// Read errors.
-    pub fn applied(&self) -> Result<EntryId, Error> {
+    pub fn applied(&self) -> Result<EntryId> {
         last_entry(&*self.inner.file.published()?)
     }
 
@@ -75,7 +75,7 @@ impl Replica {
     /// # Errors
     ///
     /// Read errors.
-    pub fn snapshot(&self) -> Result<RaftSnapshot, Error> {
+    pub fn snapshot(&self) -> Result<RaftSnapshot> {
         let published = self.inner.file.published()?;
         let last = last_entry(&published)?;
         Ok(RaftSnapshot::new(
@@ -90,7 +90,7 @@ impl Replica {
     /// # Errors
     ///
     /// Read errors.
-    pub fn members(&self) -> Result<Option<Members>, Error> {
+    pub fn members(&self) -> Result<Option<Members>> {
         read_members(&*self.inner.file.published()?)
     }
 
@@ -147,7 +147,7 @@ impl Replica {
     /// # Errors
     ///
     /// Write errors.
-    pub fn resume(&self) -> Result<(), Error> {
+    pub fn resume(&self) -> Result<()> {
         self.inner.pipeline.check_usable()?;
         self.raft_log.sync()?;
         if self.inner.pipeline.is_stalled() {
@@ -162,7 +162,7 @@ impl Replica {
     /// # Errors
     ///
     /// Those of [`transact`](crate::Database::transact) and of `local_effects`. Earlier entries stay applied.
-    pub fn apply(&self, up_to: LogIndex, local_effects: LocalEffects<'_>) -> Result<(), Error> {
+    pub fn apply(&self, up_to: LogIndex, local_effects: LocalEffects<'_>) -> Result<()> {
         let after = LogIndex::from(self.quorum().committed());
         let applied = self
             .raft_log
@@ -188,7 +188,7 @@ impl Replica {
     /// # Errors
     ///
     /// Write errors, also when the disk is full.
-    pub fn complete_file(&self) -> Result<(), Error> {
+    pub fn complete_file(&self) -> Result<()> {
         self.follow();
         let database = self.inner.name.clone();
         self.inner.pipeline.roll_back(
@@ -207,7 +207,7 @@ impl Replica {
     }
 
     /// Applies an entry that another node planned.
-    fn apply_foreign(&self, entry: &Entry, local_effects: LocalEffects<'_>) -> Result<(), Error> {
+    fn apply_foreign(&self, entry: &Entry, local_effects: LocalEffects<'_>) -> Result<()> {
         let pipeline = &self.inner.pipeline;
         // A transaction that is admitted meanwhile would take the index of this entry.
         self.follow();
@@ -248,7 +248,7 @@ impl Replica {
     /// # Errors
     ///
     /// Those of [`RaftLog::sync`].
-    pub fn trim_log(&self) -> Result<(), Error> {
+    pub fn trim_log(&self) -> Result<()> {
         self.raft_log
             .discard_interrupted_snapshot(&self.inner.files, Some(self.raft_log.last()));
         let stored = self.inner.pipeline.stored_index();

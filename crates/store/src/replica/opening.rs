@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Replica;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::{Stream, TableId};
 use crate::instance::Instance;
 use crate::metadata::RAFT_LOG_KEY;
@@ -22,7 +22,7 @@ impl Store {
     /// # Errors
     ///
     /// Those of [`database`](Self::database) and of writing; [`Error::ReadOnly`] also for a store in memory.
-    pub fn replicate(&self, name: &str, founders: Option<&[u8]>) -> Result<(), Error> {
+    pub fn replicate(&self, name: &str, founders: Option<&[u8]>) -> Result<()> {
         let inner = self.database(name)?.inner;
         let Some(wal) = self
             .registry
@@ -67,7 +67,7 @@ impl Store {
     /// # Errors
     ///
     /// Those of [`database`](Self::database), and [`Error::DatabaseNotFound`] if it is not replicated.
-    pub fn replica(&self, name: &str) -> Result<Replica, Error> {
+    pub fn replica(&self, name: &str) -> Result<Replica> {
         let inner = self.database(name)?.inner;
         let raft_log = inner.raft_log().cloned();
         Ok(Replica {
@@ -79,11 +79,7 @@ impl Store {
 }
 
 /// Records in the database that it is replicated, with its Raft log in `stream`.
-fn record_replication(
-    inner: &Instance,
-    stream: Stream,
-    founders: Option<&[u8]>,
-) -> Result<(), Error> {
+fn record_replication(inner: &Instance, stream: Stream, founders: Option<&[u8]>) -> Result<()> {
     inner.check_write()?;
     let head = inner.file.head()?;
     let mut writes = Writes::default();

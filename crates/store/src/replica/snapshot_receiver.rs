@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::snapshot_format::{BlockHash, Part, push_pair};
 use super::{RaftSnapshotMeta, Replica};
 use crate::btree::{BTreeFile, Cursor, PackedTables};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::files::{DatabaseFiles, SNAPSHOT_FILE};
 use crate::ids::{Progress, Stream, TableId};
 use crate::metadata::{NAME_KEY, RAFT_LOG_KEY, progress_rows};
@@ -56,7 +56,7 @@ impl SnapshotReceiver {
     /// # Errors
     ///
     /// Read errors. The partial snapshot is then discarded.
-    pub fn next_digests(mut self, hash: BlockHash) -> Result<(Self, Vec<u8>), Error> {
+    pub fn next_digests(mut self, hash: BlockHash) -> Result<(Self, Vec<u8>)> {
         let (mut digests, mut block, mut bytes) = (Vec::new(), Vec::new(), 0);
         let (Some(fresh), Some(after)) = (&self.fresh, self.compared.take()) else {
             return Ok((self, digests));
@@ -98,7 +98,7 @@ impl SnapshotReceiver {
     /// # Errors
     ///
     /// Write errors, and [`Error::Corrupted`] for a malformed part. The partial snapshot is then discarded.
-    pub fn write(mut self, part: Vec<u8>) -> Result<Self, Error> {
+    pub fn write(mut self, part: Vec<u8>) -> Result<Self> {
         let is_first = !std::mem::take(&mut self.is_kept);
         let fresh = self.fresh.as_ref().ok_or(Error::Closed)?;
         let Some(is_last) = Part::decode(&part).map(|part| part.is_last()) else {
@@ -162,7 +162,7 @@ impl Store {
     /// # Errors
     ///
     /// Those of [`replica`](Self::replica) and of writing, and [`Error::SnapshotInProgress`].
-    pub fn receive(&self, name: &str, state: RaftSnapshotMeta) -> Result<SnapshotReceiver, Error> {
+    pub fn receive(&self, name: &str, state: RaftSnapshotMeta) -> Result<SnapshotReceiver> {
         let Replica {
             inner, raft_log, ..
         } = self.replica(name)?;
@@ -207,7 +207,7 @@ impl Store {
     ///
     /// Those of [`replica`](Self::replica) and of writing. The database is then unchanged, or the store must be
     /// reopened.
-    pub fn install(&self, mut received: SnapshotReceiver) -> Result<(), Error> {
+    pub fn install(&self, mut received: SnapshotReceiver) -> Result<()> {
         let name = received.files.database.clone();
         let inner = self.database(&name)?.inner;
         let is_the_same = |raft_log: &&Arc<RaftLog>| Arc::ptr_eq(raft_log, &received.raft_log);
@@ -240,7 +240,7 @@ fn write_end(
     database: &str,
     state: RaftSnapshotMeta,
     hard_state: &[u8],
-) -> Result<(), Error> {
+) -> Result<()> {
     let progress = Progress {
         records: 0,
         index: state.last.index,

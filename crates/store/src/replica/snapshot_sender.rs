@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::snapshot_format::{BlockHash, push_pair, take_pair};
 use crate::catalog::NEXT_TABLE_KEY;
-use crate::error::Error;
+use crate::error::Result;
 use crate::ids::{Sequence, TableId};
 use crate::metadata::{MEMBERS_KEY, TERM_KEY};
 use crate::mvcc::{ScanItem, Version};
@@ -83,7 +83,7 @@ impl RaftSnapshot {
     /// # Errors
     ///
     /// Read errors.
-    pub fn members(&self) -> Result<Option<Members>, Error> {
+    pub fn members(&self) -> Result<Option<Members>> {
         read_members(&self.published)
     }
 
@@ -112,7 +112,7 @@ impl RaftSnapshot {
     /// # Errors
     ///
     /// Read errors, including any damaged row.
-    pub fn next_part(&mut self) -> Result<Option<Vec<u8>>, Error> {
+    pub fn next_part(&mut self) -> Result<Option<Vec<u8>>> {
         while let Some(PendingRange {
             mut through,
             digest,
@@ -139,7 +139,7 @@ impl RaftSnapshot {
     }
 
     /// Reads the next rows up to a key. Returns the key of the last one if the others do not fit into the part.
-    fn read(&self, through: &[u8], rows: &mut Vec<u8>) -> Result<Option<Vec<u8>>, Error> {
+    fn read(&self, through: &[u8], rows: &mut Vec<u8>) -> Result<Option<Vec<u8>>> {
         let published = &*self.published;
         let node_tables = TableId::NODE_FIRST.to_bytes();
         let is_beyond =

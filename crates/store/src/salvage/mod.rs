@@ -14,7 +14,7 @@ use std::sync::Arc;
 use self::system_rows::{SystemRows, WalContinuation};
 use crate::btree::scan::{Finding, Scan};
 use crate::btree::{BTreeFile, Tree};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::files::{DatabaseFiles, NEW_FILE};
 use crate::fs::Folder;
 use crate::ids::TableId;
@@ -110,7 +110,7 @@ pub fn salvage(
     options: &Options,
     is_newer: IsNewer<'_>,
     mark: Mark<'_>,
-) -> Result<Salvaged, Error> {
+) -> Result<Salvaged> {
     check_name(database)?;
     let has_wal = Store::open(Arc::clone(folder), options.to_read_only())?.has_wal();
     let (memory, keys) = (
@@ -179,7 +179,7 @@ impl<'a> Salvage<'a> {
         files: &DatabaseFiles,
         has_wal: bool,
         mark: Mark<'_>,
-    ) -> Result<(Salvaged, WalContinuation), Error> {
+    ) -> Result<(Salvaged, WalContinuation)> {
         scan.rows(&mut |found| self.take(found))?;
         self.complete_system_rows(scan)?;
         let path = files.data_path();
@@ -209,7 +209,7 @@ impl<'a> Salvage<'a> {
         Ok((salvaged, continuation))
     }
 
-    fn take(&mut self, found: Finding<'_>) -> Result<(), Error> {
+    fn take(&mut self, found: Finding<'_>) -> Result<()> {
         match found {
             Finding::Row(row_key, value, is_certain) => match split_row_key(row_key) {
                 Some((table, _)) if table < TableId::FIRST => {
@@ -240,7 +240,7 @@ impl<'a> Salvage<'a> {
         key: &[u8],
         value: &[u8],
         is_certain: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.is_uncertain |= !is_certain;
         // As long as all is certain, no key is there twice.
         let known = if self.is_uncertain {
@@ -261,7 +261,7 @@ impl<'a> Salvage<'a> {
     }
 
     /// Returns the value recovered so far for a key.
-    fn find(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+    fn find(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
         if let Some(known) = self.writes.get(table, key).and_then(Effect::value) {
             return Ok(Some(known.to_vec()));
         }
@@ -271,14 +271,14 @@ impl<'a> Salvage<'a> {
         stored.get(&to_row_key(table, key))
     }
 
-    fn flush(&mut self) -> Result<(), Error> {
+    fn flush(&mut self) -> Result<()> {
         let writes = std::mem::take(&mut self.writes);
         self.stored = Some(self.btree.write(&writes)?);
         Ok(())
     }
 
     /// Searches for stale versions of the system rows if some are lost.
-    fn complete_system_rows(&mut self, scan: &Scan<'_>) -> Result<(), Error> {
+    fn complete_system_rows(&mut self, scan: &Scan<'_>) -> Result<()> {
         let is_system = |key: &Vec<u8>| *key < to_row_key(TableId::FIRST, &[]);
         let mut gaps = self.gaps.iter();
         let lacks_any = self.damaged.iter().any(is_system)
@@ -326,7 +326,7 @@ impl<'a> Salvage<'a> {
         database: &str,
         continuation: WalContinuation,
         mark: Mark<'_>,
-    ) -> Result<Salvaged, Error> {
+    ) -> Result<Salvaged> {
         let (names, dropped) = (self.system_rows.names(), self.system_rows.dropped());
         let found = self.counts.keys().copied();
         let system_rows = self

@@ -8,7 +8,7 @@ use std::ops::Bound;
 use super::draft::{Append, MaxMerge, NUMBER_BYTES};
 use super::{CatalogChange, Draft, Head, Kind};
 use crate::catalog::{Catalog, NEXT_TABLE_KEY};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::mvcc::{Entries, Layer, Merge, Read, Resolution, missing};
 use crate::raft_log::Entry;
@@ -70,7 +70,7 @@ impl<'a> Plan<'a> {
     /// # Errors
     ///
     /// [`Error::KeyTooLarge`], [`Error::TooManyTables`].
-    pub fn table(&mut self, name: &str, scope: Scope) -> Result<TableId, Error> {
+    pub fn table(&mut self, name: &str, scope: Scope) -> Result<TableId> {
         if let Some(table) = self.find_table(name, scope) {
             return Ok(table);
         }
@@ -91,7 +91,7 @@ impl<'a> Plan<'a> {
     /// # Errors
     ///
     /// [`Error::TableMissing`].
-    pub fn drop_table(&mut self, table: TableId) -> Result<(), Error> {
+    pub fn drop_table(&mut self, table: TableId) -> Result<()> {
         self.check_table(table)?;
         self.check_scope(table);
         let change = self.change_catalog();
@@ -115,7 +115,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Adds the writes of another leader's Raft entry.
-    pub(crate) fn follow(&mut self, entry: &Entry) -> Result<(), Error> {
+    pub(crate) fn follow(&mut self, entry: &Entry) -> Result<()> {
         let corrupted = || {
             let identity = self.head.published.identity();
             identity.corrupted(format!("entry {} cannot be read", entry.id.index))
@@ -146,7 +146,7 @@ impl<'a> Plan<'a> {
     /// # Errors
     ///
     /// Those of [`Read::get`].
-    pub fn get_guarded(&mut self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+    pub fn get_guarded(&mut self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.guard(table, key);
         let is_beyond = self.draft.writes.table(table).is_some_and(|writes| {
             writes.len() >= EMPTY_RANGE_HITS_MIN
@@ -253,11 +253,7 @@ impl<'a> Plan<'a> {
     /// # Errors
     ///
     /// Those of [`Read::get`].
-    pub fn get_for_max_merge(
-        &mut self,
-        table: TableId,
-        key: &[u8],
-    ) -> Result<Option<Vec<u8>>, Error> {
+    pub fn get_for_max_merge(&mut self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let value = self.get(table, key)?;
         if self.draft.writes.get(table, key).is_none() {
             self.draft.max_merges.push(MaxMerge {
@@ -291,7 +287,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Reads the base value of a max merge, unless it is cached.
-    fn find_base(&mut self, table: TableId, key: &[u8]) -> Result<(), Error> {
+    fn find_base(&mut self, table: TableId, key: &[u8]) -> Result<()> {
         let mut max_merges = self.draft.max_merges.iter();
         if !max_merges.any(|raise| raise.table == table && raise.key == key) {
             let base = self.get_below(table, key)?;
@@ -314,7 +310,7 @@ impl<'a> Plan<'a> {
         false
     }
 
-    fn check_table(&self, table: TableId) -> Result<(), Error> {
+    fn check_table(&self, table: TableId) -> Result<()> {
         if self.catalog().contains(table) {
             Ok(())
         } else {
@@ -323,7 +319,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Reads `key` without this plan's own writes.
-    fn get_below(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+    fn get_below(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
         let mut value = Resolution::Open(None);
         for entry in &self.head.queued {
             if let Some(effect) = entry.writes.get(table, key) {
@@ -337,7 +333,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Ends planning.
-    pub(crate) fn into_draft(mut self) -> Result<Draft, Error> {
+    pub(crate) fn into_draft(mut self) -> Result<Draft> {
         if let Some(error) = self.refused.take() {
             return Err(error);
         }
@@ -375,7 +371,7 @@ impl EmptyRange {
 }
 
 impl Read for Plan<'_> {
-    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>> {
         self.check_table(table)?;
         match self.draft.writes.get(table, key) {
             None => self.get_below(table, key),
@@ -393,7 +389,7 @@ impl Read for Plan<'_> {
         table: TableId,
         range: KeyRange<'_>,
         direction: Direction,
-    ) -> Result<Entries<'r>, Error> {
+    ) -> Result<Entries<'r>> {
         self.check_table(table)?;
         let stored = self.head.published.stored_range(table, range, direction)?;
         let queued = self.head.queued.iter().map(|entry| &entry.writes);

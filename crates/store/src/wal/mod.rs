@@ -36,7 +36,7 @@ use self::replay::{Announcement, RecoveredStream};
 use self::retention::Retention;
 use self::segment::{HEADER_BYTES, path_of};
 use self::writer::Writer;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::fs::{Folder, OpenMode, WAL_FOLDER};
 use crate::histogram::Histogram;
 use crate::ids::{Stream, WalTime};
@@ -93,7 +93,7 @@ impl Wal {
         folder: &Arc<dyn Folder>,
         segment_bytes: usize,
         group_bytes: usize,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let recovered = replay::recover(folder)?;
         let retention = Arc::new(Mutex::new(Retention::new(recovered.segments)));
         let segment_bytes = segment_bytes.max(SEGMENT_BYTES_MIN) as u64;
@@ -119,7 +119,7 @@ impl Wal {
     }
 
     /// Removes the segments before this one, durably, unless some database needs them. Returns whether they are gone.
-    pub(crate) fn remove_before(&self, segment: u64) -> Result<bool, Error> {
+    pub(crate) fn remove_before(&self, segment: u64) -> Result<bool> {
         self.remove_unneeded();
         self.folder.sync_names(WAL_FOLDER)?;
         Ok(lock(&self.retention).first() >= segment)

@@ -100,7 +100,7 @@ impl Encoded {
         pieces.push(&self.bytes[start..]);
     }
 
-    /// Encrypts the writes.
+    /// Encrypts the writes, if there are keys.
     pub(crate) fn encrypt(&mut self, keys: Option<&MasterKeys>) {
         let Some(keys) = keys else { return };
         let mut pieces = Vec::new();

@@ -12,7 +12,7 @@ use super::record::{self, Record};
 use super::segment::{
     DecodedHeader, FORMAT, Format, HEADER_BYTES, Header, Position, id_of, path_of,
 };
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER};
 use crate::ids::{Stream, WalTime};
 
@@ -64,7 +64,7 @@ struct Segment {
     reader: Reader,
 }
 
-pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered, Error> {
+pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered> {
     let names = folder.names(WAL_FOLDER)?;
     let mut recovered = Recovered::default();
     let mut readable = BTreeMap::new();
@@ -110,7 +110,7 @@ pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered, Error> {
 }
 
 /// Opens a segment. Returns `None` if a crash interrupted its creation.
-fn open(folder: &Arc<dyn Folder>, id: u64) -> Result<Option<Segment>, Error> {
+fn open(folder: &Arc<dyn Folder>, id: u64) -> Result<Option<Segment>> {
     let path = path_of(id);
     let io = |source| folder.error("read", &path, source);
     let file = folder.open(&path, OpenMode::Read).map_err(io)?;
@@ -163,11 +163,7 @@ struct Replay<'a> {
 
 impl Replay<'_> {
     /// Reads a segment up to where the next one says that it ends.
-    fn read_segment(
-        &mut self,
-        segment: &mut Segment,
-        limit: Option<Position>,
-    ) -> Result<(), Error> {
+    fn read_segment(&mut self, segment: &mut Segment, limit: Option<Position>) -> Result<()> {
         let id = segment.header.id;
         self.at.segment = id;
         self.at.offset = HEADER_BYTES as u64;
@@ -188,7 +184,7 @@ impl Replay<'_> {
     }
 
     /// Reads one frame. Returns whether it is intact and in sequence.
-    fn read_frame(&mut self, segment: &mut Segment) -> Result<bool, Error> {
+    fn read_frame(&mut self, segment: &mut Segment) -> Result<bool> {
         let id = segment.header.id;
         let offset = self.at.offset;
         let seed = segment.header.seed();
@@ -227,7 +223,7 @@ impl Replay<'_> {
         Ok(true)
     }
 
-    fn finish_group(&mut self, group: u64, format: Format) -> Result<(), Error> {
+    fn finish_group(&mut self, group: u64, format: Format) -> Result<()> {
         let content = std::mem::take(&mut self.content);
         let touched = std::mem::take(&mut self.touched);
         let mut rest = content.as_slice();
@@ -263,7 +259,7 @@ impl Replay<'_> {
 
     /// Returns whether a later group follows the unreadable one. That proves corruption, because a group is durable
     /// before the next is written.
-    fn has_later_group(&self, segment: &mut Segment) -> Result<bool, Error> {
+    fn has_later_group(&self, segment: &mut Segment) -> Result<bool> {
         let seed = segment.header.seed();
         let id = segment.header.id;
         let io = |source| self.folder.error("read", &path_of(id), source);

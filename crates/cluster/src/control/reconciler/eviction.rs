@@ -16,14 +16,14 @@ use crate::mesh::encode;
 use crate::protocol::PeerRequest;
 use crate::registry::RunningGroup;
 use crate::tasks::{Offload, POLL_INTERVAL};
-use crate::{Error, NodeId};
+use crate::{Error, NodeId, Result};
 
 /// The time that streams and backups may keep reading a replica that has moved.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 const RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Reconciler {
-    pub async fn evict(self: &Arc<Self>, running: &RunningGroup) -> Result<(), Error> {
+    pub async fn evict(self: &Arc<Self>, running: &RunningGroup) -> Result<()> {
         let (id, begun) = (running.id, Instant::now());
         loop {
             let (replica, name) = (running.group.replica(), running.database.clone());
@@ -69,7 +69,7 @@ impl Reconciler {
         left
     }
 
-    async fn request_release(&self, group: u64) -> Result<(u64, u64), Error> {
+    async fn request_release(&self, group: u64) -> Result<(u64, u64)> {
         let request = PeerRequest::Release {
             group: self.groups.channel(group),
             from: self.node.id,
@@ -80,7 +80,7 @@ impl Reconciler {
         timeout(RELEASE_TIMEOUT, response).await?
     }
 
-    pub async fn serve_release(&self, channel: u64, node: NodeId) -> Result<Vec<u8>, Error> {
+    pub async fn serve_release(&self, channel: u64, node: NodeId) -> Result<Vec<u8>> {
         let group = &self.locator.require_leader(channel).await?.group;
         group.read_index().await?;
         if group.members().0.contains_key(&node) || group.is_changing() || group.is_member(node) {

@@ -24,7 +24,7 @@ use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::replica_files::ReplicaFiles;
 use crate::tasks::{Offload, POLL_INTERVAL, RETRY_INTERVAL};
-use crate::{Error, Goal, NodeId};
+use crate::{Error, Goal, NodeId, Result};
 
 /// The pause between two wake-ups. It is ten times as long while [`AWAKE_MAX`] groups are awake.
 const WAKE_PAUSE: Duration = Duration::from_millis(10);
@@ -263,11 +263,7 @@ impl Reconciler {
         }
     }
 
-    async fn perform(
-        self: &Arc<Self>,
-        running: &RunningGroup,
-        next_action: &Action,
-    ) -> Result<(), Error> {
+    async fn perform(self: &Arc<Self>, running: &RunningGroup, next_action: &Action) -> Result<()> {
         match next_action {
             Action::Evict => self.evict(running).await,
             Action::Wake | Action::WakeLater => {
@@ -291,7 +287,7 @@ impl Reconciler {
     }
 
     /// Takes a step if the nodes that it involves have caught up.
-    async fn take_step(&self, running: &RunningGroup) -> Result<(), Error> {
+    async fn take_step(&self, running: &RunningGroup) -> Result<()> {
         let group = &running.group;
         group.wake().await;
         let view = self.view().ok_or(Error::NoLeader)?;

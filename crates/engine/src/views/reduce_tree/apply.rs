@@ -7,7 +7,6 @@
 
 use bonsaidb_store::Plan;
 
-use crate::Error;
 use crate::views::entry::Layout;
 use crate::views::entry::after;
 use crate::views::index::Tables;
@@ -16,6 +15,7 @@ use crate::views::reduce_tree::node::{Node, Nodes, differences};
 use crate::views::reduce_tree::record::{Record, Scope};
 use crate::views::reduce_tree::rows::{Rows, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
+use crate::{Error, Result};
 
 /// One update of a reduce tree within a plan.
 pub(super) struct TreeUpdate<'p, 'a> {
@@ -82,7 +82,7 @@ struct SegmentRange {
 
 impl SegmentRange {
     /// Ends the current segment, and begins the next one at `next`.
-    fn close(&mut self, next: &[u8], update: &TreeUpdate<'_, '_>) -> Result<(), Error> {
+    fn close(&mut self, next: &[u8], update: &TreeUpdate<'_, '_>) -> Result<()> {
         let closed = self.segment.cut(next, update.shape, &update.reducer)?;
         self.segments.extend(closed);
         Ok(())
@@ -107,11 +107,7 @@ impl TreeUpdate<'_, '_> {
     }
 
     /// Updates the tree for the sorted keys of dirty `entries`, and returns the new root.
-    pub fn apply(
-        &mut self,
-        root: Option<Record>,
-        entries: &[&[u8]],
-    ) -> Result<Option<Record>, Error> {
+    pub fn apply(&mut self, root: Option<Record>, entries: &[&[u8]]) -> Result<Option<Record>> {
         let (mut changed, mut dirty) = self.heavy_keys(entries)?;
         while let Some(key) = dirty.next().cloned() {
             let start = self.segment_before(&key)?;
@@ -144,7 +140,7 @@ impl TreeUpdate<'_, '_> {
 
     /// Updates the inner trees of dirty heavy keys.
     /// Returns the heavy keys whose record changed, and the keys whose segments must be recomputed.
-    fn heavy_keys(&mut self, entries: &[&[u8]]) -> Result<(Vec<Vec<u8>>, DirtyKeys), Error> {
+    fn heavy_keys(&mut self, entries: &[&[u8]]) -> Result<(Vec<Vec<u8>>, DirtyKeys)> {
         let (mut changed, mut keys) = (Vec::new(), Vec::new());
         let mut rest = entries;
         while let Some(first) = rest.first() {
@@ -180,7 +176,7 @@ impl TreeUpdate<'_, '_> {
     }
 
     /// Removes the tree of a heavy key.
-    fn drop_tree(&mut self, key: &[u8]) -> Result<(), Error> {
+    fn drop_tree(&mut self, key: &[u8]) -> Result<()> {
         let (scope, mut level) = (Scope::inner(key.to_vec()), 1);
         // Levels are stored without gaps.
         while self.drop_level(&scope, level)? {
@@ -190,10 +186,10 @@ impl TreeUpdate<'_, '_> {
     }
 
     /// Deletes the nodes of one level, and returns whether there were any.
-    pub fn drop_level(&mut self, scope: &Scope, level: u8) -> Result<bool, Error> {
+    pub fn drop_level(&mut self, scope: &Scope, level: u8) -> Result<bool> {
         let (from, to) = (scope.row(level, &[]), scope.end(level));
         let rows = self.rows().records(&from, &to)?.map(|node| Ok(node?.0));
-        let rows = rows.collect::<Result<Vec<_>, Error>>()?;
+        let rows = rows.collect::<Result<Vec<_>>>()?;
         let had_rows = !rows.is_empty();
         for row in rows {
             self.delete(row);
@@ -202,7 +198,7 @@ impl TreeUpdate<'_, '_> {
     }
 
     /// The start of the last segment before `key` that still has the entries it begins with.
-    fn segment_before(&self, key: &[u8]) -> Result<Vec<u8>, Error> {
+    fn segment_before(&self, key: &[u8]) -> Result<Vec<u8>> {
         let rows = self.rows();
         let mut start = key.to_vec();
         while let Some(before) = rows.start_before(&Scope::outer(), 1, &start)? {
@@ -220,7 +216,7 @@ impl TreeUpdate<'_, '_> {
         &mut self,
         start: Vec<u8>,
         dirty: &mut DirtyKeys,
-    ) -> Result<(Nodes, Option<Vec<u8>>), Error> {
+    ) -> Result<(Nodes, Option<Vec<u8>>)> {
         let mut from = start.clone();
         let mut stretch = SegmentRange {
             segment: Node::of_results(start.clone()),
@@ -257,7 +253,7 @@ impl TreeUpdate<'_, '_> {
         from: &[u8],
         stretch: &mut SegmentRange,
         dirty: &mut DirtyKeys,
-    ) -> Result<StopReason, Error> {
+    ) -> Result<StopReason> {
         let mut light = LightKey::default();
         for entry in self.rows().entries(from, None)? {
             let (entry, stored) = entry?;
@@ -288,7 +284,7 @@ impl TreeUpdate<'_, '_> {
         light: &LightKey,
         stretch: &mut SegmentRange,
         dirty: &mut DirtyKeys,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool> {
         let LightKey { key, values, cuts } = light;
         if (*cuts || stretch.after_heavy) && *key != stretch.start {
             stretch.close(key, self)?;
@@ -307,7 +303,7 @@ impl TreeUpdate<'_, '_> {
 
     /// Whether the segment at `key` is stored and not dirty. A clean key can start a new segment when its predecessor
     /// becomes heavy.
-    fn is_stop(&self, key: &[u8], dirty: &mut DirtyKeys) -> Result<bool, Error> {
+    fn is_stop(&self, key: &[u8], dirty: &mut DirtyKeys) -> Result<bool> {
         dirty.pass_before(key);
         if dirty.next().is_some_and(|dirty| **dirty == *key) {
             return Ok(false);
@@ -316,7 +312,7 @@ impl TreeUpdate<'_, '_> {
     }
 
     /// The record of a heavy key, whose tree is built if there is none.
-    fn heavy_key(&mut self, key: &[u8], dirty: &DirtyKeys) -> Result<Record, Error> {
+    fn heavy_key(&mut self, key: &[u8], dirty: &DirtyKeys) -> Result<Record> {
         if !dirty.contains(key) {
             let stored = self.rows().record(&Scope::outer().row(1, key))?;
             if let Some(stored) = stored.filter(Record::is_heavy) {

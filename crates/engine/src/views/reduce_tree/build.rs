@@ -5,19 +5,19 @@
 
 use std::ops::ControlFlow;
 
-use crate::Error;
 use crate::views::entry_values::EntryValues;
 use crate::views::reduce_tree::hash::Shape;
 use crate::views::reduce_tree::node::Node;
 use crate::views::reduce_tree::record::{Record, Scope};
 use crate::views::reduce_tree::rows::{Rows, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
+use crate::{Error, Result};
 
 /// The key and record of a node.
 pub(super) type Row = (Vec<u8>, Record);
 
 /// A sink for rows, in any order.
-pub(super) type TakeRow<'a> = dyn FnMut(Row) -> Result<(), Error> + 'a;
+pub(super) type TakeRow<'a> = dyn FnMut(Row) -> Result<()> + 'a;
 
 /// The builder of a reduce tree.
 pub(super) struct TreeBuilder<'a> {
@@ -51,7 +51,7 @@ struct Key {
 
 impl TreeBuilder<'_> {
     /// Builds the tree over the entries in `rows`, and returns the root.
-    pub fn run(&mut self, rows: &Rows<'_>) -> Result<Option<Record>, Error> {
+    pub fn run(&mut self, rows: &Rows<'_>) -> Result<Option<Record>> {
         let Some((first, _)) = rows.entries(&[], None)?.next().transpose()? else {
             return Ok(None);
         };
@@ -78,7 +78,7 @@ impl TreeBuilder<'_> {
     }
 
     /// Adds the next entry of a key.
-    fn entry(&mut self, key: &mut Key, entry: &[u8], value: EntryValues<'_>) -> Result<(), Error> {
+    fn entry(&mut self, key: &mut Key, entry: &[u8], value: EntryValues<'_>) -> Result<()> {
         let document = entry.get(key.part.len()..).unwrap_or_default();
         if let Some(tree) = &mut key.tree {
             return tree.push(self, 0, document, 1, Some(value));
@@ -100,7 +100,7 @@ impl TreeBuilder<'_> {
     }
 
     /// Adds a key, all of whose entries are known, to the segments.
-    fn end_key(&mut self, outer: &mut Outer, key: &mut Key) -> Result<(), Error> {
+    fn end_key(&mut self, outer: &mut Outer, key: &mut Key) -> Result<()> {
         if let Some(tree) = key.tree.take() {
             self.end_segment(outer, &[])?;
             let root = tree.finish(self)?;
@@ -121,19 +121,14 @@ impl TreeBuilder<'_> {
     }
 
     /// Ends the segment that is being gathered, if it has any keys; the next one begins at `next`.
-    fn end_segment(&mut self, outer: &mut Outer, next: &[u8]) -> Result<(), Error> {
+    fn end_segment(&mut self, outer: &mut Outer, next: &[u8]) -> Result<()> {
         match outer.segment.cut(next, self.shape, &self.reducer)? {
             Some((start, record)) => self.add_segment(outer, &start, record),
             None => Ok(()),
         }
     }
 
-    fn add_segment(
-        &mut self,
-        outer: &mut Outer,
-        start: &[u8],
-        record: Record,
-    ) -> Result<(), Error> {
+    fn add_segment(&mut self, outer: &mut Outer, start: &[u8], record: Record) -> Result<()> {
         let levels = &mut outer.levels;
         levels.push(self, 0, start, record.count, record.values())?;
         (self.take)((Scope::outer().row(1, start), record))
@@ -185,7 +180,7 @@ impl Levels {
         item: &[u8],
         count: u64,
         value: Option<EntryValues<'_>>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let level = self.scope.lowest_level() + above;
         let at = usize::from(above);
         if self.stored.len() == at {
@@ -218,7 +213,7 @@ impl Levels {
         build: &mut TreeBuilder<'_>,
         above: u8,
         (start, record): Row,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.push(build, above + 1, &start, record.count, record.values())?;
         let row = (
             self.scope.row(self.scope.lowest_level() + above, &start),
@@ -238,7 +233,7 @@ impl Levels {
     }
 
     /// Ends all levels. Returns the root, with its height.
-    fn finish(mut self, build: &mut TreeBuilder<'_>) -> Result<Option<Record>, Error> {
+    fn finish(mut self, build: &mut TreeBuilder<'_>) -> Result<Option<Record>> {
         for above in 0.. {
             let Some(level) = self.stored.get_mut(usize::from(above)) else {
                 break;

@@ -22,7 +22,7 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
-use crate::Error;
+use crate::Result;
 use crate::views::entry_values::EntryValues;
 use crate::views::reduce_tree::hash::Shape;
 use crate::views::reduce_tree::node::{Node, Nodes};
@@ -51,7 +51,7 @@ pub(super) fn check(
     rows: &Rows<'_>,
     meta: &Meta,
     reducer: Option<Reducer<'_>>,
-) -> Result<Option<Violation>, Error> {
+) -> Result<Option<Violation>> {
     let mut expected = Expected {
         shape: &meta.shape,
         reducer,
@@ -114,7 +114,7 @@ impl Expected<'_> {
         node: &mut Node,
         next: &[u8],
         value_bytes_max: u64,
-    ) -> Result<(Vec<u8>, Record), Error> {
+    ) -> Result<(Vec<u8>, Record)> {
         let shape = Shape {
             value_bytes_max,
             ..self.shape.clone()
@@ -126,7 +126,7 @@ impl Expected<'_> {
     }
 
     /// Level 1 and the trees of heavy keys, from the entries.
-    fn segments(&mut self, rows: &Rows<'_>) -> Result<Nodes, Error> {
+    fn segments(&mut self, rows: &Rows<'_>) -> Result<Nodes> {
         let mut segments = Vec::new();
         let mut segment = Node::of_results(Vec::new());
         let mut after_heavy = false;
@@ -172,12 +172,7 @@ impl Expected<'_> {
         Ok(segments)
     }
 
-    fn end_segment(
-        &self,
-        segment: &mut Node,
-        next: &[u8],
-        segments: &mut Nodes,
-    ) -> Result<(), Error> {
+    fn end_segment(&self, segment: &mut Node, next: &[u8], segments: &mut Nodes) -> Result<()> {
         if segment.is_empty() {
             segment.start = next.to_vec();
         } else {
@@ -187,7 +182,7 @@ impl Expected<'_> {
     }
 
     /// The levels over `items`. Returns the root.
-    fn tree(&mut self, scope: &Scope, mut items: Nodes) -> Result<Option<Record>, Error> {
+    fn tree(&mut self, scope: &Scope, mut items: Nodes) -> Result<Option<Record>> {
         for level in scope.lowest_level().. {
             let mut nodes = Vec::new();
             let mut node = Node::of_level(level, Vec::new());

@@ -12,7 +12,7 @@ use std::ops::Bound;
 use bonsaidb_store::{Direction, Plan, Read, TableId};
 
 use super::rows::read_meta;
-use crate::Error;
+use crate::Result;
 use crate::views::entry::key_part;
 use crate::views::reduce_tree::record::{META, Meta, Record, Scope};
 use crate::views::reduce_tree::rows::damaged;
@@ -27,7 +27,7 @@ pub(super) fn value(count: u64) -> Option<Vec<u8>> {
     bonsaidb_pot::to_vec(&count).ok()
 }
 
-fn plus(record: &Record, delta: i64) -> Result<Record, Error> {
+fn plus(record: &Record, delta: i64) -> Result<Record> {
     let count = record.count.checked_add_signed(delta).ok_or_else(damaged)?;
     Ok(Record {
         height: record.height,
@@ -48,7 +48,7 @@ impl Counts {
         plan: &mut Plan<'_>,
         dirty_log: DirtyLog,
         tracking: Tracking,
-    ) -> Result<u64, Error> {
+    ) -> Result<u64> {
         if self.0.is_empty() {
             return Ok(0);
         }
@@ -81,7 +81,7 @@ impl Counts {
     }
 
     /// Carries the changes of level 1, which ascend, up to the root.
-    fn propagate(mut self, plan: &mut Plan<'_>, table: TableId, meta: Meta) -> Result<(), Error> {
+    fn propagate(mut self, plan: &mut Plan<'_>, table: TableId, meta: Meta) -> Result<()> {
         let (Some(root), outer) = (&meta.root, Scope::outer()) else {
             return Ok(());
         };

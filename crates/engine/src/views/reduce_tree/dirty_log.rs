@@ -10,7 +10,7 @@
 use bonsaidb_store::{Direction, Entries, Plan, Read};
 
 use super::rows::read_meta;
-use crate::Error;
+use crate::Result;
 use crate::views::entry::bounds;
 use crate::views::index::Tables;
 use crate::views::reduce_tree::record::Phase;
@@ -52,7 +52,7 @@ pub(super) struct DirtyBatch {
 
 impl DirtyLog {
     /// Returns the tracking mode for a plan, and adds the mark of an eager view to its read set.
-    pub fn tracking(&self, plan: &mut Plan<'_>) -> Result<Tracking, Error> {
+    pub fn tracking(&self, plan: &mut Plan<'_>) -> Result<Tracking> {
         if self.is_eager {
             let mark = plan.get_guarded(self.tables.dirty_log, &MARK)?;
             return Ok(mark.map_or(Tracking::Nothing, |_| Tracking::Appended));
@@ -70,7 +70,7 @@ impl DirtyLog {
     }
 
     /// Whether changes of entries must be logged.
-    pub fn is_tracking(&self, reader: &dyn Read) -> Result<bool, Error> {
+    pub fn is_tracking(&self, reader: &dyn Read) -> Result<bool> {
         if self.is_eager {
             return Ok(self.mark(reader)?.is_some());
         }
@@ -91,7 +91,7 @@ impl DirtyLog {
     }
 
     /// Returns the index from which the log is complete, if any.
-    pub(super) fn mark(&self, reader: &dyn Read) -> Result<Option<u64>, Error> {
+    pub(super) fn mark(&self, reader: &dyn Read) -> Result<Option<u64>> {
         let Some(mark) = reader.get(self.tables.dirty_log, &MARK)? else {
             return Ok(None);
         };
@@ -101,7 +101,7 @@ impl DirtyLog {
     }
 
     /// Returns the number of the newest row.
-    pub(super) fn newest(&self, reader: &dyn Read) -> Result<u64, Error> {
+    pub(super) fn newest(&self, reader: &dyn Read) -> Result<u64> {
         let range = bounds(&[0], None);
         let mut rows = reader.range(self.tables.dirty_log, range, Direction::Descending)?;
         match rows.next().transpose()? {
@@ -110,17 +110,17 @@ impl DirtyLog {
         }
     }
 
-    fn rows_after<'r>(&self, reader: &'r dyn Read, applied: u64) -> Result<Entries<'r>, Error> {
+    fn rows_after<'r>(&self, reader: &'r dyn Read, applied: u64) -> Result<Entries<'r>> {
         let from = applied.saturating_add(1).to_be_bytes();
         Ok(reader.range_from(self.tables.dirty_log, &from)?)
     }
 
-    pub(super) fn is_any(&self, reader: &dyn Read, applied: u64) -> Result<bool, Error> {
+    pub(super) fn is_any(&self, reader: &dyn Read, applied: u64) -> Result<bool> {
         Ok(self.count(reader, applied, 1)? > 0)
     }
 
     /// Counts the unapplied rows, up to `limit`.
-    pub(super) fn count(&self, reader: &dyn Read, applied: u64, limit: u64) -> Result<u64, Error> {
+    pub(super) fn count(&self, reader: &dyn Read, applied: u64, limit: u64) -> Result<u64> {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let mut rows = self.rows_after(reader, applied)?.take(limit);
         Ok(rows.try_fold(0, |count, row| row.map(|_| count + 1))?)
@@ -132,7 +132,7 @@ impl DirtyLog {
         reader: &dyn Read,
         applied: u64,
         limit: usize,
-    ) -> Result<DirtyBatch, Error> {
+    ) -> Result<DirtyBatch> {
         let mut pending = DirtyBatch::default();
         for row in self.rows_after(reader, applied)? {
             let (row, _) = row?;
@@ -152,12 +152,12 @@ impl DirtyLog {
     }
 
     /// The greatest number among rows.
-    pub(super) fn last_number(pending: &DirtyBatch) -> Result<u64, Error> {
+    pub(super) fn last_number(pending: &DirtyBatch) -> Result<u64> {
         pending.rows.last().map_or(Ok(0), |row| number(row))
     }
 }
 
-fn number(row: &[u8]) -> Result<u64, Error> {
+fn number(row: &[u8]) -> Result<u64> {
     let number = row.first_chunk::<NUMBER_BYTES>().ok_or_else(damaged)?;
     Ok(u64::from_be_bytes(*number))
 }

@@ -12,7 +12,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use bonsaidb_core::schema::{ViewName, view};
 use bonsaidb_store::{Database, Direction, Import, Plan, Read, TableId};
 
-use crate::Error;
 use crate::tables::has_rows_from;
 use crate::views::entry::{Layout, bounds};
 use crate::views::index::Tables;
@@ -25,6 +24,7 @@ use crate::views::reduce_tree::record::{META, Meta, Phase};
 use crate::views::reduce_tree::rereduce_check::RereduceChecks;
 use crate::views::reduce_tree::rows::{Rows, damaged, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
+use crate::{Error, Result};
 
 /// The size limits of maintenance steps.
 #[derive(Clone, Copy, Debug)]
@@ -112,7 +112,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Returns a reader if the tree is current, or the view is small enough to scan.
-    pub fn reader<'r>(&self, reader: &'r dyn Read) -> Result<Option<Reader<'r>>, Error>
+    pub fn reader<'r>(&self, reader: &'r dyn Read) -> Result<Option<Reader<'r>>>
     where
         'a: 'r,
     {
@@ -148,14 +148,14 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Whether the tree matches the current entries.
-    pub(super) fn is_current(&self, reader: &dyn Read, meta: &Meta) -> Result<bool, Error> {
+    pub(super) fn is_current(&self, reader: &dyn Read, meta: &Meta) -> Result<bool> {
         Ok(meta.phase == Phase::Complete
             && self.is_log_complete(reader, meta)?
             && !self.dirty_log.is_any(reader, meta.applied)?)
     }
 
     /// Whether the dirty log has every change since the last update.
-    fn is_log_complete(&self, reader: &dyn Read, meta: &Meta) -> Result<bool, Error> {
+    fn is_log_complete(&self, reader: &dyn Read, meta: &Meta) -> Result<bool> {
         if !self.dirty_log.is_eager {
             return Ok(true);
         }
@@ -164,7 +164,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Whether a single step would make the tree current.
-    pub fn is_one_step_behind(&self, reader: &dyn Read) -> Result<bool, Error> {
+    pub fn is_one_step_behind(&self, reader: &dyn Read) -> Result<bool> {
         let Some(meta) = self.rows(reader).meta()? else {
             return Ok(false);
         };
@@ -175,7 +175,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Reduces a few values, to check that the function exists and obeys the rereduce law.
-    pub fn probe_function(&self, reader: &dyn Read) -> Result<(), Error> {
+    pub fn probe_function(&self, reader: &dyn Read) -> Result<()> {
         let rows = self.rows(reader);
         if let Some(first) = rows.entries(&[], None)?.next() {
             let (entry, stored) = first?;
@@ -187,19 +187,19 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Whether transactions write the dirty log.
-    pub fn has_mark(&self, reader: &dyn Read) -> Result<bool, Error> {
+    pub fn has_mark(&self, reader: &dyn Read) -> Result<bool> {
         Ok(self.dirty_log.mark(reader)?.is_some())
     }
 
     /// Makes transactions write the dirty log.
-    pub fn begin_tracking(&self, store: &Database) -> Result<(), Error> {
+    pub fn begin_tracking(&self, store: &Database) -> Result<()> {
         // Every transaction admitted after the first mark logs. So the log is complete from the index that the second
         // plan sees.
         self.put_mark(store, |_| u64::MAX)?;
         self.put_mark(store, |plan| plan.index().as_u64())
     }
 
-    fn put_mark(&self, store: &Database, mark: impl Fn(&Plan<'_>) -> u64) -> Result<(), Error> {
+    fn put_mark(&self, store: &Database, mark: impl Fn(&Plan<'_>) -> u64) -> Result<()> {
         store.derive(|plan| {
             let (table, mark) = (self.dirty_log.tables.dirty_log, mark(plan));
             plan.put(table, MARK.to_vec(), mark.to_be_bytes().to_vec());
@@ -209,7 +209,7 @@ impl<'a> TreeMaintainer<'a> {
 
     /// Trims the dirty log, or drops the tree if the log is too long. `dirty_count` estimates the growth since the last
     /// count.
-    pub fn trim(&self, store: &Database, dirty_count: &AtomicU64) -> Result<(), Error> {
+    pub fn trim(&self, store: &Database, dirty_count: &AtomicU64) -> Result<()> {
         let snapshot = store.snapshot()?;
         let Some(meta) = self.rows(&snapshot).meta()? else {
             return Ok(());
@@ -235,7 +235,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Marks the tree as stale, so that the next reduce builds another one.
-    pub fn discard(&self, store: &Database) -> Result<(), Error> {
+    pub fn discard(&self, store: &Database) -> Result<()> {
         store.derive(|plan| {
             if let Some(meta) = self.rows(plan).meta()? {
                 self.put_stale(plan, meta);
@@ -245,7 +245,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Drops an unused tree, and disables its dirty log.
-    fn drop_tree(&self, store: &Database, meta: &Meta) -> Result<(), Error> {
+    fn drop_tree(&self, store: &Database, meta: &Meta) -> Result<()> {
         tracing::debug!(view = %self.reducer.name, "dropping an unused reduce tree");
         if self.dirty_log.is_eager {
             store.transact(|plan| {
@@ -259,7 +259,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Deletes the dirty log of an eager view up to the number `last`.
-    fn trim_rows(&self, store: &Database, last: u64) -> Result<(), Error> {
+    fn trim_rows(&self, store: &Database, last: u64) -> Result<()> {
         let table = self.dirty_log.tables.dirty_log;
         let end = last.saturating_add(1).to_be_bytes();
         loop {
@@ -280,7 +280,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Runs one step, if a reduce would need it.
-    pub fn advance(&self, plan: &mut Plan<'_>) -> Result<(), Error> {
+    pub fn advance(&self, plan: &mut Plan<'_>) -> Result<()> {
         if self.reader(plan)?.is_none() {
             self.step(plan)?;
         }
@@ -288,11 +288,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Builds the tree if there is none. The caller excludes other writers. Stops when `check` fails.
-    pub fn build(
-        &self,
-        store: &Database,
-        check: &dyn Fn() -> Result<(), Error>,
-    ) -> Result<(), Error> {
+    pub fn build(&self, store: &Database, check: &dyn Fn() -> Result<()>) -> Result<()> {
         let snapshot = store.snapshot()?;
         let Some(applied) = self.initial_applied(&snapshot)? else {
             return Ok(());
@@ -344,7 +340,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Returns the applied number for a new tree, or `None` while rows of an old tree remain.
-    fn initial_applied(&self, reader: &dyn Read) -> Result<Option<u64>, Error> {
+    fn initial_applied(&self, reader: &dyn Read) -> Result<Option<u64>> {
         let tables = self.dirty_log.tables;
         let stale = self.rows(reader).meta()?;
         if let Some(stale) = &stale {
@@ -368,12 +364,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Imports rows of a tree that is being built.
-    fn import(
-        &self,
-        store: &Database,
-        gathered: &mut RowBuffer,
-        stale: &Meta,
-    ) -> Result<(), Error> {
+    fn import(&self, store: &Database, gathered: &mut RowBuffer, stale: &Meta) -> Result<()> {
         if !gathered.is_begun {
             store.derive(|plan| {
                 self.put(plan, stale.clone());
@@ -394,7 +385,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Runs one bounded step, and returns whether the tree is current within the plan.
-    pub fn step(&self, plan: &mut Plan<'_>) -> Result<bool, Error> {
+    pub fn step(&self, plan: &mut Plan<'_>) -> Result<bool> {
         let Some(meta) = self.rows(plan).meta()? else {
             return Ok(false); // It has to be built.
         };
@@ -416,7 +407,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Deletes a batch of rows of the tree and its dirty log. Returns whether none remain.
-    fn clear(&self, plan: &mut Plan<'_>, meta: Meta) -> Result<bool, Error> {
+    fn clear(&self, plan: &mut Plan<'_>, meta: Meta) -> Result<bool> {
         let tables = self.dirty_log.tables;
         let mut left = self.limits.step;
         for (table, from) in [
@@ -441,7 +432,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Applies a batch of the dirty log. Marks the tree stale and returns `None` if a rebuild is faster.
-    fn apply_dirty(&self, plan: &mut Plan<'_>, mut meta: Meta) -> Result<Option<Meta>, Error> {
+    fn apply_dirty(&self, plan: &mut Plan<'_>, mut meta: Meta) -> Result<Option<Meta>> {
         let limit = self.dirty_max(&meta);
         if self.dirty_log.count(plan, meta.applied, limit + 1)? > limit {
             self.put_stale(plan, meta);
@@ -492,7 +483,7 @@ impl<'a> TreeMaintainer<'a> {
 
     /// Checks the shape of a tree that is small enough for that.
     #[cfg(debug_assertions)]
-    fn check_small(&self, plan: &Plan<'_>, meta: &Meta) -> Result<(), Error> {
+    fn check_small(&self, plan: &Plan<'_>, meta: &Meta) -> Result<()> {
         const COUNT_MAX: u64 = 512;
         if meta.root.as_ref().is_none_or(|root| root.count > COUNT_MAX) {
             return Ok(());

@@ -1,6 +1,6 @@
 //! The accumulator of a reduce tree node, and the diff of recomputed nodes against stored ones.
 
-use crate::Error;
+use crate::Result;
 use crate::views::entry_values::EntryValues;
 use crate::views::reduce_tree::hash::Shape;
 use crate::views::reduce_tree::record::{Record, Scope};
@@ -50,7 +50,7 @@ impl Node {
         key: &[u8],
         count: u64,
         value: Option<impl Into<EntryValues<'v>>>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.count += count;
         match value {
             _ if self.is_oversized => {}
@@ -69,7 +69,7 @@ impl Node {
         start: Vec<u8>,
         shape: &Shape,
         reducer: &Reducer<'_>,
-    ) -> Result<(Vec<u8>, Record), Error> {
+    ) -> Result<(Vec<u8>, Record)> {
         let value = if shape.is_counted {
             super::counts::value(self.count)
         } else if self.is_oversized {
@@ -97,7 +97,7 @@ impl Node {
         next: &[u8],
         shape: &Shape,
         reducer: &Reducer<'_>,
-    ) -> Result<Option<(Vec<u8>, Record)>, Error> {
+    ) -> Result<Option<(Vec<u8>, Record)>> {
         if self.is_empty() {
             self.start = next.to_vec();
             return Ok(None);
@@ -135,7 +135,7 @@ pub(super) fn differences(
     level: u8,
     (from, to): (&[u8], Option<&[u8]>),
     nodes: Nodes,
-) -> Result<Vec<Difference>, Error> {
+) -> Result<Vec<Difference>> {
     let added = |(start, record)| Difference {
         start,
         record: Some(record),

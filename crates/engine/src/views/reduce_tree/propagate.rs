@@ -1,6 +1,6 @@
 //! The propagation of changes in a reduce tree, level by level up to the root.
 
-use crate::Error;
+use crate::Result;
 use crate::views::entry_values::EntryValues;
 use crate::views::reduce_tree::apply::TreeUpdate;
 use crate::views::reduce_tree::node::{Difference, Node, Nodes, differences};
@@ -17,7 +17,7 @@ impl TreeUpdate<'_, '_> {
         scope: &Scope,
         height: u8,
         mut dirty: Vec<Vec<u8>>,
-    ) -> Result<Option<Option<Record>>, Error> {
+    ) -> Result<Option<Option<Record>>> {
         for level in scope.lowest_level().. {
             if level >= height {
                 // Above the stored levels, a second node makes the tree grow.
@@ -65,7 +65,7 @@ impl TreeUpdate<'_, '_> {
         scope: &Scope,
         level: u8,
         dirty: &[Vec<u8>],
-    ) -> Result<Vec<Difference>, Error> {
+    ) -> Result<Vec<Difference>> {
         let mut found = Vec::new();
         let mut rest = dirty;
         while let Some(first) = rest.first() {
@@ -91,7 +91,7 @@ impl TreeUpdate<'_, '_> {
 
     /// Returns the start for recomputing a dirty item: the item if it remains a boundary, and otherwise the previous
     /// node.
-    fn node_of(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<Vec<u8>, Error> {
+    fn node_of(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<Vec<u8>> {
         let rows = self.rows();
         if self.shape.cuts_in(scope, item, level)
             && rows.has_record(&scope.row(level, item))?
@@ -103,7 +103,7 @@ impl TreeUpdate<'_, '_> {
         Ok(before.unwrap_or_default())
     }
 
-    fn has_item(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<bool, Error> {
+    fn has_item(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<bool> {
         if level == 0 {
             self.rows().has_entry(&scope.hashed(item))
         } else {
@@ -117,8 +117,8 @@ impl TreeUpdate<'_, '_> {
         scope: &Scope,
         level: u8,
         from: &[u8],
-        mut stop: impl FnMut(&Self, &[u8]) -> Result<bool, Error>,
-    ) -> Result<(Nodes, Option<Vec<u8>>), Error> {
+        mut stop: impl FnMut(&Self, &[u8]) -> Result<bool>,
+    ) -> Result<(Nodes, Option<Vec<u8>>)> {
         let mut nodes = Vec::new();
         let mut stopped = None;
         let mut node = Node::of_level(level, from.to_vec());
@@ -144,7 +144,7 @@ impl TreeUpdate<'_, '_> {
 
     /// Returns the key that stands for the sentinel node. After deletions that are not applied yet, the view's first
     /// key may lie beyond the next node, but the reduce function must still get sorted keys.
-    fn sentinel_key(&self, level: u8) -> Result<Vec<u8>, Error> {
+    fn sentinel_key(&self, level: u8) -> Result<Vec<u8>> {
         let (rows, outer) = (self.rows(), Scope::outer());
         let first = rows.first_key()?;
         let mut earlier = rows.records(&outer.row(level, &[0]), &outer.row(level, &first))?;
@@ -159,8 +159,8 @@ impl TreeUpdate<'_, '_> {
         scope: &Scope,
         level: u8,
         from: &[u8],
-        mut each: impl FnMut(&[u8], u64, Option<EntryValues<'_>>) -> Result<bool, Error>,
-    ) -> Result<(), Error> {
+        mut each: impl FnMut(&[u8], u64, Option<EntryValues<'_>>) -> Result<bool>,
+    ) -> Result<()> {
         let rows = self.rows();
         let key = scope.key();
         if level == 0 {

@@ -9,7 +9,6 @@ use bonsaidb_core::connection::SerializedQueryKey;
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
 
-use crate::Error;
 use crate::documents::direction;
 use crate::limits::Budget;
 use crate::views::entry::EntryRange;
@@ -18,6 +17,7 @@ use crate::views::reduce_tree::approx_eq;
 use crate::views::reduce_tree::record::{Meta, Record, Scope};
 use crate::views::reduce_tree::rows::{Rows, damaged, key_part, view_key};
 use crate::views::reduce_tree::values::{Group, Reducer, Results};
+use crate::{Error, Result};
 
 /// A reader of the entries in one state, which uses their reduce tree if it is current.
 pub struct Reader<'a> {
@@ -27,7 +27,7 @@ pub struct Reader<'a> {
 }
 
 /// A callback for a terminated key and its reduction.
-type EachKey<'e> = dyn FnMut(&[u8], &[u8]) -> Result<(), Error> + 'e;
+type EachKey<'e> = dyn FnMut(&[u8], &[u8]) -> Result<()> + 'e;
 
 /// The number of nodes of a tree that are compared with the reduce function.
 const SAMPLED_NODES: usize = 4;
@@ -46,7 +46,7 @@ enum Next {
 
 impl Reader<'_> {
     /// Returns the reduced value of all entries that match.
-    pub fn reduce(&self, key: Option<&SerializedQueryKey>) -> Result<Vec<u8>, Error> {
+    pub fn reduce(&self, key: Option<&SerializedQueryKey>) -> Result<Vec<u8>> {
         let mut results = Results::new(self.reducer);
         for range in EntryRange::all_of(key) {
             match key {
@@ -70,7 +70,7 @@ impl Reader<'_> {
         order: Sort,
         limit: Option<u32>,
         mut budget: Budget,
-    ) -> Result<Vec<MappedSerializedValue>, Error> {
+    ) -> Result<Vec<MappedSerializedValue>> {
         let mut ranges = EntryRange::all_of(key);
         if let Some(limit) = limit {
             ranges = self.first_keys(ranges, order, limit as usize)?;
@@ -98,7 +98,7 @@ impl Reader<'_> {
         mut ranges: Vec<EntryRange>,
         order: Sort,
         limit: usize,
-    ) -> Result<Vec<EntryRange>, Error> {
+    ) -> Result<Vec<EntryRange>> {
         let is_descending = matches!(order, Sort::Descending);
         if is_descending {
             ranges.reverse();
@@ -131,21 +131,21 @@ impl Reader<'_> {
     }
 
     /// Whether the first nodes and the root match this program's reduce function.
-    pub fn matches_function(&self) -> Result<bool, Error> {
+    pub fn matches_function(&self) -> Result<bool> {
         if self.reducer.view.is_approximate()
             || self.meta.as_ref().is_some_and(|meta| meta.shape.is_counted)
         {
             return Ok(true);
         }
-        let matches =
-            |stored: &Option<Vec<u8>>, reduce: &dyn Fn(&mut Results<'_>) -> Result<(), Error>| {
-                let mut results = Results::new(self.reducer);
-                let reduced = reduce(&mut results).and_then(|()| results.finish());
-                // A function that fails on stored results may have another type of values.
-                stored.as_ref().is_none_or(|stored| {
-                    reduced.is_ok_and(|reduced| approx_eq(stored, &reduced, &[], &[]))
-                })
-            };
+        let matches = |stored: &Option<Vec<u8>>,
+                       reduce: &dyn Fn(&mut Results<'_>) -> Result<()>| {
+            let mut results = Results::new(self.reducer);
+            let reduced = reduce(&mut results).and_then(|()| results.finish());
+            // A function that fails on stored results may have another type of values.
+            stored.as_ref().is_none_or(|stored| {
+                reduced.is_ok_and(|reduced| approx_eq(stored, &reduced, &[], &[]))
+            })
+        };
         let outer = Scope::outer();
         for (start, end, record) in self.first_nodes(&outer)? {
             let is_same = if record.is_heavy() {
@@ -173,7 +173,7 @@ impl Reader<'_> {
     }
 
     /// Returns the first nodes on level 1 of a tree, each with its start and its end.
-    fn first_nodes(&self, scope: &Scope) -> Result<Vec<BoundedNode>, Error> {
+    fn first_nodes(&self, scope: &Scope) -> Result<Vec<BoundedNode>> {
         let nodes = self
             .rows
             .nodes(scope, 1, &[], None)?
@@ -191,7 +191,7 @@ impl Reader<'_> {
         self.meta.as_ref()?.root.as_ref()?.value.clone()
     }
 
-    fn one_key(&self, range: &EntryRange, results: &mut Results<'_>) -> Result<(), Error> {
+    fn one_key(&self, range: &EntryRange, results: &mut Results<'_>) -> Result<()> {
         if self.meta.is_some() {
             let row = Scope::outer().row(1, &range.start);
             if let Some(record) = self.rows.record(&row)?
@@ -204,7 +204,7 @@ impl Reader<'_> {
     }
 
     /// Pushes results which together cover the entries of the range.
-    fn range(&self, range: &EntryRange, results: &mut Results<'_>) -> Result<(), Error> {
+    fn range(&self, range: &EntryRange, results: &mut Results<'_>) -> Result<()> {
         let (from, to) = (&range.start[..], range.end.as_deref());
         if to.is_some_and(|to| to <= from) {
             return Ok(());
@@ -270,7 +270,7 @@ impl Reader<'_> {
         to: Option<&[u8]>,
         going_up: bool,
         results: &mut Results<'_>,
-    ) -> Result<Next, Error> {
+    ) -> Result<Next> {
         let outer = Scope::outer();
         // A node ends where the next starts, so each is processed one step late.
         let mut pending: Option<(Vec<u8>, Record)> = None;
@@ -310,7 +310,7 @@ impl Reader<'_> {
         record: &Record,
         end: Option<&[u8]>,
         results: &mut Results<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if record.is_heavy() {
             return self.heavy(start, record, results);
         }
@@ -341,7 +341,7 @@ impl Reader<'_> {
     }
 
     /// Pushes the result of a heavy key.
-    fn heavy(&self, key: &[u8], record: &Record, results: &mut Results<'_>) -> Result<(), Error> {
+    fn heavy(&self, key: &[u8], record: &Record, results: &mut Results<'_>) -> Result<()> {
         if let Some(value) = &record.value {
             return results.push(key, value);
         }
@@ -357,7 +357,7 @@ impl Reader<'_> {
         from: &[u8],
         to: Option<&[u8]>,
         results: &mut Results<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let key = scope.key();
         if level == 0 {
             let to = to.map_or_else(|| after(key), |to| [key, to].concat());
@@ -382,22 +382,12 @@ impl Reader<'_> {
     }
 
     /// Pushes a result for each key that has entries in `from..to`.
-    fn entries(
-        &self,
-        from: &[u8],
-        to: Option<&[u8]>,
-        results: &mut Results<'_>,
-    ) -> Result<(), Error> {
+    fn entries(&self, from: &[u8], to: Option<&[u8]>, results: &mut Results<'_>) -> Result<()> {
         self.each_key(from, to, &mut |key, value| results.push(key, value))
     }
 
     /// Calls `each` with each key in `from..to` and its reduction.
-    fn each_key(
-        &self,
-        from: &[u8],
-        to: Option<&[u8]>,
-        each: &mut EachKey<'_>,
-    ) -> Result<(), Error> {
+    fn each_key(&self, from: &[u8], to: Option<&[u8]>, each: &mut EachKey<'_>) -> Result<()> {
         let mut key = Vec::new();
         let mut group = Group::new(self.reducer);
         // The reduce function may run during the scan: no lock is held, and panics are caught.
@@ -420,7 +410,7 @@ impl Reader<'_> {
     }
 
     /// Calls `each` with each key in `range` and its reduced value.
-    fn grouped(&self, range: &EntryRange, each: &mut EachKey<'_>) -> Result<(), Error> {
+    fn grouped(&self, range: &EntryRange, each: &mut EachKey<'_>) -> Result<()> {
         let to = range.end.as_deref();
         if to.is_some_and(|to| *to <= *range.start) {
             return Ok(());

@@ -13,13 +13,13 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use bonsaidb_core as core;
 use bonsaidb_store::Read;
 
-use crate::Error;
 use crate::json;
 use crate::views::entry::after;
 use crate::views::reduce_tree::approx_eq::{approx_eq, read};
 use crate::views::reduce_tree::maintain::TreeMaintainer;
 use crate::views::reduce_tree::rows::{Rows, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
+use crate::{Error, Result};
 
 /// The number of sampled keys, and of values for each.
 const KEYS_MAX: usize = 8;
@@ -56,7 +56,7 @@ impl RereduceChecks {
 
 impl TreeMaintainer<'_> {
     /// Fails if the function breaks the law for the first mappings of the view.
-    pub fn check_rereduce(&self, reader: &dyn Read) -> Result<(), Error> {
+    pub fn check_rereduce(&self, reader: &dyn Read) -> Result<()> {
         if self.reducer.view.is_approximate() {
             return Ok(());
         }
@@ -83,7 +83,7 @@ type Mapping<'a> = (&'a [u8], &'a [u8]);
 type Results = [Vec<u8>; 2];
 
 /// The first values of the first keys.
-fn sample(rows: &Rows<'_>) -> Result<Vec<Values>, Error> {
+fn sample(rows: &Rows<'_>) -> Result<Vec<Values>> {
     let mut keys = Vec::new();
     let (mut from, mut bytes) = (Vec::new(), 0);
     while keys.len() < KEYS_MAX {
@@ -113,7 +113,7 @@ fn sample(rows: &Rows<'_>) -> Result<Vec<Values>, Error> {
 }
 
 /// Searches for a grouping that changes the result: within each key, then across keys.
-fn difference(reducer: Reducer<'_>, keys: &[Vec<Mapping<'_>>]) -> Result<Option<Results>, Error> {
+fn difference(reducer: Reducer<'_>, keys: &[Vec<Mapping<'_>>]) -> Result<Option<Results>> {
     let mut results = Vec::new();
     for mappings in keys {
         if let Some(found) = difference_in(reducer, mappings, false)? {
@@ -129,7 +129,7 @@ fn difference_in(
     reducer: Reducer<'_>,
     mappings: &[Mapping<'_>],
     rereduce: bool,
-) -> Result<Option<Results>, Error> {
+) -> Result<Option<Results>> {
     let mut mappings = mappings.to_vec();
     // Fewer than three have only one grouping. Duplicates are valid input.
     while let Some(last) = mappings.last().copied()
@@ -171,7 +171,7 @@ fn is_rounding(
     mappings: &[Mapping<'_>],
     rereduce: bool,
     [one, other]: [&[u8]; 2],
-) -> Result<bool, Error> {
+) -> Result<bool> {
     let mut mappings = mappings.to_vec();
     let mut orders = Vec::new();
     for _ in 0..mappings.len() {
@@ -189,7 +189,7 @@ fn in_parts(
     reducer: Reducer<'_>,
     (left, right): (&[Mapping<'_>], &[Mapping<'_>]),
     rereduce: bool,
-) -> Result<Vec<u8>, Error> {
+) -> Result<Vec<u8>> {
     let reduce = |part: &[Mapping<'_>]| match part {
         [(_, result)] if rereduce => Ok(result.to_vec()),
         _ => reducer.call(part, rereduce),

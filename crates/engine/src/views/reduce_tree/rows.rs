@@ -5,11 +5,11 @@ use std::ops::ControlFlow;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_store::{Direction, Entries, Read};
 
-use crate::Error;
 use crate::views::entry::{self, EntryRange, Layout, bounds};
 use crate::views::entry_values::EntryValues;
 use crate::views::index::Tables;
 use crate::views::reduce_tree::record::{META, Meta, Record, Scope};
+use crate::{Error, Result};
 
 /// The entries of a view and its tree, in one state.
 #[derive(Clone, Copy)]
@@ -20,11 +20,11 @@ pub(super) struct Rows<'a> {
 }
 
 impl<'a> Rows<'a> {
-    pub fn meta(&self) -> Result<Option<Meta>, Error> {
+    pub fn meta(&self) -> Result<Option<Meta>> {
         read_meta(self.reader, self.tables)
     }
 
-    pub fn record(&self, row: &[u8]) -> Result<Option<Record>, Error> {
+    pub fn record(&self, row: &[u8]) -> Result<Option<Record>> {
         let mut record = None;
         self.reader
             .visit_value(self.tables.reduce_tree, row, &mut |bytes| {
@@ -33,7 +33,7 @@ impl<'a> Rows<'a> {
         record.transpose()
     }
 
-    pub fn has_record(&self, row: &[u8]) -> Result<bool, Error> {
+    pub fn has_record(&self, row: &[u8]) -> Result<bool> {
         Ok(self.reader.get(self.tables.reduce_tree, row)?.is_some())
     }
 
@@ -42,7 +42,7 @@ impl<'a> Rows<'a> {
         &self,
         from: &[u8],
         to: &[u8],
-    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, Record), Error>> + use<'a>, Error> {
+    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, Record)>> + use<'a>> {
         let range = bounds(from, Some(to));
         let mut rows = self
             .reader
@@ -64,18 +64,13 @@ impl<'a> Rows<'a> {
         level: u8,
         from: &[u8],
         to: Option<&[u8]>,
-    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, Record), Error>> + use<'a>, Error> {
+    ) -> Result<impl Iterator<Item = Result<(Vec<u8>, Record)>> + use<'a>> {
         let end = to.map_or_else(|| scope.end(level), |to| scope.row(level, to));
         self.records(&scope.row(level, from), &end)
     }
 
     /// The start of the last node of `level` that begins before `item`.
-    pub fn start_before(
-        &self,
-        scope: &Scope,
-        level: u8,
-        item: &[u8],
-    ) -> Result<Option<Vec<u8>>, Error> {
+    pub fn start_before(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<Option<Vec<u8>>> {
         let (from, to) = (scope.row(level, &[]), scope.row(level, item));
         let range = bounds(&from, Some(&to));
         let mut rows = self
@@ -86,32 +81,32 @@ impl<'a> Rows<'a> {
     }
 
     /// Returns the view entries in `from..to`.
-    pub fn entries(&self, from: &[u8], to: Option<&[u8]>) -> Result<Entries<'a>, Error> {
+    pub fn entries(&self, from: &[u8], to: Option<&[u8]>) -> Result<Entries<'a>> {
         let range = bounds(from, to);
         Ok(self
             .reader
             .range(self.tables.entries, range, Direction::Ascending)?)
     }
 
-    pub fn has_entry(&self, key: &[u8]) -> Result<bool, Error> {
+    pub fn has_entry(&self, key: &[u8]) -> Result<bool> {
         Ok(self.reader.get(self.tables.entries, key)?.is_some())
     }
 
     /// Whether a key, given with its terminator, has an entry.
-    pub fn has_key(&self, key: &[u8]) -> Result<bool, Error> {
+    pub fn has_key(&self, key: &[u8]) -> Result<bool> {
         let first = self.entries(key, None)?.next().transpose()?;
         Ok(first.is_some_and(|(entry, _)| entry.starts_with(key)))
     }
 
     /// The view's first key, with its terminator.
-    pub fn first_key(&self) -> Result<Vec<u8>, Error> {
+    pub fn first_key(&self) -> Result<Vec<u8>> {
         let first = self.entries(&[], None)?.next().transpose()?;
         let (entry, _) = first.ok_or_else(damaged)?;
         Ok(key_part(&entry)?.to_vec())
     }
 
     /// The serialized values of an entry.
-    pub fn values<'v>(&self, stored: &'v [u8]) -> Result<EntryValues<'v>, Error> {
+    pub fn values<'v>(&self, stored: &'v [u8]) -> Result<EntryValues<'v>> {
         self.layout.values(stored)
     }
 
@@ -120,7 +115,7 @@ impl<'a> Rows<'a> {
         &self,
         range: &EntryRange,
         direction: Direction,
-    ) -> Result<Option<Vec<u8>>, Error> {
+    ) -> Result<Option<Vec<u8>>> {
         let (table, range) = (self.tables.entries, range.bounds());
         let first = self.reader.range(table, range, direction)?.next();
         first.map(|row| Ok(key_part(&row?.0)?.to_vec())).transpose()
@@ -128,19 +123,19 @@ impl<'a> Rows<'a> {
 }
 
 /// Reads the metadata row of a reduce tree.
-pub(super) fn read_meta(reader: &dyn Read, tables: Tables) -> Result<Option<Meta>, Error> {
+pub(super) fn read_meta(reader: &dyn Read, tables: Tables) -> Result<Option<Meta>> {
     let decode = |bytes: Vec<u8>| Meta::decode(&bytes).ok_or_else(damaged);
     let row = reader.get(tables.reduce_tree, &META)?;
     row.map(decode).transpose()
 }
 
 /// The key of an entry, with its terminator.
-pub(super) fn key_part(entry: &[u8]) -> Result<&[u8], Error> {
+pub(super) fn key_part(entry: &[u8]) -> Result<&[u8]> {
     entry::key_part(entry).ok_or_else(damaged_entry)
 }
 
 /// Unescapes a terminated key.
-pub(super) fn view_key(part: &[u8]) -> Result<Bytes, Error> {
+pub(super) fn view_key(part: &[u8]) -> Result<Bytes> {
     let mut key = Vec::with_capacity(part.len());
     entry::push_view_key(part, &mut key).ok_or_else(damaged_entry)?;
     Ok(Bytes::from(key))

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bonsaidb_core::schema::{ViewName, view};
 
-use crate::Error;
+use crate::Result;
 use crate::user_code;
 use crate::views::entry::push_view_key;
 use crate::views::entry_values::{self, EntryValues};
@@ -29,11 +29,7 @@ pub(super) struct Values {
 
 impl Values {
     /// Appends an item of a key, which is given with its terminator.
-    pub fn push<'v>(
-        &mut self,
-        key: &[u8],
-        values: impl Into<EntryValues<'v>>,
-    ) -> Result<(), Error> {
+    pub fn push<'v>(&mut self, key: &[u8], values: impl Into<EntryValues<'v>>) -> Result<()> {
         let values = values.into();
         if self.ends.capacity() == 0 {
             // Growing in small steps would take a twentieth of a short reduction.
@@ -123,7 +119,7 @@ pub(super) struct Reducer<'a> {
 
 impl Reducer<'_> {
     /// Reduces values of one key.
-    pub fn first(&self, values: &Values) -> Result<Vec<u8>, Error> {
+    pub fn first(&self, values: &Values) -> Result<Vec<u8>> {
         if let Some(mapping) = values.only() {
             return self.call(&[mapping], false);
         }
@@ -137,7 +133,7 @@ impl Reducer<'_> {
     }
 
     /// Reduces earlier results; one is returned as it is.
-    pub fn rereduce(&self, values: &Values) -> Result<Vec<u8>, Error> {
+    pub fn rereduce(&self, values: &Values) -> Result<Vec<u8>> {
         match values.only() {
             Some((_, value)) => Ok(value.to_vec()),
             None => self.call(&values.slices(), true),
@@ -145,7 +141,7 @@ impl Reducer<'_> {
     }
 
     /// Calls the function.
-    pub fn call(&self, mappings: &[(&[u8], &[u8])], rereduce: bool) -> Result<Vec<u8>, Error> {
+    pub fn call(&self, mappings: &[(&[u8], &[u8])], rereduce: bool) -> Result<Vec<u8>> {
         let what = format_args!("the reduce function of view `{}`", self.name);
         user_code::call(what, || self.view.reduce(mappings, rereduce))
     }
@@ -176,7 +172,7 @@ impl<'a> Results<'a> {
     }
 
     /// Appends a result; `key` is the smallest it covers, with its terminator.
-    pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<(), Error> {
+    pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
         if self.values.is_full() {
             let folded = self.reducer.rereduce(&self.values)?;
             self.values.replace(&folded);
@@ -185,7 +181,7 @@ impl<'a> Results<'a> {
     }
 
     /// Returns the rereduction of all results, even of none.
-    pub fn finish(&self) -> Result<Vec<u8>, Error> {
+    pub fn finish(&self) -> Result<Vec<u8>> {
         self.reducer.rereduce(&self.values)
     }
 }
@@ -208,21 +204,21 @@ impl<'a> Group<'a> {
         self.values.is_empty()
     }
 
-    pub fn push(&mut self, key: &[u8], value: EntryValues<'_>) -> Result<(), Error> {
+    pub fn push(&mut self, key: &[u8], value: EntryValues<'_>) -> Result<()> {
         if self.values.is_full() {
             self.reduce(key)?;
         }
         self.values.push(key, value)
     }
 
-    fn reduce(&mut self, key: &[u8]) -> Result<(), Error> {
+    fn reduce(&mut self, key: &[u8]) -> Result<()> {
         let reduced = self.results.reducer.first(&self.values)?;
         self.values.clear();
         self.results.push(key, &reduced)
     }
 
     /// Returns the reduction of `key`, and clears the group.
-    pub fn finish(&mut self, key: &[u8]) -> Result<Vec<u8>, Error> {
+    pub fn finish(&mut self, key: &[u8]) -> Result<Vec<u8>> {
         if self.results.values.is_empty() {
             let reduced = self.results.reducer.first(&self.values);
             self.values.clear();

@@ -2,7 +2,7 @@
 
 use bonsaidb_store::Read;
 
-use crate::Error;
+use crate::Result;
 use crate::views::reduce_tree::approx_eq::approx_eq;
 use crate::views::reduce_tree::build::{Row, TreeBuilder};
 use crate::views::reduce_tree::maintain::TreeMaintainer;
@@ -10,7 +10,7 @@ use crate::views::reduce_tree::record::{META, Record};
 
 impl TreeMaintainer<'_> {
     /// Whether the tree matches the entries. A stale or dirty tree passes, because the next reduce updates it.
-    pub fn verify(&self, reader: &dyn Read) -> Result<bool, Error> {
+    pub fn verify(&self, reader: &dyn Read) -> Result<bool> {
         if self.dirty_log.tables.reduce_tree == crate::tables::ABSENT {
             return Ok(true); // A node makes its own tables when it opens the database.
         }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::{Head, Pipeline};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::{Scope, TableId};
 use crate::mvcc::missing;
 use crate::sync::lock;
@@ -26,7 +26,7 @@ pub(crate) enum Admission {
 
 impl Pipeline {
     /// Admits a draft, and inserts its writes into the memtable.
-    pub(crate) fn admit(&self, mut draft: Draft, head: &Head) -> Result<Admission, Error> {
+    pub(crate) fn admit(&self, mut draft: Draft, head: &Head) -> Result<Admission> {
         // Most of the validation happens here, outside the lock.
         let Some(seen) = draft.validate_after(&head.tail) else {
             return Ok(Admission::Conflict);
@@ -39,11 +39,7 @@ impl Pipeline {
     }
 
     /// Validates a draft against the entries after `seen`, and queues it, under the admission lock.
-    fn admit_locked(
-        &self,
-        mut draft: Draft,
-        seen: &Arc<CommitQueueEntry>,
-    ) -> Result<Admission, Error> {
+    fn admit_locked(&self, mut draft: Draft, seen: &Arc<CommitQueueEntry>) -> Result<Admission> {
         let _admission = self.admission_lock();
         let Some(tail) = draft.validate_after(seen) else {
             return Ok(Admission::Conflict);
@@ -129,7 +125,7 @@ impl Pipeline {
         draft: &Draft,
         tail: &CommitQueueEntry,
         is_replicated: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if draft.kind == Kind::Internal {
             return Ok(());
         }

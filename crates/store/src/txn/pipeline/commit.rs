@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::{Pipeline, State};
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::sync::lock;
 use crate::txn::{CommitQueueEntry, commit_queue};
 use crate::wal::Failure;
@@ -21,7 +21,7 @@ impl Pipeline {
     }
 
     /// Waits until everything up to `entry` is durable and published.
-    pub(crate) fn wait_for(&self, entry: &CommitQueueEntry) -> Result<(), Error> {
+    pub(crate) fn wait_for(&self, entry: &CommitQueueEntry) -> Result<()> {
         if let Some(quorum) = self.quorum() {
             // Entries from before replication began hold WAL LSNs, and are all published.
             if self.committed.load(Ordering::Acquire) < entry.position && !quorum.wait(entry) {
@@ -53,7 +53,7 @@ impl Pipeline {
     }
 
     /// Makes everything that is committed durable.
-    pub(crate) fn sync(&self) -> Result<(), Error> {
+    pub(crate) fn sync(&self) -> Result<()> {
         let Some((wal, _)) = &self.wal else {
             return Ok(());
         };

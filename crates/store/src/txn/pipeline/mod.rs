@@ -27,7 +27,7 @@ use self::state::State;
 pub(crate) use self::state::Stop;
 use crate::catalog::Catalog;
 use crate::encryption::MasterKeys;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Stream};
 use crate::mvcc::{FileVersion, Version};
 use crate::sync::lock;
@@ -147,9 +147,9 @@ impl Pipeline {
     /// Admission is blocked throughout.
     pub(crate) fn begin_replication(
         &self,
-        flush: impl FnOnce() -> Result<(), Error>,
-        begin: impl FnOnce(&Version) -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        flush: impl FnOnce() -> Result<()>,
+        begin: impl FnOnce(&Version) -> Result<()>,
+    ) -> Result<()> {
         let _admission = self.admission_lock();
         self.sync()?;
         self.publish();
@@ -194,7 +194,7 @@ impl Pipeline {
 
     /// Returns the published version, or `None` while suspended. Works after a failed commit. `is_use` sets the
     /// reference bit.
-    pub(crate) fn published(&self, is_use: bool) -> Result<Option<Arc<Version>>, Error> {
+    pub(crate) fn published(&self, is_use: bool) -> Result<Option<Arc<Version>>> {
         let mut state = lock(&self.state);
         self.check_stop(&state)?;
         state.was_used |= is_use;
@@ -211,7 +211,7 @@ impl Pipeline {
     }
 
     /// Returns the state for a new plan, or `None` while suspended.
-    pub(crate) fn head(&self) -> Result<Option<Head>, Error> {
+    pub(crate) fn head(&self) -> Result<Option<Head>> {
         let mut state = lock(&self.state);
         self.check(&state)?;
         state.was_used = true;
@@ -289,7 +289,7 @@ impl Pipeline {
     }
 
     /// Fails if a commit or a checkpoint has failed.
-    pub(crate) fn check_poison(&self) -> Result<(), Error> {
+    pub(crate) fn check_poison(&self) -> Result<()> {
         match &lock(&self.state).poison {
             Some(cause) => Err(self.poisoned(cause)),
             None => Ok(()),
@@ -297,13 +297,13 @@ impl Pipeline {
     }
 
     /// Fails if a commit has failed or the database is gone.
-    pub(crate) fn check_usable(&self) -> Result<(), Error> {
+    pub(crate) fn check_usable(&self) -> Result<()> {
         self.check(&lock(&self.state))
     }
 
     /// Freezes the active memtable, unless it is empty or one is frozen, and waits for the queued commits. Returns
     /// whether one is frozen now. Fails if the queued commits were abandoned.
-    pub(crate) fn freeze(&self) -> Result<bool, Error> {
+    pub(crate) fn freeze(&self) -> Result<bool> {
         let cut = {
             let mut state = lock(&self.state);
             state.freeze();
@@ -447,7 +447,7 @@ impl Pipeline {
     }
 
     /// Fails if a commit has failed or the database is gone.
-    fn check(&self, state: &State) -> Result<(), Error> {
+    fn check(&self, state: &State) -> Result<()> {
         self.check_stop(state)?;
         match &state.poison {
             Some(cause) => Err(self.poisoned(cause)),
@@ -455,7 +455,7 @@ impl Pipeline {
         }
     }
 
-    fn check_stop(&self, state: &State) -> Result<(), Error> {
+    fn check_stop(&self, state: &State) -> Result<()> {
         match state.stop {
             None => Ok(()),
             Some(Stop::Closed) => Err(Error::Closed),
@@ -471,7 +471,7 @@ impl Pipeline {
     }
 
     /// Refuses new writes, and waits for the admitted ones.
-    pub(crate) fn stop(&self, stop: Stop) -> Result<(), Error> {
+    pub(crate) fn stop(&self, stop: Stop) -> Result<()> {
         let tail = {
             let _admission = self.admission_lock();
             let mut state = lock(&self.state);
