@@ -237,7 +237,7 @@ impl Connection {
     fn take(&self, event: Event) {
         match event {
             Event::Ready(server) => _ = self.server.send_replace(Some(server)),
-            Event::Answer(id, last) => {
+            Event::Response(id, last) => {
                 let mut in_flight = self.lock();
                 match in_flight.waiting.remove(&id) {
                     Some(Waiter::Whole {
@@ -273,7 +273,7 @@ impl Connection {
             Event::Request(..)
             | Event::Large(..)
             | Event::Cancelled(_)
-            | Event::Room(_)
+            | Event::Credit(_)
             | Event::Drained => {}
         }
         self.capacity.notify_one();
@@ -307,7 +307,8 @@ impl Connection {
             }
         }
         drop(in_flight);
-        self.driver.with(|connection| connection.taken(id, length));
+        self.driver
+            .with(|connection| connection.return_credit(id, length));
     }
 
     /// Sends a request once the server's limit allows it, and returns its id.

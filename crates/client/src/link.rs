@@ -196,7 +196,7 @@ impl Link {
         let timeout = pause(&self.runtime, time);
         let limits = Limits::new(Side::Client);
         let limits = if connectors.len() > 1 {
-            limits.with_others()
+            limits.with_failover()
         } else {
             limits
         };

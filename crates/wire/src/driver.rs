@@ -79,7 +79,7 @@ impl Driver {
     }
 
     /// The same for work that sends nothing.
-    pub fn with_quietly<T>(&self, work: impl FnOnce(&mut Connection) -> T) -> T {
+    pub fn with_no_wake<T>(&self, work: impl FnOnce(&mut Connection) -> T) -> T {
         work(&mut self.lock().connection)
     }
 
@@ -95,7 +95,7 @@ impl Driver {
         mut take: impl FnMut(Event) + Send,
     ) -> End {
         let mut stream = pin!(stream);
-        let mut timer = pin!(sleep_until(self.begin + self.limits.patience));
+        let mut timer = pin!(sleep_until(self.begin + self.limits.io_timeout));
         let mut sending = WriteBuffer::default();
         poll_fn(|context| {
             loop {
@@ -186,7 +186,7 @@ impl Driver {
                 Poll::Ready(Err(error)) => return Poll::Ready(error.to_string()),
                 Poll::Pending => {
                     let since = sending.stuck_since.get_or_insert(self.begin.elapsed());
-                    let is_over = self.begin.elapsed() >= *since + self.limits.patience;
+                    let is_over = self.begin.elapsed() >= *since + self.limits.io_timeout;
                     return if is_over {
                         Poll::Ready("the other side does not read".to_owned())
                     } else {
@@ -206,7 +206,7 @@ impl Driver {
     ) -> Poll<Result<(), End>> {
         let stuck = sending
             .stuck_since
-            .map(|since| since + self.limits.patience);
+            .map(|since| since + self.limits.io_timeout);
         let due = self.lock().connection.deadline();
         let due = self.begin + stuck.map_or(due, |stuck| stuck.min(due));
         // A timer that fires early is cheaper than one that is reset for each frame.

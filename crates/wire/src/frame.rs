@@ -17,7 +17,7 @@ pub(crate) enum Kind {
     /// The last or only frame of a request.
     Request = 2,
     /// The last or only frame of a response.
-    Answer = 3,
+    Response = 3,
     /// The request has failed.
     Fault = 4,
     /// Cancels a request, or ends a subscriber.
@@ -47,7 +47,7 @@ const KINDS: [Kind; 11] = [
     Kind::Hello,
     Kind::Part,
     Kind::Request,
-    Kind::Answer,
+    Kind::Response,
     Kind::Fault,
     Kind::Cancel,
     Kind::Credit,
@@ -107,10 +107,10 @@ mod tests {
     #[test]
     fn a_frame_has_these_bytes() {
         let mut bytes = Vec::new();
-        write(&mut bytes, Kind::Answer, 258, b"a", b"bc");
+        write(&mut bytes, Kind::Response, 258, b"a", b"bc");
         assert_eq!(bytes, *b"\x03\0\0\x03\x02\x01\0\0abc");
         let frame = Frame {
-            kind: Some(Kind::Answer),
+            kind: Some(Kind::Response),
             id: 258,
             body: b"abc",
         };

@@ -33,7 +33,7 @@ fuzz_target!(|input: &[u8]| {
         }
         while let Some(event) = victim.event() {
             if let bonsaidb_wire::Event::Request(id, body) = event {
-                victim.answer(id, body, choices[3] % 2 == 0);
+                victim.respond(id, body, choices[3] % 2 == 0);
                 let _ = victim.push(id, vec![2; 100]);
             }
         }

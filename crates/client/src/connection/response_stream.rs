@@ -47,8 +47,8 @@ impl ResponseStream {
         };
         let part = parts.recv().await.unwrap_or(Err(Failure::Lost));
         if let Ok(Part::More(page)) = part {
-            let taken = |connection: &mut Protocol| connection.taken(self.id, page.len());
-            self.connection.driver.with(taken);
+            let credit = |connection: &mut Protocol| connection.return_credit(self.id, page.len());
+            self.connection.driver.with(credit);
             return Ok(Some(page));
         }
         self.parts = None;

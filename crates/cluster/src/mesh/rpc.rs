@@ -69,7 +69,7 @@ impl Client {
         let on_event = move |event| match event {
             Event::Ready(_) => _ = ready.try_send(()),
             Event::Push(id, body) => _ = lock(&open).get(&id).map(|call| call.send(body)),
-            Event::Answer(id, body) => _ = lock(&open).remove(&id).map(|call| call.send(body)),
+            Event::Response(id, body) => _ = lock(&open).remove(&id).map(|call| call.send(body)),
             Event::Fault(id, _) => _ = lock(&open).remove(&id),
             _ => {}
         };
@@ -118,7 +118,7 @@ impl Call {
         let message = message.ok_or(ErrorKind::UnexpectedEof)?;
         if !self.messages.is_closed() {
             let driver = &self.client.driver;
-            driver.with(|wire| wire.taken(self.id, message.len()));
+            driver.with(|wire| wire.return_credit(self.id, message.len()));
         }
         decode(&message)
     }
@@ -173,7 +173,7 @@ pub async fn serve(
             }
         }
         Event::Large(id, length) => _ = server.driver.with(|wire| wire.admit(id, length)),
-        Event::Room(_) | Event::Cancelled(_) => server.progress.notify_waiters(),
+        Event::Credit(_) | Event::Cancelled(_) => server.progress.notify_waiters(),
         _ => {}
     };
     tokio::select! {
@@ -216,7 +216,9 @@ impl Drop for Responder {
     fn drop(&mut self) {
         self.permit = None;
         self.server.driver.with(|wire| match self.response.take() {
-            Some(body) if body.len() <= wire.answer_bytes() => wire.answer(self.id, body, false),
+            Some(body) if body.len() <= wire.response_bytes_max() => {
+                wire.respond(self.id, body, false);
+            }
             _ => wire.fault(self.id, Vec::new()),
         });
     }

@@ -114,7 +114,7 @@ impl Channel {
             };
             if self
                 .driver
-                .with_quietly(|connection| connection.limit_pending(limit))
+                .with_no_wake(|connection| connection.limit_pending(limit))
             {
                 context.waker().wake_by_ref();
             }
@@ -128,7 +128,7 @@ impl Channel {
         let mut buffers = lock(&self.buffers);
         let unsent = self
             .driver
-            .with_quietly(|connection| connection.unsent_bytes());
+            .with_no_wake(|connection| connection.unsent_bytes());
         quota::Unsent::update(&mut buffers.unsent, self.quota.current(), unsent);
         let is_late = buffers
             .long
@@ -191,7 +191,7 @@ impl Channel {
             .as_ref()
             .is_ok_and(|response| response.len() >= LONG_BYTES);
         self.driver.with(|connection| {
-            let limit = connection.answer_bytes();
+            let limit = connection.response_bytes_max();
             let response = response.and_then(|response| match response.len() {
                 length if length > limit => {
                     let text =
@@ -201,7 +201,7 @@ impl Channel {
                 _ => Ok(response),
             });
             match response {
-                Ok(response) => connection.answer(id, response, is_kept),
+                Ok(response) => connection.respond(id, response, is_kept),
                 Err(fault) => {
                     connection.fault(id, encode(&self.shortened(fault)).unwrap_or_default());
                 }
@@ -251,7 +251,7 @@ impl Channel {
             room.as_mut().enable();
             if !self
                 .driver
-                .with_quietly(|connection| connection.lacks_credit(id))
+                .with_no_wake(|connection| connection.lacks_credit(id))
             {
                 return Ok(());
             }

@@ -151,7 +151,7 @@ impl Connection {
                 self.run(0, async move { connection.accept().await });
             }
             Event::Request(id, body) => {
-                let is_full = self.channel.driver.with_quietly(Driven::is_full);
+                let is_full = self.channel.driver.with_no_wake(Driven::is_full);
                 if let Some((_, deadline)) = lock(&self.channel.buffers).long.get_mut(&id) {
                     *deadline = None;
                 }
@@ -186,7 +186,7 @@ impl Connection {
                     running.abort();
                 }
             }
-            Event::Room(_) => self.channel.credit.notify_waiters(),
+            Event::Credit(_) => self.channel.credit.notify_waiters(),
             _ => {}
         }
     }
@@ -248,7 +248,7 @@ impl Connection {
             let Some(waiting) = &mut state.waiting else {
                 return;
             };
-            if self.channel.driver.with_quietly(Driven::is_full) {
+            if self.channel.driver.with_no_wake(Driven::is_full) {
                 return;
             }
             let Some((id, body)) = waiting.pop_front() else {

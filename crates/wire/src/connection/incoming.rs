@@ -88,7 +88,7 @@ impl Connection {
                 Ok(())
             }
             (Kind::Part, Side::Client) => self.handle_part(id, body),
-            (Kind::Answer | Kind::Fault | Kind::Push, Side::Client) => {
+            (Kind::Response | Kind::Fault | Kind::Push, Side::Client) => {
                 self.handle_last(kind, id, body)
             }
             (Kind::Credit, _) => self.handle_credit(id, body),
@@ -105,7 +105,7 @@ impl Connection {
                     .push_back(Event::Bye(u16::from_le_bytes(*code), text));
                 Ok(())
             }
-            (Kind::Request | Kind::Answer | Kind::Fault | Kind::Cancel | Kind::Push, _) => {
+            (Kind::Request | Kind::Response | Kind::Fault | Kind::Cancel | Kind::Push, _) => {
                 Err(Violation("a frame is one of the other side"))
             }
         }
@@ -258,7 +258,7 @@ impl Connection {
         }
         let (partial, length) = PartialBody::begin(part)?;
         if length > self.limits.body_bytes {
-            return Err(Violation("an answer is too long"));
+            return Err(Violation("a response is too long"));
         }
         self.partial.insert(id, partial);
         Ok(())
@@ -278,7 +278,7 @@ impl Connection {
                 Event::Push(id, body)
             }
             Kind::Fault => Event::Fault(id, body),
-            _ => Event::Answer(id, body),
+            _ => Event::Response(id, body),
         };
         if kind != Kind::Push {
             self.end_response(id, kind == Kind::Fault);
@@ -299,7 +299,7 @@ impl Connection {
             }
             open.credit = open.credit.saturating_add(credit.cast_signed());
             if open.credit > 0 && std::mem::take(&mut open.is_waiting) {
-                self.events.push_back(Event::Room(id));
+                self.events.push_back(Event::Credit(id));
             }
         }
         Ok(())

@@ -41,14 +41,14 @@ impl KeepAlive {
 
     /// Returns the time of the next [`tick`](Self::tick).
     pub fn deadline(&self, is_waiting: bool) -> Duration {
-        let patience = self.limits.patience;
+        let io_timeout = self.limits.io_timeout;
         let next = match self.pinged_at {
-            _ if !self.is_ready => self.received_at + patience,
-            Some(pinged) => pinged + self.limits.sound,
-            None if is_waiting => self.received_at + self.limits.quiet_waiting,
-            None => self.received_at + self.limits.quiet,
+            _ if !self.is_ready => self.received_at + io_timeout,
+            Some(pinged) => pinged + self.limits.ping_timeout,
+            None if is_waiting => self.received_at + self.limits.busy_ping_interval,
+            None => self.received_at + self.limits.idle_ping_interval,
         };
-        let begun = self.begun_at.map(|begun| begun + patience);
+        let begun = self.begun_at.map(|begun| begun + io_timeout);
         begun.map_or(next, |begun| begun.min(next))
     }
 
@@ -57,7 +57,7 @@ impl KeepAlive {
         if now < self.deadline(is_waiting) {
             return Ok(false);
         }
-        let is_over = |begun| now >= begun + self.limits.patience;
+        let is_over = |begun| now >= begun + self.limits.io_timeout;
         if !self.is_ready {
             return Err(Violation("the hello takes too long"));
         }

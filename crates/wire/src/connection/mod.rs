@@ -56,13 +56,13 @@ pub struct Limits {
     /// The flow-control window of requests, in bytes.
     pub request_credit: u32,
     /// The timeout for the hello, for an incomplete frame, and for a blocked write.
-    pub patience: Duration,
+    pub io_timeout: Duration,
     /// The idle time after which the peer is pinged.
-    pub quiet: Duration,
+    pub idle_ping_interval: Duration,
     /// The same while a request is in flight.
-    pub quiet_waiting: Duration,
+    pub busy_ping_interval: Duration,
     /// The timeout of a ping.
-    pub sound: Duration,
+    pub ping_timeout: Duration,
 }
 
 impl Limits {
@@ -76,20 +76,20 @@ impl Limits {
             },
             requests: 1_024,
             request_credit: 1 << 20,
-            patience: Duration::from_secs(20),
-            quiet: Duration::from_secs(10),
-            quiet_waiting: Duration::from_secs(10),
-            sound: Duration::from_secs(20),
+            io_timeout: Duration::from_secs(20),
+            idle_ping_interval: Duration::from_secs(10),
+            busy_ping_interval: Duration::from_secs(10),
+            ping_timeout: Duration::from_secs(20),
         }
     }
 
     /// Shortens the heartbeat, for a client that can fail over to another server.
     #[must_use]
-    pub const fn with_others(self) -> Self {
+    pub const fn with_failover(self) -> Self {
         Self {
-            quiet: Duration::from_secs(1),
-            quiet_waiting: Duration::from_millis(300),
-            sound: Duration::from_millis(1_500),
+            idle_ping_interval: Duration::from_secs(1),
+            busy_ping_interval: Duration::from_millis(300),
+            ping_timeout: Duration::from_millis(1_500),
             ..self
         }
     }
@@ -115,14 +115,14 @@ pub enum Event {
     /// The client has cancelled a request, or ended a subscriber.
     Cancelled(u32),
     /// There is credit again to [push](Connection::push), at a server.
-    Room(u32),
+    Credit(u32),
     /// The send queue is no longer [full](Connection::is_full), at a server.
     Drained,
     /// A response, at a client. For a subscriber, the second one ends it.
-    Answer(u32, Vec<u8>),
+    Response(u32, Vec<u8>),
     /// The request has failed.
     Fault(u32, Vec<u8>),
-    /// A message for a subscriber, or a page before a response. The client [returns its credit](Connection::taken).
+    /// A message for a subscriber, or a page before a response. The client [returns its credit](Connection::return_credit).
     Push(u32, Vec<u8>),
     /// The peer accepts or sends no new requests. Those in flight complete.
     Bye(u16, String),
@@ -195,7 +195,7 @@ struct OpenRequest {
     /// Messages may begin while it is above zero. The last one may exceed it.
     credit: isize,
     /// The bytes that the program has consumed since credit was last returned.
-    taken: usize,
+    consumed: usize,
     /// Whether pushes follow the response.
     is_stream: bool,
     has_response: bool,
@@ -212,7 +212,7 @@ impl OpenRequest {
     const fn new(is_stream: bool) -> Self {
         Self {
             credit: WINDOW_BYTES.cast_signed(),
-            taken: 0,
+            consumed: 0,
             is_stream,
             has_response: false,
             is_waiting: false,

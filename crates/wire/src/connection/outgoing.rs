@@ -38,7 +38,7 @@ impl Connection {
         self.outgoing_bytes
     }
 
-    /// Returns whether a [message](Self::push) would have to wait, at a server. Then [`Event::Room`](super::Event::Room) says when
+    /// Returns whether a [message](Self::push) would have to wait, at a server. Then [`Event::Credit`](super::Event::Credit) says when
     /// there is credit.
     pub fn lacks_credit(&mut self, id: u32) -> bool {
         self.open.get_mut(&id).is_some_and(|open| {
@@ -101,30 +101,30 @@ impl Connection {
     }
 
     /// Returns the credit of a [push](super::Event::Push) that the program has consumed, at a client.
-    pub fn taken(&mut self, id: u32, bytes: usize) {
+    pub fn return_credit(&mut self, id: u32, bytes: usize) {
         let Some(open) = self.open.get_mut(&id) else {
             return;
         };
-        open.taken += bytes;
-        if open.taken >= WINDOW_BYTES / 2 {
-            let credit = std::mem::take(&mut open.taken);
+        open.consumed += bytes;
+        if open.consumed >= WINDOW_BYTES / 2 {
+            let credit = std::mem::take(&mut open.consumed);
             open.credit += credit.cast_signed();
             self.grant_credit(id, credit);
         }
     }
 
     /// Responds to a request, at a server, or ends a subscriber. If it `is_stream`, pushes can follow. The body must be
-    /// within the client's [limit](Self::answer_bytes).
-    pub fn answer(&mut self, id: u32, body: Vec<u8>, is_stream: bool) {
+    /// within the client's [limit](Self::response_bytes_max).
+    pub fn respond(&mut self, id: u32, body: Vec<u8>, is_stream: bool) {
         if let Some(open) = self.open.get_mut(&id) {
             open.is_stream = is_stream;
-            self.send(Kind::Answer, id, body);
+            self.send(Kind::Response, id, body);
         }
     }
 
     /// Returns the client's limit on a response or a push, in bytes.
     #[must_use]
-    pub fn answer_bytes(&self) -> usize {
+    pub fn response_bytes_max(&self) -> usize {
         self.peer.map_or(0, |peer| peer.body_bytes as usize)
     }
 
@@ -140,7 +140,7 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// [`Unsent::Full`] if there is no credit: [`Event::Room`](super::Event::Room) says when there is.
+    /// [`Unsent::Full`] if there is no credit: [`Event::Credit`](super::Event::Credit) says when there is.
     pub fn push(&mut self, id: u32, message: Vec<u8>) -> Result<(), Unsent> {
         let open = self.open.get_mut(&id).ok_or(Unsent::Gone)?;
         if open.credit <= 0 {
@@ -220,7 +220,7 @@ impl Connection {
         open.outgoing.pop_front();
         let has_more = !open.outgoing.is_empty();
         self.record_dequeued(length);
-        if matches!(kind, Kind::Answer | Kind::Fault) {
+        if matches!(kind, Kind::Response | Kind::Fault) {
             self.end_response(id, kind == Kind::Fault);
         }
         has_more

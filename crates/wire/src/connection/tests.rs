@@ -32,27 +32,27 @@ fn default_pair() -> (Connection, Connection) {
 }
 
 /// Carries everything there is.
-fn settle(client: &mut Connection, server: &mut Connection) {
+fn flush(client: &mut Connection, server: &mut Connection) {
     while pass(client, server, 50_000, NOW) + pass(server, client, 50_000, NOW) > 0 {}
 }
 
-fn ask(client: &mut Connection, body: Vec<u8>) -> u32 {
+fn request(client: &mut Connection, body: Vec<u8>) -> u32 {
     client.request(body, false).unwrap()
 }
 
 #[test]
-fn a_large_answer_does_not_hold_up_a_small_one() {
+fn a_large_response_does_not_hold_up_a_small_one() {
     let (mut client, mut server) = default_pair();
-    let (large, small) = (ask(&mut client, vec![1]), ask(&mut client, vec![2]));
+    let (large, small) = (request(&mut client, vec![1]), request(&mut client, vec![2]));
     pass(&mut client, &mut server, 1, NOW);
-    server.answer(large, vec![7; 10_000_000], false);
-    server.answer(small, vec![8], false);
+    server.respond(large, vec![7; 10_000_000], false);
+    server.respond(small, vec![8], false);
     assert!(pass(&mut server, &mut client, 500, NOW) < 70_000);
-    assert_eq!(client.event(), Some(Event::Answer(small, vec![8])));
-    settle(&mut client, &mut server);
+    assert_eq!(client.event(), Some(Event::Response(small, vec![8])));
+    flush(&mut client, &mut server);
     assert_eq!(
         client.event(),
-        Some(Event::Answer(large, vec![7; 10_000_000]))
+        Some(Event::Response(large, vec![7; 10_000_000]))
     );
     assert!(client.open.is_empty() && server.open.is_empty());
 }
@@ -60,32 +60,32 @@ fn a_large_answer_does_not_hold_up_a_small_one() {
 #[test]
 fn a_large_request_waits_until_it_is_admitted_and_small_ones_go_on() {
     let (mut client, mut server) = default_pair();
-    let first = ask(&mut client, vec![1; 5_000_000]);
-    let second = ask(&mut client, vec![2; 3_000_000]);
-    settle(&mut client, &mut server);
+    let first = request(&mut client, vec![1; 5_000_000]);
+    let second = request(&mut client, vec![2; 3_000_000]);
+    flush(&mut client, &mut server);
     assert_eq!(server.event(), Some(Event::Large(first, 5_000_000)));
     assert_eq!(server.event(), None);
     assert!(server.partial[&first].body.len() <= FRAME_BYTES_MAX);
-    let small = ask(&mut client, vec![3]);
-    settle(&mut client, &mut server);
+    let small = request(&mut client, vec![3]);
+    flush(&mut client, &mut server);
     assert_eq!(server.event(), Some(Event::Request(small, vec![3])));
     assert!(server.admit(first, 5_000_000));
-    settle(&mut client, &mut server);
+    flush(&mut client, &mut server);
     assert!(server.event() == Some(Event::Request(first, vec![1; 5_000_000])));
     assert_eq!(server.event(), Some(Event::Large(second, 3_000_000)));
 }
 
-/// The server was not told of such a cancellation, and kept its room. The client lost its credit, or kept that of the whole request.
+/// The server was not told of such a cancellation, and kept its reservation. The client lost its credit, or kept that of the whole request.
 #[test]
 fn a_large_request_that_is_cancelled_halfway_leaves_nothing() {
     let (mut client, mut server) = default_pair();
     for is_admitted in [false, true].repeat(20) {
-        let id = ask(&mut client, vec![1; 5_000_000]);
-        settle(&mut client, &mut server);
+        let id = request(&mut client, vec![1; 5_000_000]);
+        flush(&mut client, &mut server);
         assert_eq!(server.event(), Some(Event::Large(id, 5_000_000)));
         assert!(!is_admitted || server.admit(id, 5_000_000));
         client.cancel(id);
-        settle(&mut client, &mut server);
+        flush(&mut client, &mut server);
         assert_eq!(server.event(), Some(Event::Cancelled(id)));
         assert!(!server.admit(id, 5_000_000));
         assert!(server.partial.is_empty() && client.send_queue.is_empty());
@@ -96,8 +96,8 @@ fn a_large_request_that_is_cancelled_halfway_leaves_nothing() {
 #[test]
 fn a_large_request_must_not_go_on_before_it_is_admitted() {
     let (mut client, mut server) = default_pair();
-    let id = ask(&mut client, vec![1; 5_000_000]);
-    settle(&mut client, &mut server);
+    let id = request(&mut client, vec![1; 5_000_000]);
+    flush(&mut client, &mut server);
     let mut more = Vec::new();
     frame::write(&mut more, Kind::Part, id, &[], &[1]);
     assert!(server.receive(&more, NOW).is_err());
@@ -112,8 +112,8 @@ fn the_least_credit_is_enough_for_any_request() {
     };
     let (mut client, mut server) = pair(Limits::new(Side::Client), limits);
     for bytes in [20 << 10, 50 << 10, 1, 64 << 10] {
-        let id = ask(&mut client, vec![1; bytes]);
-        settle(&mut client, &mut server);
+        let id = request(&mut client, vec![1; bytes]);
+        flush(&mut client, &mut server);
         assert!(server.event() == Some(Event::Request(id, vec![1; bytes])));
     }
 }
@@ -121,17 +121,17 @@ fn the_least_credit_is_enough_for_any_request() {
 #[test]
 fn requests_wait_in_the_client_while_the_server_holds_many_bytes_of_them() {
     let (mut client, mut server) = default_pair();
-    let ids = [(); 100].map(|()| ask(&mut client, vec![1; 500_000]));
-    let mut answered = 0;
-    while answered < ids.len() {
-        settle(&mut client, &mut server);
+    let ids = [(); 100].map(|()| request(&mut client, vec![1; 500_000]));
+    let mut responded = 0;
+    while responded < ids.len() {
+        flush(&mut client, &mut server);
         assert!(server.pending_bytes <= incoming::PENDING_BYTES_MAX + (2 << 20));
-        let before = answered;
+        let before = responded;
         while let Some(Event::Request(id, _)) = server.event() {
-            server.answer(id, Vec::new(), false);
-            answered += 1;
+            server.respond(id, Vec::new(), false);
+            responded += 1;
         }
-        assert!(answered > before);
+        assert!(responded > before);
     }
 }
 
@@ -146,10 +146,10 @@ fn a_side_that_sends_pings_and_reads_nothing_is_given_up() {
 #[test]
 fn messages_wait_for_a_program_that_does_not_take_them() {
     let (mut client, mut server) = default_pair();
-    let list = ask(&mut client, vec![1]);
+    let list = request(&mut client, vec![1]);
     let subscriber = client.request(vec![2], true).unwrap();
-    settle(&mut client, &mut server);
-    server.answer(subscriber, vec![], true);
+    flush(&mut client, &mut server);
+    server.respond(subscriber, vec![], true);
     for id in [list, subscriber] {
         let mut sent = 0;
         while server.push(id, vec![0; 10_000]).is_ok() {
@@ -157,27 +157,27 @@ fn messages_wait_for_a_program_that_does_not_take_them() {
         }
         assert_eq!(sent, 27);
     }
-    settle(&mut client, &mut server);
+    flush(&mut client, &mut server);
     let full = Err(Unsent::Full(vec![1]));
     assert_eq!(server.push(list, vec![1]), full);
     while server.event().is_some() {}
-    let mut taken = 0;
+    let mut consumed = 0;
     while let Some(event) = client.event() {
         if let Event::Push(id, bytes) = event {
-            taken += 1;
-            client.taken(id, bytes.len());
+            consumed += 1;
+            client.return_credit(id, bytes.len());
         }
     }
-    assert_eq!(taken, 54);
-    settle(&mut client, &mut server);
-    assert_eq!(server.event(), Some(Event::Room(list)));
+    assert_eq!(consumed, 54);
+    flush(&mut client, &mut server);
+    assert_eq!(server.event(), Some(Event::Credit(list)));
     server.push(list, vec![1]).unwrap();
-    server.answer(list, vec![2], false);
-    settle(&mut client, &mut server);
+    server.respond(list, vec![2], false);
+    flush(&mut client, &mut server);
     assert_eq!(client.event(), Some(Event::Push(list, vec![1])));
-    assert_eq!(client.event(), Some(Event::Answer(list, vec![2])));
+    assert_eq!(client.event(), Some(Event::Response(list, vec![2])));
     client.cancel(subscriber);
-    settle(&mut client, &mut server);
+    flush(&mut client, &mut server);
     assert_eq!(server.push(subscriber, vec![4]), Err(Unsent::Gone));
     assert!(server.open.is_empty());
 }
@@ -186,8 +186,8 @@ fn messages_wait_for_a_program_that_does_not_take_them() {
 fn a_long_message_comes_whole_and_in_order() {
     let (mut client, mut server) = default_pair();
     let subscriber = client.request(vec![2], true).unwrap();
-    settle(&mut client, &mut server);
-    server.answer(subscriber, vec![], true);
+    flush(&mut client, &mut server);
+    server.respond(subscriber, vec![], true);
     let messages = [
         vec![1; 100],
         vec![2; 200_000],
@@ -198,13 +198,13 @@ fn a_long_message_comes_whole_and_in_order() {
         server.push(subscriber, message.clone()).unwrap();
     }
     assert!(server.push(subscriber, vec![5]).is_err());
-    settle(&mut client, &mut server);
-    assert_eq!(client.event(), Some(Event::Answer(subscriber, vec![])));
+    flush(&mut client, &mut server);
+    assert_eq!(client.event(), Some(Event::Response(subscriber, vec![])));
     for message in messages {
-        client.taken(subscriber, message.len());
+        client.return_credit(subscriber, message.len());
         assert_eq!(client.event(), Some(Event::Push(subscriber, message)));
     }
-    settle(&mut client, &mut server);
+    flush(&mut client, &mut server);
     assert!(server.push(subscriber, vec![5]).is_ok());
 }
 
@@ -224,14 +224,17 @@ fn limits_hold_on_both_sides() {
         client.request(vec![0; 101], false),
         Err(Refused::TooLarge(100))
     );
-    let first = ask(&mut client, vec![1]);
-    ask(&mut client, vec![2]);
+    let first = request(&mut client, vec![1]);
+    request(&mut client, vec![2]);
     assert_eq!(client.request(vec![3], false), Err(Refused::Busy(vec![3])));
-    settle(&mut client, &mut server);
-    assert_eq!(server.answer_bytes(), 100_000);
-    server.answer(first, vec![0; 100_000], false);
-    settle(&mut client, &mut server);
-    assert_eq!(client.event(), Some(Event::Answer(first, vec![0; 100_000])));
+    flush(&mut client, &mut server);
+    assert_eq!(server.response_bytes_max(), 100_000);
+    server.respond(first, vec![0; 100_000], false);
+    flush(&mut client, &mut server);
+    assert_eq!(
+        client.event(),
+        Some(Event::Response(first, vec![0; 100_000]))
+    );
     assert!(client.request(vec![3], false).is_ok());
     // One that does not keep to it.
     let mut bytes = Vec::new();
@@ -274,15 +277,15 @@ fn who_is_silent_is_asked_and_then_given_up() {
 #[test]
 fn after_goodbye_open_requests_are_answered_and_new_ones_refused() {
     let (mut client, mut server) = default_pair();
-    let open = ask(&mut client, vec![1]);
-    settle(&mut client, &mut server);
+    let open = request(&mut client, vec![1]);
+    flush(&mut client, &mut server);
     server.bye(3, "going down");
-    settle(&mut client, &mut server);
+    flush(&mut client, &mut server);
     assert_eq!(client.event(), Some(Event::Bye(3, "going down".to_owned())));
     assert_eq!(client.request(vec![2], false), Err(Refused::Closed));
-    server.answer(open, vec![5], false);
-    settle(&mut client, &mut server);
-    assert_eq!(client.event(), Some(Event::Answer(open, vec![5])));
+    server.respond(open, vec![5], false);
+    flush(&mut client, &mut server);
+    assert_eq!(client.event(), Some(Event::Response(open, vec![5])));
 }
 
 /// A generator of numbers that are the same each time.
@@ -303,10 +306,10 @@ impl Random {
     }
 }
 
-/// Requests, answers, cancellations and pieces of any length, in any order: each request that was not cancelled has its own
-/// answer in the end, and nothing is left.
+/// Requests, responses, cancellations and pieces of any length, in any order: each request that was not cancelled has its own
+/// response in the end, and nothing is left.
 #[test]
-fn every_request_gets_its_answer() {
+fn every_request_gets_its_response() {
     for seed in 0..12 {
         let mut random = Random(seed);
         let (mut client, mut server) = default_pair();
@@ -318,7 +321,7 @@ fn every_request_gets_its_answer() {
                 0..=1 if left > 0 => {
                     left -= 1;
                     let mark = u8::try_from(left).unwrap();
-                    let id = ask(&mut client, vec![mark; random.length() + 1]);
+                    let id = request(&mut client, vec![mark; random.length() + 1]);
                     wanted.insert(id, mark);
                 }
                 2 if left > 0 && random.below(4) == 0 => {
@@ -329,7 +332,7 @@ fn every_request_gets_its_answer() {
                 3 if !waiting.is_empty() => {
                     let position = usize::try_from(random.below(waiting.len() as u64)).unwrap();
                     let (id, mark) = waiting.swap_remove(position);
-                    server.answer(id, vec![mark; random.length() + 1], false);
+                    server.respond(id, vec![mark; random.length() + 1], false);
                 }
                 4..=5 => {
                     let piece = 100 + random.length();
@@ -349,13 +352,13 @@ fn every_request_gets_its_answer() {
                 }
             }
             while let Some(event) = client.event() {
-                let Event::Answer(id, body) = event else {
+                let Event::Response(id, body) = event else {
                     panic!("{event:?}");
                 };
                 assert_eq!(wanted.remove(&id), Some(body[0]), "seed {seed}");
             }
         }
-        settle(&mut client, &mut server);
+        flush(&mut client, &mut server);
         for side in [&client, &server] {
             assert!(side.open.is_empty() && side.partial.is_empty() && side.in_flight == 0);
             assert!(side.send_queue.is_empty() && side.received.is_empty());
@@ -392,8 +395,8 @@ fn no_bytes_crash_it_or_make_it_keep_more_than_the_limit() {
             }
             let _ = victim.receive(&bytes, NOW);
             assert!(victim.held_bytes() < 4 * 4_000 + 70_000);
-            let mut answer = Vec::new();
-            victim.transmit(&mut answer);
+            let mut response = Vec::new();
+            victim.transmit(&mut response);
         }
     }
 }

@@ -167,7 +167,7 @@ impl Socket {
     pub async fn ask(&mut self, request: Vec<u8>) -> Result<Option<Vec<u8>>> {
         self.enqueue(request)?;
         match self.event().await? {
-            Event::Answer(_, answer) => Ok(Some(answer)),
+            Event::Response(_, answer) => Ok(Some(answer)),
             _ => Ok(None),
         }
     }
