@@ -52,14 +52,14 @@
 //! | `async` | the async traits, and async handles of `local` and `files`, on Tokio |
 //! | `backup` | `Storage::backup` and `restore`: full backups |
 //! | `maintenance` | the module `maintenance`: incremental backups, point-in-time restore, recovery of damaged databases, inspection. Turns on `backup` |
-//! | `shards` | sharded databases |
+//! | `shards` | sharded databases. Turns on `async` |
 //! | `compression` | LZ4 for stored values |
 //! | `encryption` | encryption at rest |
 //! | `password-hashing`, `token-authentication` | logins by password, and by token |
 //! | `instrument` | a `tracing` span, at the level `TRACE`, around each operation of `local`, with the database in the field `db.namespace` |
 //! | `uuid` | `Uuid` as a key |
 //! | `websockets` | WebSockets for `server` and `client` |
-//! | `http` | with `server`: the JSON API, the console and metrics |
+//! | `http` | the module `http`: the JSON API, the console and metrics. Turns on `server` |
 //! | `hyper` | with `server` and `websockets`: `upgrade_websocket` for your own HTTP server |
 //! | `acme`, `pem` | with `server`: certificates by ACME, and from PEM files |
 //! | `local-full`, `server-full`, `client-full` | that module with its options, without `cluster` |
