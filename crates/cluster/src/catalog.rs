@@ -73,17 +73,17 @@ impl Catalog {
                 }
             }
         }
-        for (id, listed) in storage.listed()? {
+        for (id, entry) in storage.catalog_entries()? {
             let mut placement = placements.remove(&id);
-            if !listed.origin.is_empty() {
+            if !entry.origin.is_empty() {
                 let (origin, first) =
-                    postcard::take_from_bytes(&listed.origin).map_err(io::Error::other)?;
+                    postcard::take_from_bytes(&entry.origin).map_err(io::Error::other)?;
                 if placement.is_none() && !first.is_empty() {
                     placement = Some(from_row(first)?);
                 }
                 catalog.origins.insert(id, origin);
             }
-            let (name, placement) = (listed.name, placement.unwrap_or_default());
+            let (name, placement) = (entry.name, placement.unwrap_or_default());
             catalog.ids.insert(name.clone(), id);
             layout.databases.insert(id, Listing { name, placement });
         }

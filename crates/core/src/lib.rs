@@ -62,7 +62,7 @@ pub use any_error::AnyError;
 #[doc(hidden)]
 pub use bonsaidb_macros::boxed;
 #[doc(hidden)]
-pub use error::shown;
+pub use error::display;
 pub use error::{Error, IncompleteView, StorageErrorKind};
 
 /// True if this build can encrypt at rest: with the feature `encryption`.

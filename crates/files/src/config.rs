@@ -20,7 +20,7 @@ use crate::schema::{Blocks, ByFile, ByPath, Entry};
 use crate::{BonsaiFiles, Error, Statistics};
 
 /// The number of files per statistics request.
-const FILES_AT_ONCE: usize = 1_024;
+const FILES_PER_REQUEST: usize = 1_024;
 
 /// Files with one kind of metadata, in two collections of their own. [`BonsaiFiles`] is there for files without metadata.
 ///
@@ -250,7 +250,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         let mappings = view.query().await?;
         let ids: Vec<_> = mappings.iter().map(|mapping| mapping.source.id).collect();
         let mut statistics = Statistics::default();
-        for ids in ids.chunks(FILES_AT_ONCE) {
+        for ids in ids.chunks(FILES_PER_REQUEST) {
             let view = ByFile::<Self>::entries_async(database).with_keys(ids);
             statistics = statistics.plus(&view.reduce().await?);
         }

@@ -180,7 +180,7 @@ fn all_documents_come_back_if_none_is_damaged() {
         let collection = &recovered.collections[0];
         assert_eq!(collection.documents, expected.len() as u64, "{damaged:?}");
         assert_eq!((collection.lost_count, recovered.keys), (0, KEYS));
-        assert_eq!((collection.gaps.len(), recovered.nameless), (0, 0));
+        assert_eq!((collection.gaps.len(), recovered.orphaned_rows), (0, 0));
         assert!(recovered.damaged_file.ends_with("diary/data.redb.damaged"));
         assert_eq!(first_executed(copied.path()), first);
     }
@@ -327,7 +327,7 @@ fn after_a_crash_new_tables_are_recovered() {
     let crashed = tempfile::tempdir().unwrap();
     copy_folder(folder.path(), crashed.path()).unwrap();
     let recovered = recover(crashed.path(), &notes(&db));
-    assert!(!recovered.is_uncertain && recovered.nameless == 0);
+    assert!(!recovered.is_uncertain && recovered.orphaned_rows == 0);
     assert_eq!(recovered.collections[0].gaps.len(), 0);
 }
 

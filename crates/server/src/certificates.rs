@@ -110,7 +110,7 @@ pub struct Certificates {
     /// The `server_name` of the configuration.
     configured_host: String,
     /// The domain given to `serve`, which overrides it.
-    named_host: OnceLock<String>,
+    host_override: OnceLock<String>,
     /// The file to which a self-signed certificate is exported for local clients.
     pinned: PathBuf,
     is_read_only: bool,
@@ -130,7 +130,7 @@ impl Certificates {
         let certificates = Self {
             database,
             configured_host: host.to_owned(),
-            named_host: OnceLock::new(),
+            host_override: OnceLock::new(),
             pinned: storage.path().join("pinned-certificate.der"),
             is_read_only: storage.as_blocking().is_read_only(),
             is_memory_only: storage.as_blocking().is_memory_only(),
@@ -153,13 +153,13 @@ impl Certificates {
 
     /// Returns the host that the certificate is for.
     pub fn host(&self) -> &str {
-        self.named_host.get().unwrap_or(&self.configured_host)
+        self.host_override.get().unwrap_or(&self.configured_host)
     }
 
     /// Switches to the certificate of `host`, if there is one. Fails if an earlier call named a different host.
     #[boxed]
-    pub async fn name_host(&self, host: &str) -> Result<(), Error> {
-        if self.named_host.get_or_init(|| host.to_owned()) != host {
+    pub async fn set_host(&self, host: &str) -> Result<(), Error> {
+        if self.host_override.get_or_init(|| host.to_owned()) != host {
             let text = format!("this server is `{}` already", self.host());
             return Err(Error::configuration(text));
         }
@@ -221,7 +221,7 @@ impl Certificates {
     pub async fn info(&self) -> Result<Option<CertificateInfo>, Error> {
         let stored = self.stored().await?;
         // No CA certifies a name that is not in the public DNS.
-        let can_order = self.named_host.get().is_some() || self.host().contains('.');
+        let can_order = self.host_override.get().is_some() || self.host().contains('.');
         let stored = stored.filter(|stored| !(stored.is_provisional && can_order));
         Ok(stored.and_then(|stored| {
             let certificate = stored.certificates.end_entity_certificate();

@@ -60,7 +60,7 @@ impl Shutdown {
     }
 
     /// Waits until connections must close.
-    pub async fn over(&self) {
+    pub async fn closed(&self) {
         self.reached(Phase::Closed).await;
     }
 

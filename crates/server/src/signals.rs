@@ -33,7 +33,7 @@ pub(crate) async fn listen(shutdown: &Shutdown) -> io::Result<()> {
     let interrupted = async {
         tokio::select! {
             _ = interrupt.recv() => {}
-            () = shutdown.over() => return,
+            () = shutdown.closed() => return,
         }
         tracing::info!("clients have 30 seconds to finish; another signal cuts them off");
         tokio::select! {

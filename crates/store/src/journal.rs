@@ -218,8 +218,8 @@ fn parse(mut bytes: &[u8], salt: u32) -> impl Iterator<Item = (u64, &[u8])> {
         let (number, rest) = rest.split_first_chunk()?;
         let (content, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
         bytes = rest;
-        let is_whole =
+        let is_intact =
             seeded_crc(salt, &checked[..checked.len() - rest.len()]) == u32::from_le_bytes(*stored);
-        is_whole.then_some((u64::from_le_bytes(*number), content))
+        is_intact.then_some((u64::from_le_bytes(*number), content))
     })
 }

@@ -109,8 +109,8 @@ impl Identity {
 
 /// The fingerprint of the peer's certificate.
 pub(super) fn certificate_of(connection: &quinn::Connection) -> Option<[u8; 32]> {
-    let shown = connection.peer_identity()?;
-    let chain = shown.downcast::<Vec<CertificateDer<'static>>>().ok()?;
+    let presented = connection.peer_identity()?;
+    let chain = presented.downcast::<Vec<CertificateDer<'static>>>().ok()?;
     Some(hash(chain.first()?))
 }
 

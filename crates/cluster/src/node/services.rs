@@ -190,7 +190,7 @@ impl Services {
         let users = User::all(&self.node.storage.admin())
             .count()
             .map_err(bonsaidb_local::Error::from)?;
-        if users > 0 || !self.node.storage.listed()?.is_empty() {
+        if users > 0 || !self.node.storage.catalog_entries()?.is_empty() {
             return Err(Error::NotEmpty);
         }
         Ok(())

@@ -208,13 +208,13 @@ impl Router {
     }
 
     fn is_deleted(&self, database: &str) -> bool {
-        let listed = self
+        let entries = self
             .groups
             .holds_lease()
-            .then(|| self.node.storage.listed().ok())
+            .then(|| self.node.storage.catalog_entries().ok())
             .flatten();
         database != ADMIN_DATABASE_NAME
-            && listed.is_some_and(|listed| listed.iter().all(|(_, one)| one.name != database))
+            && entries.is_some_and(|entries| entries.iter().all(|(_, one)| one.name != database))
     }
 
     fn has_copy(&self, database: &str) -> bool {

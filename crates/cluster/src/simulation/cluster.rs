@@ -115,7 +115,7 @@ impl Cluster {
             .ids()
             .into_iter()
             .flat_map(|other| [(id, other), (other, id)]);
-        self.network.links().cuts.extend(links);
+        self.network.links().partitions.extend(links);
     }
 
     pub fn ids(&self) -> BTreeSet<NodeId> {

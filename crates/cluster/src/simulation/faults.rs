@@ -116,8 +116,11 @@ impl Cluster {
             Fault::Isolate => self.isolate(node),
             Fault::PartialCut => {
                 for from in self.ids() {
-                    let cuts = self.ids().into_iter().filter(|_| chance(35));
-                    self.network.links().cuts.extend(cuts.map(|to| (from, to)));
+                    let partitions = self.ids().into_iter().filter(|_| chance(35));
+                    self.network
+                        .links()
+                        .partitions
+                        .extend(partitions.map(|to| (from, to)));
                 }
             }
             Fault::Lapse => {

@@ -16,7 +16,7 @@ use crate::mesh::StreamKind;
 use crate::raft::transport::{Io, MessageStream, Transport};
 
 /// The longest time until a broken stream is detected.
-const UNNOTICED_MS: u64 = 1_000;
+const FAILURE_DETECTION_MS_MAX: u64 = 1_000;
 
 #[derive(Clone, Default)]
 pub(super) struct Network(Arc<Mutex<Links>>);
@@ -26,7 +26,7 @@ pub(super) struct Links {
     /// By node and group.
     pub groups: BTreeMap<(NodeId, u64), Weak<Group>>,
     /// Nothing gets from the first node to the second.
-    pub cuts: BTreeSet<(NodeId, NodeId)>,
+    pub partitions: BTreeSet<(NodeId, NodeId)>,
     /// So many messages are lost, and as many are late by up to two seconds.
     pub loss_percent: usize,
     pub delay_ms_max: u64,
@@ -47,7 +47,7 @@ impl Network {
 
     pub fn heal(&self) {
         let mut links = self.links();
-        links.cuts.clear();
+        links.partitions.clear();
         links.loss_percent = 0;
         links.delay_ms_max = 2;
     }
@@ -55,9 +55,9 @@ impl Network {
 
 /// The network as one node sees it.
 #[derive(Clone)]
-pub(super) struct Port(pub Network, pub NodeId);
+pub(super) struct SimulatedTransport(pub Network, pub NodeId);
 
-impl Transport for Port {
+impl Transport for SimulatedTransport {
     fn open(&self, to: NodeId, kind: StreamKind) -> Io<'_, Box<dyn MessageStream>> {
         let (StreamKind::Raft(group) | StreamKind::Snapshot(group)) = kind else {
             unreachable!("groups open no other streams");
@@ -104,7 +104,7 @@ struct End {
 impl MessageStream for End {
     fn write<'a>(&'a mut self, message: &'a [u8]) -> Io<'a, ()> {
         let mut links = self.network.links();
-        let mut is_lost = links.cuts.contains(&self.link) || chance(links.loss_percent);
+        let mut is_lost = links.partitions.contains(&self.link) || chance(links.loss_percent);
         let is_late = chance(links.loss_percent);
         let mut delay = up_to_ms(if is_late { 2_000 } else { links.delay_ms_max });
         if self.is_snapshot {
@@ -122,7 +122,7 @@ impl MessageStream for End {
     fn read(&mut self) -> Io<'_, Option<Vec<u8>>> {
         Box::pin(async {
             let Some((arrival, message)) = self.receiver.recv().await.flatten() else {
-                sleep(up_to_ms(UNNOTICED_MS)).await;
+                sleep(up_to_ms(FAILURE_DETECTION_MS_MAX)).await;
                 return Err(io::ErrorKind::ConnectionReset.into());
             };
             sleep_until(arrival).await;

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use super::history::{self, History, Write};
-use super::network::{Network, Port};
+use super::network::{Network, SimulatedTransport};
 use super::runtime::{number, pick};
 use crate::group::retention::Retention;
 use crate::group::{Group, GroupContext};
@@ -74,7 +74,7 @@ pub(super) struct Node {
 }
 
 pub(super) struct Up {
-    pub shared: GroupContext<Port>,
+    pub shared: GroupContext<SimulatedTransport>,
     pub groups: Vec<Arc<Group>>,
     pub waiting: Vec<Write>,
     had_disk_fault: bool,
@@ -109,7 +109,7 @@ impl Node {
         let shared = GroupContext {
             node: self.id,
             store: open(&self.folder),
-            mesh: Arc::new(Port(network.clone(), self.id)),
+            mesh: Arc::new(SimulatedTransport(network.clone(), self.id)),
             writer: LogSyncer::new(move |flush| _ = sender.send(flush)),
             local_effects: Arc::new(history::local_effects),
             throttle: Arc::default(),
@@ -250,7 +250,7 @@ impl Up {
 }
 
 async fn start_group(
-    shared: &GroupContext<Port>,
+    shared: &GroupContext<SimulatedTransport>,
     id: usize,
     first_term: u64,
 ) -> std::io::Result<Arc<Group>> {

@@ -165,11 +165,11 @@ fn an_asymmetric_partition_does_not_prevent_elections() {
         let mut cluster = Cluster::start(|_| ()).await;
         cluster.load(3, 1).await;
         let deaf = cluster.wait_for_leader().await;
-        let cuts = cluster
+        let partitions = cluster
             .ids()
             .into_iter()
             .map(|other| (other, cluster.nodes[deaf].id));
-        cluster.network.links().cuts.extend(cuts);
+        cluster.network.links().partitions.extend(partitions);
         cluster.load(30, 0).await;
         assert_ne!(cluster.wait_for_leader().await, deaf);
     });

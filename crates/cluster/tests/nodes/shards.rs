@@ -58,7 +58,7 @@ fn a_write_to_shards_is_applied_once_and_read_through_any_node() {
     let backup = tempfile::tempdir().unwrap();
     storages[0].backup(backup.path()).unwrap();
     storages[2].delete_database("readings").unwrap();
-    assert_eq!(storages[0].listed().unwrap().len(), 1);
+    assert_eq!(storages[0].catalog_entries().unwrap().len(), 1);
     storages[1].restore(backup.path()).unwrap();
     Reading { number: 0 }.push_into(&handles[0]).unwrap_err();
     for storage in storages {

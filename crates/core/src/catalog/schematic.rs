@@ -373,7 +373,7 @@ fn next_id<C: Collection>(id: Option<DocumentId>) -> Result<DocumentId, Error> {
 
 #[cold]
 fn invalid_greatest_id(error: Error, collection: fn() -> CollectionName, id: &DocumentId) -> Error {
-    let document = crate::shown::Document(&collection(), id);
+    let document = crate::display::Document(&collection(), id);
     error.context(|| format!("the greatest id: {document}"))
 }
 

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
-use super::shown;
+use super::display;
 use crate::names::ViewName;
 use crate::record::DocumentId;
 
@@ -42,7 +42,7 @@ impl Display for IncompleteView {
             let ids = documents
                 .iter()
                 .take(SHOWN_MAX)
-                .map(|(id, _)| shown::Id(id).to_string());
+                .map(|(id, _)| display::Id(id).to_string());
             let ids = ids.collect::<Vec<_>>();
             let more = if *count > ids.len() as u64 {
                 ", .."

@@ -1,9 +1,9 @@
 //! The error type of all connections. `docs/reference/errors.md` lists its messages.
 
+#[doc(hidden)]
+pub mod display;
 mod incomplete_view;
 mod insert;
-#[doc(hidden)]
-pub mod shown;
 
 use std::fmt::Display;
 
@@ -79,7 +79,7 @@ pub enum Error {
     #[error("two collections of the schema have the same name: give one of them another")]
     CollectionAlreadyDefined,
     /// There is no document of this id.
-    #[error("there is no {}", shown::Document(.0, .1))]
+    #[error("there is no {}", display::Document(.0, .1))]
     DocumentNotFound(CollectionName, Box<DocumentId>),
     /// A document id is limited to [`DocumentId::MAX_LENGTH`] bytes.
     #[error("the id of a document is too long: it may have 65,535 bytes")]
@@ -87,15 +87,15 @@ pub enum Error {
     /// An optimistic concurrency check failed: the id is taken, or the revision is outdated. Holds the stored header.
     #[error(
         "conflict on {} (stored revision {}): read it again and retry the update, or insert with another id",
-        shown::Document(.0, &.1.id),
+        display::Document(.0, &.1.id),
         .1.revision.id
     )]
     DocumentConflict(CollectionName, Box<Header>),
     /// Two documents emit the same key in a unique view.
     #[error(
         "document {} has the same key as document {} in the unique view `{view}`: change one of them",
-        shown::IdOf(conflicting_document),
-        shown::IdOf(existing_document)
+        display::IdOf(conflicting_document),
+        display::IdOf(existing_document)
     )]
     UniqueKeyViolation {
         /// The unique view.
@@ -142,7 +142,7 @@ pub enum Error {
     #[error("{0}")]
     DiskFull(String),
     /// An error of the program's own code, or one that the API of 0.5 reports as text, such as a failed serialization.
-    #[error("{}{error}", shown::Origin(origin))]
+    #[error("{}{error}", display::Origin(origin))]
     Other {
         /// The part that failed.
         origin: String,
@@ -156,8 +156,8 @@ pub enum Error {
     /// The natural id in the contents of a document is not the id that it is stored under.
     #[error(
         "{} has the natural id {} in its contents: an id cannot change, so delete the document and insert another one",
-        shown::Document(collection, id),
-        shown::Id(natural_id)
+        display::Document(collection, id),
+        display::Id(natural_id)
     )]
     NaturalIdMismatch {
         /// The collection of the document.

@@ -71,7 +71,7 @@ impl<'de> Reading<'de> {
     }
 
     fn explain(&self, error: &Error) -> crate::Error {
-        match &*shown(&self.path.borrow()) {
+        match &*format_path(&self.path.borrow()) {
             "" => super::invalid(error),
             path => super::invalid(format_args!("{path}: {error}")),
         }
@@ -81,11 +81,11 @@ impl<'de> Reading<'de> {
     pub fn ignored(&self, filter: impl Fn(&[Step<'de>]) -> bool) -> Vec<String> {
         let ignored = self.ignored.borrow();
         let ignored = ignored.iter().filter(|path| filter(path));
-        ignored.map(|path| shown(path)).collect()
+        ignored.map(|path| format_path(path)).collect()
     }
 }
 
-fn shown(path: &[Step<'_>]) -> String {
+fn format_path(path: &[Step<'_>]) -> String {
     let mut text = String::new();
     for step in path {
         let dot = if text.is_empty() { "" } else { "." };

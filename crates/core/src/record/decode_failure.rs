@@ -7,7 +7,7 @@ use std::cell::Cell;
 
 use super::Header;
 use crate::names::CollectionName;
-use crate::{Error, shown};
+use crate::{Error, display};
 
 thread_local! {
     static LAST: Cell<Option<Box<(CollectionName, Header, Error)>>> = const { Cell::new(None) };
@@ -16,7 +16,7 @@ thread_local! {
 /// Records the failure, and returns the error with the document named in it.
 #[cold]
 pub(crate) fn record(collection: CollectionName, header: &Header, error: Error) -> Error {
-    let error = error.context(|| shown::unreadable(&collection, &header.id));
+    let error = error.context(|| display::unreadable(&collection, &header.id));
     let failure = Box::new((collection, header.clone(), error.clone()));
     // Fails only while the thread exits.
     let _ = LAST.try_with(|last| last.set(Some(failure)));

@@ -27,14 +27,14 @@ impl KeyLayout {
     /// Converts a key from the encoding of BonsaiDb 0.5. Returns `None` if it is invalid.
     #[doc(hidden)]
     #[must_use]
-    pub fn from_published(&self, bytes: &[u8]) -> Option<Vec<u8>> {
+    pub fn from_v05(&self, bytes: &[u8]) -> Option<Vec<u8>> {
         translate(self, self.length(), bytes, Encoding::V05)
     }
 
     /// Converts a key to the encoding of BonsaiDb 0.5. Returns `None` if it is invalid.
     #[doc(hidden)]
     #[must_use]
-    pub fn to_published(&self, bytes: &[u8]) -> Option<Vec<u8>> {
+    pub fn to_v05(&self, bytes: &[u8]) -> Option<Vec<u8>> {
         translate(self, self.length(), bytes, Encoding::Ours)
     }
 }
@@ -263,15 +263,11 @@ mod tests {
         let layout = K::layout();
         let ours = key.as_ord_bytes().unwrap_or_else(|_| panic!("{layout}"));
         assert_eq!(
-            layout.from_published(published).as_deref(),
+            layout.from_v05(published).as_deref(),
             Some(&*ours),
             "{layout}"
         );
-        assert_eq!(
-            layout.to_published(&ours).as_deref(),
-            Some(published),
-            "{layout}"
-        );
+        assert_eq!(layout.to_v05(&ours).as_deref(), Some(published), "{layout}");
     }
 
     #[test]
@@ -318,8 +314,8 @@ mod tests {
             b"a\0\0\0\0\0\x01\x01",
             &[0xff; 9],
         ] {
-            assert_eq!(layout.from_published(bytes), None, "{bytes:?}");
+            assert_eq!(layout.from_v05(bytes), None, "{bytes:?}");
         }
-        assert_eq!(i32::layout().from_published(&[0; 5]), None);
+        assert_eq!(i32::layout().from_v05(&[0; 5]), None);
     }
 }

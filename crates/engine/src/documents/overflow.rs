@@ -67,7 +67,7 @@ pub(crate) fn replace(
 }
 
 /// Whether all pieces of contents of a known length are there and can be read.
-pub(crate) fn is_whole(
+pub(crate) fn is_intact(
     reader: &impl Read,
     table: TableId,
     id: &[u8],

@@ -5,9 +5,9 @@
 
 use std::borrow::Cow;
 
+use bonsaidb_core::display;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::shown;
 use bonsaidb_store::{Scope, Snapshot, TableId};
 
 use super::field_names::FieldNames;
@@ -73,7 +73,7 @@ impl Packing {
 fn name(id: &[u8]) -> String {
     let id = DocumentId::try_from(id).map_or_else(
         |_| "of an impossible id".to_owned(),
-        |id| shown::Id(&id).to_string(),
+        |id| display::Id(&id).to_string(),
     );
     format!("document {id}")
 }

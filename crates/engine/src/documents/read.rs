@@ -4,9 +4,9 @@ use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{self, DamagedDocument, FlatDocuments, Page, Range, Sort};
+use bonsaidb_core::display;
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::shown;
 use bonsaidb_store::{self as store, Direction, KeyGap, Read};
 
 use crate::documents::Collection;
@@ -156,9 +156,9 @@ impl<R: Read> Documents<'_, R> {
                         lost(&self.collection.name, &keys)
                     }
                     Error::Store(store::Error::Corrupted { .. }) => {
-                        shown::damaged_for_good(&self.collection.name, &id)
+                        display::damaged_unwritable(&self.collection.name, &id)
                     }
-                    _ => shown::damaged(&self.collection.name, &id),
+                    _ => display::damaged(&self.collection.name, &id),
                 };
                 page.damaged.push(DamagedDocument {
                     id,
@@ -263,7 +263,7 @@ impl Documents<'_, store::Snapshot> {
 /// Describes the documents of a damaged page by the ids of their neighbours.
 pub fn lost(collection: &CollectionName, keys: &KeyGap) -> String {
     let ids = [&keys.after, &keys.before].map(|key| DocumentId::try_from(key.as_deref()?).ok());
-    shown::lost(collection, [ids[0].as_ref(), ids[1].as_ref()])
+    display::lost(collection, [ids[0].as_ref(), ids[1].as_ref()])
 }
 
 fn bounds(ids: &Range<DocumentId>) -> (Bound<&[u8]>, Bound<&[u8]>) {

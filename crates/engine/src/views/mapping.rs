@@ -2,10 +2,10 @@
 
 use std::thread;
 
+use bonsaidb_core::display;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::{self, ViewKind, map};
-use bonsaidb_core::shown;
 use bonsaidb_store::KEY_BYTES_MAX;
 
 use crate::context::Context;
@@ -51,7 +51,7 @@ impl Emissions {
             key.len() > LONG_KEY_BYTES && layout.entry_key(key, id).len() > KEY_BYTES_MAX
         };
         let length = self.keys().find(is_too_long)?.len();
-        let id = shown::Id(id);
+        let id = display::Id(id);
         Some(format!(
             "a key that document {id} emits has {length} bytes, which is over the limit of {KEY_BYTES_MAX} bytes with the id"
         ))
@@ -96,7 +96,7 @@ pub fn map(
     name: &ViewName,
     document: &BorrowedDocument<'_>,
 ) -> Result<Emissions> {
-    let id = shown::Id(&document.header.id);
+    let id = display::Id(&document.header.id);
     let what = format_args!("the map function of view `{name}`, for document {id}");
     let mut mappings = user_code::call(what, || view.map(document))?;
     for mapping in &mut mappings {
@@ -168,7 +168,7 @@ fn map_changed(
         Changed::Gone(_) => return Ok(Emissions::default()),
         Changed::Damaged(header) => (
             header,
-            Ok(shown::damaged(&index.name.collection, &header.id)),
+            Ok(display::damaged(&index.name.collection, &header.id)),
         ),
         Changed::Present(OwnedDocument { header, contents }) => {
             let document = BorrowedDocument {

@@ -393,7 +393,7 @@ impl Verifier<'_> {
         // Damage is reported already, and other differences explain a wrong tree.
         self.found.reduce_tree = match maintainer.verify(self.snapshot) {
             Err(error) if error.is_damaged_value() => false,
-            is_whole => !is_whole? && self.found.documents.is_empty(),
+            is_intact => !is_intact? && self.found.documents.is_empty(),
         };
         Ok(())
     }

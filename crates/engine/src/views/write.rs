@@ -2,9 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
+use bonsaidb_core::display;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::ViewKind;
-use bonsaidb_core::shown;
 use bonsaidb_store::{self as store, Plan, Read};
 
 use crate::index::multi_get;
@@ -215,7 +215,7 @@ impl<'a> EntryWriter<'a> {
     }
 
     fn damaged_keys(&self, id: &DocumentId) -> Error {
-        let (id, view) = (shown::Id(id), &self.view.name);
+        let (id, view) = (display::Id(id), &self.view.name);
         Error::damaged(format!("the keys of document {id} in view `{view}`"))
     }
 }

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use arc_bytes::serde::CowBytes;
 use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes;
+use bonsaidb_core::display;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
 use bonsaidb_core::schema::Qualified;
-use bonsaidb_core::shown;
 use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_pot::Dictionary;
 use bonsaidb_store::{Plan, Read, Snapshot};
@@ -223,7 +223,7 @@ impl<'a> CollectionPlanner<'a> {
         let before = packed::overflow_length(stored, &id)?;
         let found = packed::revision(stored, &id)?;
         if found.sha256 == first.sha256
-            && overflow::is_whole(plan, self.collection.packing.overflow, &id, before)?
+            && overflow::is_intact(plan, self.collection.packing.overflow, &id, before)?
         {
             return Ok(self.updated(Header {
                 id,
@@ -233,7 +233,7 @@ impl<'a> CollectionPlanner<'a> {
         // The two greatest numbers are markers in view entries.
         let next = found.id.saturating_add(1);
         if next >= u32::MAX - 1 {
-            let text = format!("document {} has no next revision", shown::Id(&id));
+            let text = format!("document {} has no next revision", display::Id(&id));
             return Err(core::Error::limit_exceeded(text).into());
         }
         let revision = Revision { id: next, ..first };

@@ -278,7 +278,7 @@ pub fn verify(snapshot: &Snapshot, idempotency_table: TableId) -> Result<()> {
             && let Ok(row) = row
         {
             let length = SlotRecord::decode(row)?.overflow_length();
-            if length > 0 && !overflow::is_whole(snapshot, idempotency_table, key, length)? {
+            if length > 0 && !overflow::is_intact(snapshot, idempotency_table, key, length)? {
                 return Err(damaged());
             }
         }

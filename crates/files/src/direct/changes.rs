@@ -18,7 +18,7 @@ use crate::extent::Extent;
 use crate::layout::FileLayout;
 
 /// The maximum number of blocks removed per transaction: 1 GiB at the default block size.
-const REMOVED_AT_ONCE: u32 = 16_384;
+const REMOVALS_PER_TRANSACTION: u32 = 16_384;
 
 /// The extent of a file as it is stored.
 pub(super) struct StoredExtent {
@@ -158,8 +158,14 @@ pub(super) async fn truncate_async<Config: FileLayout, D: AsyncConnection>(
         };
         let (first, next) = (extent.first.number, extent.next.number);
         let (nearest, removed) = match from {
-            Truncate::RemovingStart => (first.saturating_add(REMOVED_AT_ONCE), first..cut.number),
-            Truncate::RemovingEnd => (next.saturating_sub(REMOVED_AT_ONCE), cut.number..next),
+            Truncate::RemovingStart => (
+                first.saturating_add(REMOVALS_PER_TRANSACTION),
+                first..cut.number,
+            ),
+            Truncate::RemovingEnd => (
+                next.saturating_sub(REMOVALS_PER_TRANSACTION),
+                cut.number..next,
+            ),
         };
         if removed.is_empty() {
             break;
@@ -262,8 +268,8 @@ pub(super) async fn delete_async<Config: FileLayout, D: AsyncConnection>(
         transaction.push(Operation::delete(files.clone(), entry.header.clone()));
         if let Some(stored) = extent_async::<Config, D>(file, database).await? {
             let Extent { first, next, .. } = stored.extent;
-            if next.number - first.number > REMOVED_AT_ONCE {
-                let keep = next.number - REMOVED_AT_ONCE;
+            if next.number - first.number > REMOVALS_PER_TRANSACTION {
+                let keep = next.number - REMOVALS_PER_TRANSACTION;
                 // Without that block, the rest has to go at once.
                 if let Ok(block) = block_async::<Config, D>(file, keep, database).await {
                     let from = Truncate::RemovingEnd;

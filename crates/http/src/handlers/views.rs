@@ -16,7 +16,7 @@ use super::{Problem, Query, RequestContext, Response, Result};
 use crate::lookup::{Collection, View};
 
 /// The number of groups that are written between yields, and the size limit of the response.
-const GROUPS_AT_ONCE: usize = 1_000;
+const GROUPS_PER_YIELD: usize = 1_000;
 const GROUPS_BYTES_MAX: usize = 64 << 20;
 
 /// Queries a view.
@@ -43,7 +43,7 @@ pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Res
         }
         let groups = database.reduce_selected_grouped(selected).await?;
         let mut body = vec![b'['];
-        for some in groups.chunks(GROUPS_AT_ONCE) {
+        for some in groups.chunks(GROUPS_PER_YIELD) {
             for group in some {
                 let (key, value) = (view.key_json(&group.key), view.value_json(&group.value));
                 body.extend_from_slice(format!(r#"{{"key":{key},"value":{value}}},"#).as_bytes());

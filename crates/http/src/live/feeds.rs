@@ -85,13 +85,13 @@ impl Feed {
             }
         };
         Some(after.map(|after| {
-            let is_whole = after.check(last).is_ok();
-            self.last = if is_whole {
+            let is_contiguous = after.check(last).is_ok();
+            self.last = if is_contiguous {
                 after.last_id
             } else {
                 after.newest
             };
-            is_whole.then(|| after.executed.into())
+            is_contiguous.then(|| after.executed.into())
         }))
     }
 }

@@ -46,17 +46,17 @@ mod tests {
 
     #[test]
     fn requests_are_about_collections_and_not_about_ids() {
-        let about = |target| RequestLabels::request(Method::Get, target).unwrap();
-        let document = about("/db/home/docs/notes/secret?x=y");
+        let labels_of = |target| RequestLabels::request(Method::Get, target).unwrap();
+        let document = labels_of("/db/home/docs/notes/secret?x=y");
         assert_eq!(
             document.operation,
             "GET /db/{database}/docs/{collection}/{id}"
         );
         assert_eq!(document.database.as_deref(), Some("home"));
         assert_eq!(document.collection.as_deref(), Some("notes"));
-        let view = about("/db/home/views/notes/by-color");
+        let view = labels_of("/db/home/views/notes/by-color");
         assert_eq!(view.collection.as_deref(), Some("notes.by-color"));
-        assert_eq!(about("/db/home/kv/secret").collection, None);
+        assert_eq!(labels_of("/db/home/kv/secret").collection, None);
         assert_eq!(RequestLabels::request(Method::Get, "/nothing"), None);
     }
 }

@@ -42,12 +42,12 @@ fn description() -> Value {
         let methods = paths.entry(route.path).or_insert_with(|| json!({}));
         methods[method(route.method)] = operation(route);
     }
-    let problems = PROBLEMS.iter().map(|(status, about)| {
+    let problems = PROBLEMS.iter().map(|(status, description)| {
         let schema = json!({ "$ref": "#/components/schemas/Problem" });
         let content = json!({ "application/problem+json": { "schema": schema } });
         (
             format!("Problem{status}"),
-            json!({ "description": about, "content": content }),
+            json!({ "description": description, "content": content }),
         )
     });
     json!({
@@ -78,11 +78,11 @@ fn method(method: Method) -> String {
 
 fn operation(route: &Route) -> Value {
     let spec = &route.spec;
-    let names = route.path.split('/').filter_map(name_of).map(|name| {
+    let path_parameters = route.path.split('/').filter_map(name_of).map(|name| {
         let known = PATH_PARAMETERS.iter().find(|(other, ..)| *other == name);
-        let (_, example, about) = known.expect("a test knows all names");
+        let (_, example, description) = known.expect("a test knows all names");
         json!({
-            "name": name, "in": "path", "required": true, "description": about,
+            "name": name, "in": "path", "required": true, "description": description,
             "schema": { "type": "string", "minLength": 1 }, "example": example,
         })
     });
@@ -101,7 +101,7 @@ fn operation(route: &Route) -> Value {
         "operationId": id,
         "summary": route.summary,
         "tags": [route.path.split('/').nth(1)],
-        "parameters": names.chain(query).chain(headers).collect::<Vec<_>>(),
+        "parameters": path_parameters.chain(query).chain(headers).collect::<Vec<_>>(),
         "responses": responses(route),
     });
     if let Some(body) = shape::parse(spec.body) {
@@ -117,7 +117,7 @@ fn parameter(parameter: &Parameter, location: &str) -> Value {
         "name": parameter.name,
         "in": location,
         "required": parameter.presence == Presence::Required,
-        "description": parameter.about,
+        "description": parameter.description,
         "schema": schema,
         "example": parameter.example(),
     })
@@ -128,8 +128,8 @@ fn content(shape: &Value, closed: bool, may_have_lines: bool) -> Value {
     let json = json!({ "schema": schema(shape, closed), "example": example(shape) });
     let mut content = json!({ "application/json": json });
     if may_have_lines {
-        let about = "One JSON value per line, without pagination";
-        content[NDJSON] = json!({ "schema": { "type": "string", "description": about } });
+        let description = "One JSON value per line, without pagination";
+        content[NDJSON] = json!({ "schema": { "type": "string", "description": description } });
     }
     content
 }
@@ -147,15 +147,15 @@ fn responses(route: &Route) -> Value {
     if let Some(response) = response {
         done["content"] = content(&response, false, spec.returns_ndjson);
         if route.method == Method::Get && (is_live(route.path) || route.path == events::PATH) {
-            let about = "The current result, and a new one after each change";
+            let description = "The current result, and a new one after each change";
             done["content"][EVENT_STREAM] =
-                json!({ "schema": { "type": "string", "description": about } });
+                json!({ "schema": { "type": "string", "description": description } });
         }
     }
     if spec.returns_etag {
-        let about = "The revision of the document, for `If-Match`";
+        let description = "The revision of the document, for `If-Match`";
         done["headers"] =
-            json!({ "ETag": { "description": about, "schema": { "type": "string" } } });
+            json!({ "ETag": { "description": description, "schema": { "type": "string" } } });
     }
     responses[status.to_string()] = done;
     if route.method == Method::Get && spec.returns_etag {
@@ -163,7 +163,7 @@ fn responses(route: &Route) -> Value {
     }
     let has_names = route.path.contains('{');
     let has_body = !spec.body.is_empty();
-    let usual = [
+    let common_errors = [
         (400, has_names || has_body || !spec.query.is_empty()),
         (401, true),
         (403, true),
@@ -171,10 +171,10 @@ fn responses(route: &Route) -> Value {
         (422, has_body),
         (507, route.method != Method::Get),
     ];
-    let usual = usual
+    let common_errors = common_errors
         .iter()
         .filter_map(|(status, can_be)| can_be.then_some(status));
-    for status in usual.chain(spec.errors) {
+    for status in common_errors.chain(spec.errors) {
         let problem = format!("#/components/responses/Problem{status}");
         responses[status.to_string()] = json!({ "$ref": problem });
     }

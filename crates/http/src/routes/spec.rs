@@ -33,7 +33,7 @@ pub struct Parameter {
     pub name: &'static str,
     /// The [shape] of its value.
     pub value: &'static str,
-    pub about: &'static str,
+    pub description: &'static str,
     pub presence: Presence,
 }
 
@@ -46,11 +46,15 @@ pub enum Presence {
     Optional,
 }
 
-const fn parameter(name: &'static str, value: &'static str, about: &'static str) -> Parameter {
+const fn parameter(
+    name: &'static str,
+    value: &'static str,
+    description: &'static str,
+) -> Parameter {
     Parameter {
         name,
         value,
-        about,
+        description,
         presence: Presence::Optional,
     }
 }

@@ -73,7 +73,7 @@ impl Http {
                 connection.as_mut().graceful_shutdown();
                 tokio::select! {
                     ended = &mut connection => ended,
-                    () = shutdown.over() => Ok(()),
+                    () = shutdown.closed() => Ok(()),
                 }
             }
         };

@@ -69,7 +69,7 @@ impl Http {
 pub fn parse_origin(text: &str) -> Result<String, String> {
     let origin = text.trim_end_matches('/').to_ascii_lowercase();
     let parsed = origin.parse::<hyper::Uri>().ok();
-    let is_whole = parsed.is_some_and(|uri| {
+    let is_valid = parsed.is_some_and(|uri| {
         let scheme = uri
             .scheme_str()
             .is_some_and(|scheme| ["http", "https"].contains(&scheme));
@@ -78,7 +78,7 @@ pub fn parse_origin(text: &str) -> Result<String, String> {
             .is_some_and(|host| !host.as_str().contains(['@', '*']));
         scheme && host && uri.path() == "/" && uri.query().is_none()
     });
-    if is_whole {
+    if is_valid {
         Ok(origin)
     } else {
         Err(format!("`{text}` is no origin such as https://example.com"))

@@ -2,14 +2,14 @@
 //!
 //! | container | object name | object |
 //! |---|---|---|
-//! | the collection | the id of a document as text, in [its encoding](KeyLayout::to_published) | the contents |
+//! | the collection | the id of a document as text, in [its encoding](KeyLayout::to_v05) | the contents |
 //! | [`KEYS`] | `NAMESPACE._key._KEY` | the entry in Pot |
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::key::{KeyKind, KeyLayout};
 use bonsaidb_core::keyvalue::{Timestamp, Value};
-use bonsaidb_core::{hex, serialization, shown};
+use bonsaidb_core::{display, hex, serialization};
 use bonsaidb_engine::tables::split_row_key;
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ struct StoredEntry {
 /// Returns the name of a document's object. `layout` is that of the collection's ids.
 pub(super) fn document_name(layout: &KeyLayout, id: &DocumentId) -> Result<String, Error> {
     // An id need not be a valid key of the collection's type.
-    let published = layout.to_published(id);
+    let published = layout.to_v05(id);
     let mut name = match &published {
         Some(bytes) => DocumentId::try_from(&bytes[..])?.to_string(),
         None => id.to_string(),
@@ -43,7 +43,7 @@ pub(super) fn document_name(layout: &KeyLayout, id: &DocumentId) -> Result<Strin
         name.insert(0, '0'); // 0.5 never writes this form, so it is unambiguous.
     }
     if document_id(layout, &name).as_ref() != Some(id) {
-        let id = shown::Id(id);
+        let id = display::Id(id);
         let text = format!(
             "document {id} cannot be stored in a backup: its id is no key of its collection"
         );
@@ -60,7 +60,7 @@ pub(super) fn document_id(layout: &KeyLayout, name: &str) -> Option<DocumentId> 
         Ok(id) if is_text(layout) && !is_plain_text(&id) && id.to_string() == name => verbatim(),
         Err(_) if is_text(layout) => verbatim(),
         Err(_) => None,
-        Ok(id) => match layout.from_published(&id) {
+        Ok(id) => match layout.from_v05(&id) {
             Some(bytes) => DocumentId::try_from(&bytes[..]).ok(),
             None => Some(id),
         },

@@ -182,15 +182,15 @@ impl Source {
 
     /// Returns a cursor over a collection, which reports damaged documents.
     pub fn documents(&self, collection: &CollectionName) -> Result<Cursor, Error> {
-        self.listed(collection, |list| list)
+        self.cursor_with(collection, |list| list)
     }
 
     /// Like `documents`, but fails at a damaged page, whose document ids are unknown.
     pub fn known_documents(&self, collection: &CollectionName) -> Result<Cursor, Error> {
-        self.listed(collection, List::ending_at_damaged_pages)
+        self.cursor_with(collection, List::ending_at_damaged_pages)
     }
 
-    fn listed(
+    fn cursor_with(
         &self,
         collection: &CollectionName,
         change: impl FnOnce(List) -> List,

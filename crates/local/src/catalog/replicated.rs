@@ -35,18 +35,18 @@ impl CatalogEntry {
     pub(crate) fn all(catalog: &Catalog<'_, impl Host>) -> Result<Vec<(u64, CatalogEntry)>, Error> {
         let admin = catalog.host.internal_admin();
         let documents = admin.collection::<admin::Database>().all().query()?;
-        let listed = documents.iter().map(|document| {
+        let entries = documents.iter().map(|document| {
             let id = document.header.id.deserialize()?;
             Ok((id, serialization::from_slice(&document.contents)?))
         });
-        let mut listed = listed.collect::<Result<Vec<(u64, CatalogEntry)>, Error>>()?;
+        let mut entries = entries.collect::<Result<Vec<(u64, CatalogEntry)>, Error>>()?;
         // Outside of a cluster, programs can write any name into the collection.
         let mut names = HashSet::from([admin::ADMIN_DATABASE_NAME.to_owned()]);
-        listed.retain(|(_, one)| {
+        entries.retain(|(_, one)| {
             is_database_name(shards::name::plain(&one.name))
                 && names.insert(one.name.to_lowercase())
         });
-        Ok(listed)
+        Ok(entries)
     }
 
     /// Returns the entries for a new database and its shards.
@@ -83,7 +83,7 @@ pub fn insert(
     let is_first = || {
         let mut names = CatalogEntry::all(catalog)?
             .into_iter()
-            .map(|(_, listed)| listed.name);
+            .map(|(_, entry)| entry.name);
         let first = names.find(|other| other.eq_ignore_ascii_case(name));
         Ok::<_, Error>(first.map(|first| first == name))
     };

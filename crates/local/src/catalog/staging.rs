@@ -78,11 +78,11 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
             return Ok(());
         };
         let is_encrypted = self.parts.iter().any(|(_, part)| part.store.is_encrypted());
-        let listed = CatalogEntry::parts(&*cluster, name, schema, shards, true, is_encrypted)?;
+        let entries = CatalogEntry::parts(&*cluster, name, schema, shards, true, is_encrypted)?;
         // The insertion may commit even if it reports a failure. The node then adopts the files, or sets them aside.
         self.is_published = true;
         drop(state);
-        let is_new = replicated::insert(&self.catalog, name, &listed)?;
+        let is_new = replicated::insert(&self.catalog, name, &entries)?;
         is_new.then_some(()).ok_or_else(|| name_taken(name))
     }
 }

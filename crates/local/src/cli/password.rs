@@ -24,7 +24,7 @@ pub fn read_password_from_stdin(confirm: bool) -> Result<SensitiveString, ReadPa
         terminal.write_str(prompt)?;
         let password = read_keys(
             || terminal.read_key_raw(),
-            |shown| terminal.write_str(shown),
+            |echoed| terminal.write_str(echoed),
         );
         terminal.write_line("")?;
         password
@@ -76,18 +76,18 @@ mod tests {
     /// Returns the password that some keys make, and what is shown.
     fn typed(keys: &[Key]) -> (Result<SensitiveString, ReadPasswordError>, String) {
         let mut keys = keys.iter().cloned();
-        let mut shown = String::new();
+        let mut echoed = String::new();
         let password = read_keys(
             || {
                 keys.next()
                     .ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
             },
             |text| {
-                shown.push_str(text);
+                echoed.push_str(text);
                 Ok(())
             },
         );
-        (password, shown)
+        (password, echoed)
     }
 
     #[test]
@@ -100,9 +100,9 @@ mod tests {
             Key::Char('b'),
             Key::Enter,
         ];
-        let (password, shown) = typed(&keys);
+        let (password, echoed) = typed(&keys);
         assert_eq!(*password.unwrap(), "ab");
-        assert_eq!(shown, "**\u{8} \u{8}*");
+        assert_eq!(echoed, "**\u{8} \u{8}*");
     }
 
     #[test]

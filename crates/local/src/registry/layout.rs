@@ -19,7 +19,7 @@ use crate::sync::lock;
 pub struct Layout {
     pub count: u16,
     /// The catalog entry of one shard, which distinguishes this database from a later one of the same name.
-    listed: Header,
+    catalog_header: Header,
     /// Shards open independently, so that an unavailable one blocks no other.
     opened: Vec<Mutex<Weak<OpenDatabase>>>,
 }
@@ -29,9 +29,9 @@ impl Layout {
     pub fn read(admin: &Arc<OpenDatabase>, database: &str) -> Result<Option<Self>, Error> {
         Ok(listed_shards(admin, database)?
             .pop()
-            .map(|(part, listed)| Self {
+            .map(|(part, catalog_header)| Self {
                 count: part.shards,
-                listed,
+                catalog_header,
                 opened: (0..part.shards).map(|_| Mutex::default()).collect(),
             }))
     }
@@ -52,7 +52,7 @@ impl Layout {
         let shards = self.count;
         let shard = open(&Part { number, shards }.name(database));
         let now = Self::read(&registry.admin(), database)?;
-        if now.is_none_or(|now| now.listed.id != self.listed.id) {
+        if now.is_none_or(|now| now.catalog_header.id != self.catalog_header.id) {
             return Err(core::Error::DatabaseNotFound(database.to_owned()).into());
         }
         let shard = shard?;

@@ -17,8 +17,8 @@ pub use crate::service::LocalService;
 use crate::{Error, Storage};
 
 /// Whether a catalog name is this database, or one of its shards.
-pub fn is_part_of(listed: &str, database: &str) -> bool {
-    listed == database || crate::shards::name::plain(listed) == database
+pub fn is_part_of(catalog_name: &str, database: &str) -> bool {
+    catalog_name == database || crate::shards::name::plain(catalog_name) == database
 }
 
 impl Storage {
@@ -28,7 +28,7 @@ impl Storage {
     ///
     /// Those of reading.
     #[doc(hidden)]
-    pub fn listed(&self) -> Result<Vec<(u64, CatalogEntry)>, Error> {
+    pub fn catalog_entries(&self) -> Result<Vec<(u64, CatalogEntry)>, Error> {
         CatalogEntry::all(&self.catalog())
     }
 
@@ -41,7 +41,7 @@ impl Storage {
         bonsaidb_core::connection::StorageConnection::list_databases(self)?; // Checks the permission.
         let names = CatalogEntry::all(&self.catalog())?
             .into_iter()
-            .map(|(_, listed)| listed.name);
+            .map(|(_, entry)| entry.name);
         Ok(names
             .filter(|name| matches!(self.catalog().check_local(name), Err(Error::Elsewhere(_))))
             .collect())

@@ -137,12 +137,12 @@ fn a_loss_of_power_leaves_all_shards_or_none() {
             .map(drop)
     };
     let creations = interrupted(&disk, path, 13, create).inspect(|storage| {
-        assert!([0, 3].contains(&storage.listed().unwrap().len()));
+        assert!([0, 3].contains(&storage.catalog_entries().unwrap().len()));
         let db = storage.create_database::<Item>("items", true).unwrap();
         assert_eq!(Item::all(&db).count().unwrap(), 0);
         assert_eq!(
             storage.store().databases().unwrap().len(),
-            storage.listed().unwrap().len() + 1
+            storage.catalog_entries().unwrap().len() + 1
         );
     });
     assert!(creations.count() > 3);
@@ -150,7 +150,7 @@ fn a_loss_of_power_leaves_all_shards_or_none() {
     filled(&open(&disk, path));
     let mut seen = [false; 2];
     for storage in interrupted(&disk, path, 2, |storage| storage.delete_database("items")) {
-        let is_deleted = storage.listed().unwrap().is_empty();
+        let is_deleted = storage.catalog_entries().unwrap().is_empty();
         seen[usize::from(is_deleted)] = true;
         if is_deleted {
             assert_eq!(storage.store().databases().unwrap(), ["_admin"]);

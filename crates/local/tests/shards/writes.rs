@@ -104,5 +104,5 @@ async fn small_async_writes_reach_the_shards() {
     assert!(Note::get_async(&id, &db).await.unwrap().is_some());
     storage.database_by_name("notes_1of64").await.unwrap_err();
     storage.delete_database("notes").await.unwrap();
-    assert!(storage.as_blocking().listed().unwrap().is_empty());
+    assert!(storage.as_blocking().catalog_entries().unwrap().is_empty());
 }

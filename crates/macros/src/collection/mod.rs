@@ -89,7 +89,7 @@ fn collection(
             }
         }
     });
-    let listed = listed(input, arguments, core, indexes);
+    let view_markers = view_markers(input, arguments, core, indexes);
     Ok(quote! {
         #[automatically_derived]
         impl #generics #core::schema::Collection for #ident #arguments_of_type #bounds {
@@ -127,12 +127,12 @@ fn collection(
             #version
         }
 
-        #listed
+        #view_markers
     })
 }
 
 /// Implements the marker traits that list the collection's views, if all are named by type.
-fn listed(
+fn view_markers(
     input: &DeriveInput,
     arguments: &Arguments,
     core: &Path,

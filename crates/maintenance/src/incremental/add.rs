@@ -36,10 +36,15 @@ pub(super) fn add(
     claim: Claim<'_>,
 ) -> Result<Manifest, Error> {
     // Read the catalog before the data, so that a deleted database never gets the id of its successor.
-    let listed = storage.listed().ok();
+    let entries = storage.catalog_entries().ok();
     let (databases, elsewhere) = Source::list(storage)?;
-    let listed = listed.filter(|_| storage.is_node() || !elsewhere.is_empty());
-    let ids = listed.map(|listed| listed.into_iter().map(|(id, one)| (one.name, id)).collect());
+    let entries = entries.filter(|_| storage.is_node() || !elsewhere.is_empty());
+    let ids = entries.map(|entries| {
+        entries
+            .into_iter()
+            .map(|(id, one)| (one.name, id))
+            .collect()
+    });
     let backups = archive.backups()?;
     // Unreadable backups cannot serve as a base.
     let mut readable = backups.iter().rev();

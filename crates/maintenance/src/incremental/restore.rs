@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bonsaidb_core as core;
+use bonsaidb_core::display;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::{Qualified, Schematic};
-use bonsaidb_core::shown;
 use bonsaidb_engine::changeset::{KEYS, State, split_key};
 use bonsaidb_engine::kv::Entry;
 use bonsaidb_engine::tables::split_row_key;
@@ -232,7 +232,7 @@ fn fill(
             }
             (State::Damaged, Some(collection)) => {
                 let id = DocumentId::try_from(id)?;
-                let document = shown::Document(collection, &id);
+                let document = display::Document(collection, &id);
                 missing.add(&format_args!("{document} was damaged at that time"));
             }
         }

@@ -8,9 +8,9 @@ mod repair;
 use std::fmt::{self, Display};
 use std::path::PathBuf;
 
+use bonsaidb_core::display;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::shown;
 use bonsaidb_engine::documents::packed;
 use bonsaidb_engine::tables::META_TABLE;
 use bonsaidb_engine::unrepaired::UNFINISHED_RECOVERY_KEY;
@@ -46,11 +46,11 @@ pub struct RecoveredDatabase {
     /// Whether more entries may be missing.
     pub lacks_keys: bool,
     /// The number of rows that were dropped because their collection or view is unknown.
-    pub nameless: u64,
+    pub orphaned_rows: u64,
     /// Whether deleted documents or old revisions may have reappeared.
     pub is_uncertain: bool,
     /// Whether the last writes before a crash may be missing, because the file's WAL position is lost.
-    pub lacks_log: bool,
+    pub lacks_wal: bool,
     /// Whether an earlier recovery was interrupted. This report may then omit its losses.
     pub was_interrupted: bool,
 }
@@ -114,8 +114,8 @@ impl Display for RecoveredDatabase {
                 ""
             }
         )?;
-        if self.nameless > 0 {
-            let count = self.nameless;
+        if self.orphaned_rows > 0 {
+            let count = self.orphaned_rows;
             writeln!(
                 f,
                 "  {count} rows of lost collections or views were left out"
@@ -127,7 +127,7 @@ impl Display for RecoveredDatabase {
                 "  documents that were deleted or changed may be there as they were"
             )?;
         }
-        if self.lacks_log {
+        if self.lacks_wal {
             writeln!(f, "  what was written last before the crash may be missing")?;
         }
         if self.was_interrupted {
@@ -146,7 +146,7 @@ impl Display for RecoveredCollection {
         write!(f, "`{name}`: {saved} documents saved, {lost} lost")?;
         for (number, id) in self.lost.iter().take(SHOWN_MAX).enumerate() {
             let before = if number == 0 { ":" } else { "," };
-            write!(f, "{before} {}", shown::Id(id))?;
+            write!(f, "{before} {}", display::Id(id))?;
         }
         if self.lost.len() > SHOWN_MAX {
             write!(f, ", ...")?;
@@ -154,10 +154,10 @@ impl Display for RecoveredCollection {
         for (start, end) in &self.gaps {
             write!(f, "; others may be missing")?;
             if let Some(start) = start {
-                write!(f, " behind {}", shown::Id(start))?;
+                write!(f, " behind {}", display::Id(start))?;
             }
             if let Some(end) = end {
-                write!(f, " up to {}", shown::Id(end))?;
+                write!(f, " up to {}", display::Id(end))?;
             }
         }
         Ok(())

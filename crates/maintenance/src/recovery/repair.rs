@@ -49,8 +49,9 @@ pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<Recovere
         .map(|(name, documents)| repair.collection(name, *documents));
     let collections = collections.collect::<Result<Vec<_>, _>>()?;
     let (keys, lost_keys) = repair.keys()?;
-    let is_whole = salvaged.is_whole() && collections.iter().all(|found| found.lost_count == 0);
-    if !is_whole {
+    let is_lossless =
+        salvaged.is_lossless() && collections.iter().all(|found| found.lost_count == 0);
+    if !is_lossless {
         repair.drop_records()?;
     }
     repair.drop_indexes(&found.keys().collect::<Vec<_>>())?;
@@ -62,9 +63,9 @@ pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<Recovere
         keys,
         lost_keys,
         lacks_keys: salvaged.gaps.iter().any(|gap| gap.table == KEYS_TABLE),
-        nameless: salvaged.nameless,
+        orphaned_rows: salvaged.orphaned_rows,
         is_uncertain: salvaged.is_uncertain,
-        lacks_log: salvaged.lacks_log,
+        lacks_wal: salvaged.lacks_wal,
         was_interrupted: salvaged.was_marked,
     })
 }
@@ -178,11 +179,11 @@ impl Repair<'_> {
         self.note_indexed(name, documents, &mut lost)?;
         let packing = Packing::to_read(self.snapshot, name);
         let count = self.keep(documents, |id, value| {
-            let is_whole = self.is_whole(&packing, id, value)?;
-            if !is_whole {
+            let is_intact = self.is_intact(&packing, id, value)?;
+            if !is_intact {
                 lost.add(id);
             }
-            Ok(is_whole)
+            Ok(is_intact)
         })?;
         if let Some(apart) = self.find(&contents_name) {
             let repaired = self.database.snapshot()?;
@@ -247,7 +248,7 @@ impl Repair<'_> {
     }
 
     /// Whether a document matches its revision hash. Chunks may be missing, or belong to another revision.
-    fn is_whole(&self, packing: &Packing, id: &[u8], value: &[u8]) -> Result<bool, Error> {
+    fn is_intact(&self, packing: &Packing, id: &[u8], value: &[u8]) -> Result<bool, Error> {
         let document = packed::document(self.snapshot, packing, value, DocumentId::try_from(id)?);
         match document {
             Ok(document) => {

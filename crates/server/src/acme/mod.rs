@@ -124,7 +124,7 @@ impl Acme {
     }
 
     /// Renews the certificate whenever it is due, until the future is dropped.
-    pub async fn keep_certificate(&self) -> Infallible {
+    pub async fn run_renewals(&self) -> Infallible {
         let _permit = self.permit.lock().await;
         let mut failures = 0;
         loop {

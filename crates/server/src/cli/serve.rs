@@ -225,7 +225,7 @@ impl Serve {
     async fn prepare_certificate(&self, server: &Server) -> Result<(), Error> {
         let certificates = &server.state().certificates;
         if let Some(domain) = self.domain() {
-            certificates.name_host(domain).await?;
+            certificates.set_host(domain).await?;
         }
         if !self.orders_certificate(server) && certificates.stored().await?.is_none() {
             certificates
@@ -253,9 +253,9 @@ impl Serve {
 
     /// Returns the HTTP address of a server without a domain.
     fn http_address(&self, server: &Server) -> String {
-        let usual = || format!("localhost:{}", default_port(server));
+        let default_address = || format!("localhost:{}", default_port(server));
         self.http_port
-            .map_or_else(usual, |address| address.to_string())
+            .map_or_else(default_address, |address| address.to_string())
     }
 
     /// Returns the HTTPS address, if there is one.
@@ -370,7 +370,7 @@ fn open_control_socket(server: &Server) {
             };
             tokio::select! {
                 () = accept => return,
-                () = owner.state().shutdown.over() => {}
+                () = owner.state().shutdown.closed() => {}
             }
             let socket = owner.path().join(crate::unix_socket::CONTROL_SOCKET);
             if socket

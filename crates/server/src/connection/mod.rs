@@ -134,7 +134,7 @@ impl Connection {
         let goodbye = tokio::time::sleep(GOODBYE_TIMEOUT);
         tokio::select! {
                     end = driven => end,
-                    _ = async { tokio::join!(shutdown.over(), goodbye) } => "the server has shut down".to_owned(),
+                    _ = async { tokio::join!(shutdown.closed(), goodbye) } => "the server has shut down".to_owned(),
         }
     }
 

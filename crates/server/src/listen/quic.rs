@@ -64,7 +64,7 @@ pub(crate) async fn listen(server: &ServerHandle, config: BonsaiListenConfig) ->
         });
     }
     endpoint.set_server_config(None); // No new clients.
-    server.state.shutdown.over().await;
+    server.state.shutdown.closed().await;
     // Closing discards what is unsent, and each connection has a goodbye to send.
     let _ = timeout(CLOSE_TIMEOUT, server.state.shutdown.idle()).await;
     endpoint.close(0_u8.into(), b"the server has shut down");

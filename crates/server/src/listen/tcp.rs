@@ -47,7 +47,7 @@ pub(crate) async fn listen(
     tokio::select! {
         biased; // The CA connects as soon as a certificate is ordered.
         () = accepting => {}
-        never = server.state.acme.keep_certificate(), if with_tls => match never {},
+        never = server.state.acme.run_renewals(), if with_tls => match never {},
     }
     #[cfg(not(feature = "acme"))]
     accepting.await;
@@ -80,7 +80,7 @@ impl Endpoint {
             }
         }
         drop(listener);
-        shutdown.over().await;
+        shutdown.closed().await;
     }
 
     async fn serve(self: Arc<Self>, stream: TcpStream, address: SocketAddr, progress: Progress) {
@@ -93,7 +93,7 @@ impl Endpoint {
         progress.set_served(true); // The service has its own timeouts.
         let served = tokio::select! {
             served = self.service.offer(stream, address, secure, protocol) => served,
-            () = self.server.state.shutdown.over() => return,
+            () = self.server.state.shutdown.closed() => return,
         };
         #[cfg(feature = "websockets")]
         if let Err(stream) = served {

@@ -29,7 +29,7 @@ pub(crate) async fn listen(server: &ServerHandle, path: PathBuf, mode: u32) -> R
         }
     }
     drop(listener);
-    server.state.shutdown.over().await;
+    server.state.shutdown.closed().await;
     Ok(fs::remove_file(&path)?)
 }
 

@@ -363,9 +363,9 @@ impl DamagedLeaf {
         let mut last = start;
         let rows = Leaf::new(page).rows().collect::<Vec<_>>();
         for entry in rows.iter().map(Option::as_ref) {
-            let is_whole = entry.is_some_and(|(key, value)| open_row_value(key, value).is_some());
-            has_rows |= is_whole;
-            is_stale &= is_whole;
+            let is_intact = entry.is_some_and(|(key, value)| open_row_value(key, value).is_some());
+            has_rows |= is_intact;
+            is_stale &= is_intact;
             let key = entry.map(|(key, _)| &key[..]);
             has_all &= key.is_some_and(|key| last.is_none_or(|last| last < key));
             last = key.or(last);

@@ -42,7 +42,7 @@ impl MasterKeys {
 
     /// Returns whether both copies of a file's data key are intact.
     pub(crate) fn has_intact_key(&self, file: &dyn Backing) -> io::Result<bool> {
-        Ok(Header::read(self, file)?.is_whole(self, file))
+        Ok(Header::read(self, file)?.is_intact(self, file))
     }
 
     /// Rewraps a file's data key with the current master key.

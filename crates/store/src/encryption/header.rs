@@ -115,7 +115,7 @@ impl Header {
     }
 
     /// Returns whether both slots have the key.
-    pub fn is_whole(&self, keys: &MasterKeys, file: &dyn Backing) -> bool {
+    pub fn is_intact(&self, keys: &MasterKeys, file: &dyn Backing) -> bool {
         let other = self.layout.read_key(keys, file, 1 - self.slot);
         other.is_ok_and(|other| other == self.key)
     }

@@ -106,8 +106,8 @@ impl DatabaseFiles {
         }
         let path = self.path(DATA_FILE);
         let file = self.open_file(DATA_FILE, OpenMode::Read)?;
-        let is_whole = self.keys()?.has_intact_key(&*file);
-        is_whole.map_err(|source| self.key_error("read", &path, source))
+        let is_intact = self.keys()?.has_intact_key(&*file);
+        is_intact.map_err(|source| self.key_error("read", &path, source))
     }
 
     /// Returns the plaintext of a WAL record. An encrypted database accepts only encrypted records.

@@ -27,7 +27,7 @@ use crate::store::Store;
 use crate::write_set::{Effect, Writes};
 
 /// The bytes of rows per commit.
-const BYTES_AT_ONCE: usize = 4 << 20;
+const BYTES_PER_COMMIT: usize = 4 << 20;
 
 /// The memory limit for the keys of damaged rows.
 const DAMAGED_BYTES_MAX: usize = 64 << 20;
@@ -45,20 +45,20 @@ pub struct Salvaged {
     /// The key ranges in which entries may be missing.
     pub gaps: Vec<Gap>,
     /// The number of entries dropped because their table's name is lost.
-    pub nameless: u64,
+    pub orphaned_rows: u64,
     /// Whether deleted or overwritten entries may have reappeared.
     pub is_uncertain: bool,
     /// Whether the last writes before a crash may be lost, because the WAL or the file's WAL position is missing.
-    pub lacks_log: bool,
+    pub lacks_wal: bool,
     /// Whether the [mark](Mark) of an earlier salvage was present. That salvage's losses are not reported again.
     pub was_marked: bool,
 }
 
 impl Salvaged {
     /// Returns whether the new file has exactly the content of the old one.
-    pub fn is_whole(&self) -> bool {
-        let has_all = self.damaged.is_empty() && self.gaps.is_empty() && self.nameless == 0;
-        has_all && !self.is_uncertain && !self.lacks_log && !self.was_marked
+    pub fn is_lossless(&self) -> bool {
+        let has_all = self.damaged.is_empty() && self.gaps.is_empty() && self.orphaned_rows == 0;
+        has_all && !self.is_uncertain && !self.lacks_wal && !self.was_marked
     }
 }
 
@@ -205,7 +205,7 @@ impl<'a> Salvage<'a> {
             _ => WalContinuation::SkipAhead,
         };
         let mut salvaged = self.finish(&files.database, continuation, mark)?;
-        salvaged.lacks_log = !scan.was_closed && continuation == WalContinuation::SkipAhead;
+        salvaged.lacks_wal = !scan.was_closed && continuation == WalContinuation::SkipAhead;
         Ok((salvaged, continuation))
     }
 
@@ -254,7 +254,7 @@ impl<'a> Salvage<'a> {
             None => *self.counts.entry(table).or_default() += 1,
         }
         self.writes.put(table, key, value);
-        if self.writes.bytes() >= BYTES_AT_ONCE {
+        if self.writes.bytes() >= BYTES_PER_COMMIT {
             self.flush()?;
         }
         Ok(())
@@ -357,7 +357,7 @@ impl<'a> Salvage<'a> {
             entries: count(&|table| names.contains_key(table)),
             damaged,
             gaps: self.gaps(&names),
-            nameless: count(&|table| {
+            orphaned_rows: count(&|table| {
                 let is_logged =
                     continuation == WalContinuation::Replay && self.system_rows.is_later(*table);
                 !names.contains_key(table) && !dropped.contains(table) && !is_logged

@@ -208,13 +208,13 @@ fn every_kind_of_page_may_be_damaged() {
             let lost = lost.collect::<Vec<_>>();
             // The key of a damaged entry may be damaged as well. A table that was made by the last commit has its name in one place.
             let others = lost.iter().filter(|key| !is_told(&salvaged, key)).count();
-            let nameless = usize::try_from(salvaged.nameless).unwrap();
+            let orphaned_rows = usize::try_from(salvaged.orphaned_rows).unwrap();
             assert!(
-                others <= salvaged.damaged.len() + nameless,
+                others <= salvaged.damaged.len() + orphaned_rows,
                 "{place:?}, {name}: {lost:?}, {salvaged:?}"
             );
             let may_lose = match place.kind {
-                "leaf" | "packed" => 100 + nameless,
+                "leaf" | "packed" => 100 + orphaned_rows,
                 "long value" => 1,
                 _ => 0,
             };
@@ -310,7 +310,7 @@ proptest! {
                 prop_assert_eq!(salvaged.entries, found.len() as u64);
                 let lost = FILLED.1.keys().filter(|place| !found.contains_key(*place));
                 let untold = lost.filter(|place| !is_told(&salvaged, place)).count();
-                let may_be_untold = salvaged.is_uncertain || salvaged.nameless > 0;
+                let may_be_untold = salvaged.is_uncertain || salvaged.orphaned_rows > 0;
                 prop_assert!(may_be_untold || untold <= salvaged.damaged.len(), "{}", untold);
                 for (place, value) in found {
                     let is_of_now = FILLED.1.get(&place) == Some(&value);

@@ -199,7 +199,7 @@ fn in_parts(
 }
 
 fn violation(reducer: Reducer<'_>, results: Results) -> Error {
-    let [at_once, in_parts] = results.map(|bytes| shown(&bytes));
+    let [at_once, in_parts] = results.map(|bytes| format_value(&bytes));
     Error::Core(core::Error::user_code(format!(
         "view `{}` reduces the same mappings to {at_once} at once, and to {in_parts} in parts: `reduce` is called with parts, \
              so its result must not depend on them. Reduce what can be put together, such as a sum and a count instead of an average, \
@@ -209,7 +209,7 @@ fn violation(reducer: Reducer<'_>, results: Results) -> Error {
 }
 
 /// Formats a value for a message.
-fn shown(bytes: &[u8]) -> String {
+fn format_value(bytes: &[u8]) -> String {
     const CHARACTERS_MAX: usize = 200;
     let value = read(bytes).unwrap_or_else(|| json::bytes(bytes));
     let text = value.to_string();

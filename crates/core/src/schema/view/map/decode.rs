@@ -8,7 +8,7 @@ use crate::schema::view::map::{
     CollectionMap, Map, MappedDocuments, MappedValue, ViewMapping, ViewMappings,
 };
 use crate::schema::{SerializedCollection, SerializedView, view};
-use crate::{Error, shown};
+use crate::{Error, display};
 
 impl Serialized {
     /// Decodes key and value.
@@ -45,7 +45,7 @@ impl Serialized {
                 value: decoded_value::<View>(&self.value)?,
             })
         };
-        let id = shown::Id(&self.source.id);
+        let id = display::Id(&self.source.id);
         decode().map_err(|error: Error| error.context(|| format!("document {id}")))
     }
 }

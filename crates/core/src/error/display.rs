@@ -54,7 +54,7 @@ pub fn damaged(collection: &CollectionName, id: &DocumentId) -> String {
 const REMEDY: &str = "put the folder back from a backup, or have the others saved (`recover_database`, with the feature `maintenance`)";
 
 /// Returns the message for a damaged document that cannot be overwritten.
-pub fn damaged_for_good(collection: &CollectionName, id: &DocumentId) -> String {
+pub fn damaged_unwritable(collection: &CollectionName, id: &DocumentId) -> String {
     let document = Document(collection, id);
     format!("{document} is damaged: {REMEDY}")
 }
