@@ -1,4 +1,4 @@
-//! The output of commands: data on standard output, and everything else on standard error.
+//! The writer for a command's standard output, which detects a closed pipe.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;

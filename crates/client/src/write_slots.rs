@@ -1,4 +1,4 @@
-//! The idempotency slots of a client, by which a server recognizes a retried write.
+//! Idempotency keys for a client's writes: a slot and a sequence number, by which a server recognizes a retry.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -1,4 +1,5 @@
-//! Epochs and generations: the fencing tokens of forced failovers. Each starts from the data of one node, its
+//! Fencing for forced failovers, and the history of the log forks that they cause. A forced failover of the cluster
+//! starts a new *epoch*, and that of one database a new *generation*. Each starts from the data of one node, its
 //! *founder*.
 //!
 //! Invariants, which the model of forced failover checks:

@@ -1,4 +1,4 @@
-//! Limits common to all connections.
+//! Constants for the limits that all connections enforce.
 
 /// The most transactions that one call of `list_executed_transactions` returns.
 pub const LIST_TRANSACTIONS_MAX_RESULTS: u32 = 1000;

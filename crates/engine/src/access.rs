@@ -1,4 +1,4 @@
-//! [`Access`]: the execution of a [`Request`] on the engine.
+//! [`Access`]: the dispatcher that executes a [`Request`] on the engine's documents, views or key-value store.
 
 use std::sync::Arc;
 

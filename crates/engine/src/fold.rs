@@ -1,4 +1,5 @@
-//! The reduction of mappings page by page, where the reduce tree does not apply: a limited query, or the merged mappings of shards.
+//! Streaming aggregation of view entries, for queries that cannot use the stored reduce tree: those with a limit, and
+//! those merged from shards.
 
 use std::collections::VecDeque;
 

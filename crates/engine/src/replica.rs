@@ -1,4 +1,4 @@
-//! The detection of table changes and writes that arrive by replication.
+//! The staleness check of an engine on a replica: it detects table changes and writes that arrived by replication.
 //!
 //! An engine holds table ids. It is *outdated* once the leader creates or drops a table, or a Raft snapshot replaces
 //! the file.

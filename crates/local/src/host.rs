@@ -1,4 +1,5 @@
-//! The interfaces through which the catalog and the accounts reach the layers above them.
+//! Callback traits through which the database catalog and account management reach the admin database and the cluster's
+//! placement.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The interface for `bonsaidb-maintenance`. It is not covered by semantic versioning, and its callers check permissions.
+//! Storage internals exposed to `bonsaidb-maintenance`, such as backup locks and the vault. They are not covered by
+//! semantic versioning, and callers check permissions.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The extension point for JSON API requests that are tunneled through the wire protocol. `bonsaidb-http` implements it.
+//! The trait that handles JSON API requests tunneled through the wire protocol. `bonsaidb-http` implements it.
 
 use std::any::Any;
 use std::fmt::{self, Debug};

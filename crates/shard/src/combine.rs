@@ -1,4 +1,4 @@
-//! The re-reduction of the partial results of shards, where it is safe.
+//! The merging of partial aggregates from shards by the view's reduce function, where that is safe.
 //!
 //! The law of `reduce` promises less than that takes. In two cases the mappings are merged and reduced in order instead:
 //! 1. The order of two partial results makes a difference, as with `First`. The mappings of shards interleave, so no order is right.

@@ -1,4 +1,5 @@
-//! Ordered, transactional, durable bytes: the storage engine of `BonsaiDb`.
+//! The storage engine of `BonsaiDb`: ordered, transactional key-value tables on a WAL, memtables and copy-on-write B+
+//! trees.
 //!
 //! A [`Store`] is a folder of named [`Database`]s. A database holds numbered tables of byte keys
 //! and byte values, kept in key order. Reads come from a [`Snapshot`]: one committed, durable

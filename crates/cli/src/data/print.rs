@@ -1,4 +1,4 @@
-//! Response printing: streamed once, or repeated on each change with `--watch`.
+//! The printing of JSON API responses: once, or again on each change with `--watch`.
 
 use anyhow::Result;
 use bonsaidb_http::gateway::{Body, Request};

@@ -1,4 +1,4 @@
-//! The address of the console, and the link for the first administrator.
+//! The `serve` option for the web admin console, and the startup message with its URL and first-run setup link.
 
 use std::fs;
 use std::io::{self, IsTerminal, Write};

@@ -1,4 +1,4 @@
-//! The pages of a scan on a server, which it sends under flow control.
+//! The client's cursor over a remote scan: it receives batches of results under flow control.
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;

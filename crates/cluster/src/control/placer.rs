@@ -1,5 +1,5 @@
-//! Placement decisions, which the leader of `_admin` makes on request and when nodes join, leave or die. It only stores
-//! them; the [reconciler](super::reconciler) of each node executes them.
+//! The placement controller, which assigns replicas to nodes on request and when nodes join, leave or fail. It runs on
+//! the leader of `_admin` and only stores decisions; each node's [reconciler](super::reconciler) executes them.
 
 use std::sync::{Arc, Mutex};
 

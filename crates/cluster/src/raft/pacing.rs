@@ -1,4 +1,4 @@
-//! The batching of append requests that no reader and no commit waits for.
+//! The delay and batching of Raft append requests while no read or commit waits for them.
 //!
 //! openraft announces each commit at once, which delays the next entries. It also sends entries to learners one by one.
 //! Both kinds of request linger here, unless followers have readers.

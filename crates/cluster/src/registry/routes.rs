@@ -1,4 +1,4 @@
-//! The routing state of each database: the read-your-writes index, and the peer to try next.
+//! Per-database routing hints of a node: the log index for read-your-writes, and the peer to try next.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,4 +1,5 @@
-//! The routing layer: it runs each request of a replicated database on the node that the request's scope calls for.
+//! Request routing in a cluster: writes go to the database's leader, and reads to a sufficiently current replica. Each
+//! write carries an idempotency token, so that a retry is applied only once.
 //!
 //! ```text
 //! read     catch up to the read level -> read this node's replica, or forward to a node that has one

@@ -1,4 +1,5 @@
-//! Values that statements attach to resources, such as quotas.
+//! Typed settings in permission statements: a number or string that a statement attaches to a resource, such as a
+//! quota.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Grants: the statements, groups and roles from which a user has a permission.
+//! Permission provenance: the statements, groups and roles that grant a user a permission.
 
 use bonsaidb_macros::twin;
 

@@ -1,4 +1,4 @@
-//! Collections: documents of one kind.
+//! The `Collection` trait, which defines a set of documents: its name, primary key type, views and encryption key.
 
 use crate::Error;
 use crate::catalog::{JsonDocuments, Schematic};

@@ -1,4 +1,4 @@
-//! Predicates that match an [`Error`] against a view or collection type.
+//! Predicates that test whether an [`Error`] is a unique key violation of a view, or a write conflict in a collection.
 
 use crate::Error;
 use crate::catalog::{self, HasSchema};

@@ -1,4 +1,4 @@
-//! Mappings together with the documents that emitted them.
+//! The result of a view query with documents: view entries joined with their source documents.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};

@@ -1,4 +1,4 @@
-//! Upgrades of the documents that our own crates stored in another layout in BonsaiDb 0.5. A restore runs them on its backups.
+//! The restore hook that converts documents from their layout in BonsaiDb 0.5, such as those of `bonsaidb-files`.
 
 use crate::Error;
 use crate::names::CollectionName;

@@ -1,4 +1,4 @@
-//! A connection to one database.
+//! The connection trait of one database: access to its collections, views and transaction log.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

@@ -1,4 +1,4 @@
-//! A connection to a storage: its databases, users, groups and roles.
+//! The connection trait of a storage: management of its databases, users, groups and roles.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

@@ -1,4 +1,4 @@
-//! The database traits as requests to a service.
+//! Blanket implementations of the database connection traits, which turn each call into a request to a service.
 
 use arc_bytes::serde::Bytes;
 #[cfg(feature = "async")]

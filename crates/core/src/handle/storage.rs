@@ -1,4 +1,4 @@
-//! The storage trait as requests to a handle.
+//! The blanket implementation of the storage connection trait, which turns each call into a storage request.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

@@ -1,4 +1,5 @@
-//! The lossless JSON deserializer. It interprets forms, tracks the path of an error, and records ignored fields.
+//! The lossless JSON deserializer. It decodes the [tagged forms](super) of values that plain JSON cannot hold, tracks
+//! the path of an error, and records ignored fields.
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};

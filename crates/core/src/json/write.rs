@@ -1,5 +1,5 @@
-//! The lossless JSON serializer. It writes the output of `serde_json`, and rewrites a value as a form where that would
-//! lose information.
+//! The lossless JSON serializer. It writes the output of `serde_json`, or a [tagged form](super) where that would lose
+//! information.
 
 use crate::hex;
 

@@ -1,4 +1,4 @@
-//! A connection to a key-value store.
+//! The connection trait of the key-value store: single-key commands, transactions and key listing.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

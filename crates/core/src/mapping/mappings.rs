@@ -1,4 +1,4 @@
-//! The mappings of one document: none, one or many.
+//! `Mappings`: the view entries that a map function emits for one document.
 
 use crate::mapping::Map;
 

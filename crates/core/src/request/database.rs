@@ -1,4 +1,5 @@
-//! [`Request`]: every operation on a database, with its permissions, effect and scope.
+//! [`Request`]: every operation on a database, with the permissions that it needs, whether it writes, and where it
+//! runs.
 
 // A new variant must be classified by each method.
 #![deny(clippy::wildcard_enum_match_arm)]

@@ -1,4 +1,4 @@
-//! The effect of a request, which decides whether and where it may be retried.
+//! The classification of requests by their side effects, which decides whether and where they may be retried.
 
 /// The effect of a request. A client that has lost a response retries the request only where this makes it safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Translation between our key encoding and that of BonsaiDb 0.5, which names the documents in its backups.
+//! Translation between our key encoding and that of BonsaiDb 0.5, whose backups use encoded document ids as file names.
 //!
 //! The encodings differ only here:
 //!

@@ -1,4 +1,4 @@
-//! The node-local effects of a replicated log entry on a follower.
+//! The apply hook of a follower: the updates of node-local state that a replicated log entry causes.
 //!
 //! Documents and eager views arrive as rows. Each node derives its own change logs, and the auxiliary rows of its
 //! indexes.

@@ -1,4 +1,5 @@
-//! Id assignment after the greatest possible id is taken: it continues in the longest gap.
+//! The fallback for auto-increment ids: once the greatest possible id is taken, assignment continues in the longest
+//! unused range.
 //!
 //! The ids between two consecutive high-water marks were never used, and the longest such gap is stored. Assignment
 //! starts there, skips existing documents, and wraps around at the end. Only this mode can reuse the ids of deleted

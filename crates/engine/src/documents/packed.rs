@@ -1,4 +1,4 @@
-//! The row format of documents: form, revision and contents.
+//! The row format of documents: a format tag, the revision and the contents.
 //!
 //! Form, 1 byte ‖ revision counter, 4 bytes little-endian ‖ SHA-256, 32 bytes ‖ payload. The payload depends on the
 //! form:

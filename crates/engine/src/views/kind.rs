@@ -1,4 +1,5 @@
-//! The [`IndexKind`] of map/reduce views: their tables at opening, and on followers.
+//! The [`IndexKind`] implementation of map/reduce views, which prepares their tables when a database opens, and on
+//! followers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Revisions of mappings. The entries of an `#[index]` have none, so that they stay as they are when other fields change. A query takes
-//! the revision from the document.
+//! The lookup of document revisions for query results. Entries of an `#[index]` store no revision, so that updates of
+//! other fields do not rewrite them.
 
 use bonsaidb_core::document::Header;
 use bonsaidb_store::{Read, TableId};

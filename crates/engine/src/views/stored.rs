@@ -1,4 +1,4 @@
-//! Views as they are stored, for readers without their schema.
+//! Schema-less access to stored view indexes, for inspection and verification.
 
 use std::ops::{Bound, ControlFlow};
 

@@ -1,4 +1,4 @@
-//! Maintenance routes: compaction, verification, backups.
+//! Maintenance routes: compaction, verification, backup and restore.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! The client of an HTTP connection: its address and its admission by the backend.
+//! Per-connection state of an HTTP peer: its address, and whether the application's backend accepted it.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

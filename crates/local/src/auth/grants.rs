@@ -1,4 +1,4 @@
-//! The grants of a user or a role, read from the stored groups.
+//! The resolution of a user's or role's effective permissions from its stored permission groups.
 
 use std::collections::BTreeSet;
 

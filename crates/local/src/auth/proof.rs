@@ -1,4 +1,4 @@
-//! The credentials behind a session. When they are revoked, the session may do nothing.
+//! The record of the password or token that authenticated a session, by which its revocation or expiry is detected.
 
 use std::time::{Duration, UNIX_EPOCH};
 

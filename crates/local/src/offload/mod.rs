@@ -1,4 +1,4 @@
-//! The one crossing from async tasks to Tokio's blocking pool.
+//! Helpers that run blocking work of async callers on Tokio's blocking pool.
 
 mod cpu_time;
 mod scheduler;

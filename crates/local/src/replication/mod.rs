@@ -1,4 +1,5 @@
-//! The parts of a storage that `bonsaidb-cluster` uses.
+//! Catalog queries for cluster nodes: the list of databases, those placed on other nodes, and read-your-writes
+//! bookmarks.
 
 #[cfg(feature = "replication")]
 mod export;

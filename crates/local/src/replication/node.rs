@@ -1,4 +1,4 @@
-//! The periodic and node-local work on a replicated database.
+//! Replica upkeep that a cluster node runs on its storage: periodic maintenance, lazy view builds and reader wake-ups.
 
 use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};

@@ -1,4 +1,4 @@
-//! [`Stack`]: all layers of a database handle, assembled for one async request.
+//! [`Stack`]: the middleware chain of one async request: authorization, sharding, cluster routing and the local engine.
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;

@@ -1,4 +1,4 @@
-//! Default addresses and ports of cluster nodes.
+//! Local address detection and the search for a free UDP port, which give a cluster node its default address.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! The certificate methods of a server.
+//! Server methods that install and read its TLS certificate.
 
 use std::path::PathBuf;
 use std::sync::Arc;

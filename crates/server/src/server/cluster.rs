@@ -1,4 +1,4 @@
-//! The cluster methods of a server.
+//! Server methods that create a cluster and return the local node.
 
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::permissions::Permissions;

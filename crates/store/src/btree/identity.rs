@@ -1,4 +1,4 @@
-//! The name and the status of an open file, and the errors that name it.
+//! The error context of an open B+ tree file: its name and status, and constructors for its I/O and corruption errors.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! The layout of branches, and references to pages.
+//! The layout of B+ tree branch (interior) pages, and checksummed page pointers.
 //!
 //! Any bytes may be damaged, so a field outside of its page reads as empty. `docs/internals/format.md` has the layout.
 

@@ -1,4 +1,4 @@
-//! The B+ tree of one commit. Its pages are not reused while it is held.
+//! A read-only snapshot of the B+ tree at one commit. Its pages are not reused while it is held.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};

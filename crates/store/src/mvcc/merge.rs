@@ -3,7 +3,8 @@
 //! Invariants:
 //! 1. Every layer is at its first key that was not yet returned or hidden; the rows of the file are
 //!    there or right before it.
-//! 2. For equal keys the newest source wins. Only a max merge also reads the older ones.
+//! 2. For equal keys the newest source wins. Only a max merge (a write that keeps the greater of its value and
+//!    the existing one) also reads the older ones.
 //! 3. A damaged row is ignored if a newer source overrides it.
 
 use std::cmp::Ordering;

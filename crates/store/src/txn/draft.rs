@@ -1,4 +1,4 @@
-//! The draft: a planned transaction, with its conflict validation and numbering.
+//! The draft: a transaction that has executed but not yet committed, with its conflict validation and numbering.
 
 use std::sync::Arc;
 

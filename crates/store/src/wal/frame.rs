@@ -1,4 +1,4 @@
-//! WAL frames: the checksummed fragments of a group.
+//! WAL frames: the checksummed fragments in which a group commit is written.
 //!
 //! The checksum covers the segment's salt, the offset, the group and fragment numbers, the previous frame's checksum,
 //! and the content. So a frame is valid in only one position.

@@ -1,4 +1,4 @@
-//! Incoming frames: from bytes to events.
+//! The receive path of a connection: it parses and validates frames, and reassembles them into messages.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! The reconciler: the control loop that moves this node's groups towards their goals. Each divergent group gets a
-//! task.
+//! The reconciler: the control loop that brings this node's Raft groups to their desired members and leader. Each
+//! divergent group gets a task.
 //!
 //! Wake-ups are spaced out and snapshots are limited, so that a membership change does not overload a node with
 //! thousands of groups.

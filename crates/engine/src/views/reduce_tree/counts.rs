@@ -1,5 +1,5 @@
-//! Counted reduce trees, for lazy indexes that only count. Counts are updated by deltas, so a change of a heavy key
-//! reads no entries.
+//! Reduce trees for lazy indexes that only count. Counts are updated by deltas, so changing a key with many entries
+//! reads none of them.
 //!
 //! Invariants:
 //! 1. A heavy key has no inner tree. Its record has the exact count, because it is written together with the entries.
