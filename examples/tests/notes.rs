@@ -327,7 +327,7 @@ fn an_import_names_the_first_bad_line_and_goes_on_from_there() {
     let (status, error) = folder.error(&["import", "notes", "notes.jsonl"], "");
     assert_eq!(status, 1);
     let expected = "error: line 1204: color: invalid type: integer `5`, expected a string\n\
-        1,000 documents are stored. Go on with --from-line 1001\n";
+        1,000 documents are stored. Resume with --from-line 1001\n";
     assert_eq!(error, expected);
 
     lines[1_203] = line(1_204);
@@ -441,7 +441,7 @@ fn a_login_is_kept_for_a_server_elsewhere() {
         6,
         "no server answers",
     );
-    folder.fails(&["home", "list", "notes"], 3, "`home` is no folder");
+    folder.fails(&["home", "list", "notes"], 3, "`home` is not a folder");
     // A folder that is called like a login, and has nothing to do with it.
     fs::create_dir(folder.path().join("home")).unwrap();
     folder.fails(

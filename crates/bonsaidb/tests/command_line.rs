@@ -73,7 +73,7 @@ fn users_are_managed_and_backed_up() {
     );
     assert_eq!(
         lines(folder, &["admin", "user", "set-password", "ben"], "other\n"),
-        ["user `ben` has another password"]
+        ["user `ben` has a new password"]
     );
     // Without a password nothing is done.
     let create = ["admin", "user", "create", "cleo", "--password"];

@@ -636,7 +636,9 @@ fn rare(page: &mut Page) {
         ("The disk is full.", Error::DiskFull(full.to_owned())),
         (
             "A node of a cluster cannot serve a request now.",
-            Error::unavailable("another node leads database `garden`: send writes there"),
+            Error::unavailable(
+                "another node is the leader of database `garden`: send writes there",
+            ),
         ),
         (
             "A connection lacks an operation.",

@@ -159,7 +159,7 @@ impl BackupsCommand {
 /// Names the databases that a backup of this cluster node lacks.
 pub(crate) fn warn_of_skipped(databases: BTreeSet<String>) {
     for name in databases {
-        eprintln!("database `{name}` is left out: other nodes have it");
+        eprintln!("database `{name}` is skipped: it is stored on other nodes");
     }
 }
 

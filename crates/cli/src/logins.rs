@@ -39,8 +39,8 @@ fn path() -> Result<PathBuf> {
     let home = || Some(PathBuf::from(std::env::var_os("HOME")?).join(".config"));
     let configuration = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from);
     let configuration = configuration.or_else(home);
-    let folder =
-        configuration.context("neither XDG_CONFIG_HOME nor HOME says where logins are kept")?;
+    let folder = configuration
+        .context("cannot locate saved logins: neither XDG_CONFIG_HOME nor HOME is set")?;
     Ok(folder.join("bonsaidb").join("logins.json"))
 }
 
@@ -49,7 +49,7 @@ fn read() -> Result<BTreeMap<String, SavedLogin>> {
     match fs::read(&path) {
         Ok(logins) => {
             let logins = serde_json::from_slice(&logins);
-            logins.with_context(|| format!("{} does not hold logins", path.display()))
+            logins.with_context(|| format!("{} is not a valid login file", path.display()))
         }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(BTreeMap::new()),
         Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
@@ -69,7 +69,7 @@ impl LoginCommand {
             token,
         } = target
         else {
-            let text = "a login is for a server elsewhere: say which one by `--url`, and who by `--username`";
+            let text = "a login needs a remote server: specify it with `--url`, and the user with `--username`";
             return Err(failure(USAGE, text));
         };
         let token = match token {
@@ -88,7 +88,7 @@ impl LoginCommand {
         let mut logins = read()?;
         logins.insert(self.name.clone(), saved);
         write(&logins)?;
-        eprintln!("the login is kept as `{}`", self.name);
+        eprintln!("the login is saved as `{}`", self.name);
         Ok(())
     }
 }
@@ -99,7 +99,7 @@ async fn create_token(client: &AsyncClient) -> Result<Token> {
         .session()
         .and_then(|session| session.identity().cloned());
     let Some(identity) = identity else {
-        return Err(failure(USAGE, "say who logs in by `--username`"));
+        return Err(failure(USAGE, "specify the user with `--username`"));
     };
     let (reference, create) = match &identity {
         Identity::User { id, username } => (IdentityReference::user(*id)?, username.clone()),
@@ -135,7 +135,7 @@ fn write(logins: &BTreeMap<String, SavedLogin>) -> Result<()> {
 pub(crate) fn expect(name: &str) -> Result<SavedLogin> {
     let found = find(name)?;
     found.ok_or_else(|| {
-        let text = format!("`{name}` is no folder, no address and no login that `login` has kept. For a new storage, create its folder first");
+        let text = format!("`{name}` is not a folder, an address or a login saved by `login`. For a new storage, create its folder first");
         failure(NOT_FOUND, text)
     })
 }

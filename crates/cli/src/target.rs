@@ -61,7 +61,7 @@ impl Login {
         let token = AuthenticationToken::from_text(text.trim());
         let (id, secret) = token.with_context(|| {
             format!(
-                "{TOKEN} has no token, which begins with bdb_, as `admin token create` prints it"
+                "{TOKEN} is not a valid token: one begins with bdb_, as `admin token create` prints it"
             )
         })?;
         Ok(Self {

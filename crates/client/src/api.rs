@@ -76,12 +76,14 @@ impl Callbacks {
     /// Passes a message to the callback of its API.
     pub async fn take(&self, ApiMessage { name, response }: ApiMessage) {
         let Some(callback) = self.0.get(&name) else {
-            tracing::debug!(%name, "there is no callback for what this API sends");
+            tracing::debug!(%name, "no callback is registered for this API's pushed responses");
             return;
         };
         match callback(&response) {
             Ok(done) => done.await,
-            Err(error) => tracing::warn!(%name, %error, "what the server sent cannot be read"),
+            Err(error) => {
+                tracing::warn!(%name, %error, "failed to decode a response pushed by the server")
+            }
         }
     }
 }

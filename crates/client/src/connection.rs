@@ -291,7 +291,7 @@ impl Connection {
                     && let Some(waiting) = in_flight.waiting.remove(&id)
                 {
                     drop(in_flight);
-                    let text = format!("the answer has more than {RESPONSE_BYTES_MAX} bytes");
+                    let text = format!("the response exceeds {RESPONSE_BYTES_MAX} bytes");
                     waiting.fail(Failure::Final(core::Error::LimitExceeded(text).into()));
                     return self.driver.with(|connection| connection.cancel(id));
                 }
@@ -334,8 +334,9 @@ impl Connection {
                     }
                     Err(Refused::Busy(back)) => request = back,
                     Err(Refused::TooLarge(limit)) => {
-                        let text =
-                            format!("the request is too long: the server takes {limit} bytes");
+                        let text = format!(
+                            "the request is too long: the server accepts at most {limit} bytes"
+                        );
                         return Err(Failure::Final(core::Error::LimitExceeded(text).into()));
                     }
                     Err(Refused::Closed) => return Err(Failure::Unsent),

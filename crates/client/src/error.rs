@@ -22,14 +22,14 @@ pub enum Error {
     Network(#[from] networking::Error),
     /// The URL has an unknown scheme, or lacks a host or a path.
     #[error(
-        "this is not the address of a server: {0}. One looks like `bonsaidb://example.com` or `wss://example.com`"
+        "invalid server address: {0}. One looks like `bonsaidb://example.com` or `wss://example.com`"
     )]
     InvalidUrl(String),
     /// An error of the operation itself.
     #[error(transparent)]
     Core(#[from] core::Error),
     /// A custom API returned its own error.
-    #[error("api `{name}` answered with an error of its own")]
+    #[error("api `{name}` returned an application error")]
     Api {
         /// The name of the API.
         name: ApiName,

@@ -510,7 +510,9 @@ async fn listen_to_apis(
         while let Some(message) = messages.recv().await {
             match decode::<ApiMessage>(&message) {
                 Ok(message) => callbacks.take(message).await,
-                Err(error) => tracing::warn!(%error, "what the server sent cannot be read"),
+                Err(error) => {
+                    tracing::warn!(%error, "failed to decode a response pushed by the server")
+                }
             }
         }
     });

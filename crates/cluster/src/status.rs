@@ -315,7 +315,7 @@ impl Status {
         Some(match actual.step(goal) {
             Some(Step::Add(_) | Step::Remove(_)) => "changing members".to_owned(),
             Some(Step::SetVoters(_) | Step::Finish) => "changing voters".to_owned(),
-            Some(Step::TransferLeadership(_)) => "handing over the lead".to_owned(),
+            Some(Step::TransferLeadership(_)) => "transferring leadership".to_owned(),
             None => format!(
                 "deleting it on {:016x}, once no stream or backup reads it",
                 former?.0

@@ -116,8 +116,7 @@ pub fn check_keys(database: &str, snapshot: &Snapshot, schematic: &Schematic) ->
         if version < newest {
             tracing::warn!(
                 db.namespace = database, db.collection.name = %collection, version, newest,
-                "a program with a newer version of the documents was here: this one reads older ones alone, and stores them. If \
-                 types were removed from `previous`, put them or `_` in their places"
+                "a program with a newer document version has opened this database: this one reads and writes only older versions. If types were removed from `previous`, put them or `_` in their places"
             );
         }
         if !wanted.key.reads(&stored.key) && has_rows(snapshot, documents)? {

@@ -12,7 +12,7 @@ pub fn check_key(key: &KeyId) -> Result<()> {
         KeyId::Master => Ok(()),
         #[cfg(feature = "encryption")]
         KeyId::Id(id) => Err(crate::error::VaultError::Encryption(format!(
-            "there is no key `{id}`: `KeyId::Master` is the one that there is"
+            "there is no key `{id}`: `KeyId::Master` is the only supported key"
         ))
         .into()),
         #[cfg(not(feature = "encryption"))]

@@ -32,7 +32,7 @@ pub enum Error {
     TransactionTooLarge,
     /// A retry arrived after a later write in the same slot had replaced its idempotency record.
     #[error(
-        "write {number} of slot {slot} was followed by write {last} already, and its answer is gone"
+        "write {number} of slot {slot} was followed by write {last} already, and its result is no longer stored"
     )]
     OutdatedWrite {
         /// The slot of the client.
@@ -65,7 +65,9 @@ pub enum Error {
         bytes: usize,
     },
     /// An increment or decrement met a key that holds bytes.
-    #[error("the key holds bytes, which cannot be counted up or down: set it by `set_numeric_key`")]
+    #[error(
+        "the key holds bytes, which cannot be incremented or decremented: set it by `set_numeric_key`"
+    )]
     NotANumber,
     /// A condition of a key-value transaction does not hold. It aborts the plan; callers get `None`.
     #[doc(hidden)]
@@ -82,7 +84,7 @@ pub enum Error {
     #[error("{0}")]
     Vault(#[from] VaultError),
     /// A collection requires encryption, and this build lacks the feature.
-    #[error("the collection is to be encrypted, which takes the feature `encryption`")]
+    #[error("the collection is to be encrypted, which requires the feature `encryption`")]
     EncryptionDisabled,
     /// A value is compressed, and this build lacks the feature.
     #[error("{what} is compressed: turn on the feature `compression` of `bonsaidb`")]
@@ -158,8 +160,7 @@ pub enum Error {
     },
     /// A restore into an existing database exceeds the 1 GiB of one transaction.
     #[error(
-        "database `{database}` is there already, and takes no more than 1 GiB of a backup, since that is one transaction: delete \
-         it before, or restore it under another name by `Storage::restore_with`"
+        "database `{database}` already exists, so the restore is one transaction and limited to 1 GiB: delete it first, or restore it under another name by `Storage::restore_with`"
     )]
     TooMuchToRestore {
         /// The database.
@@ -182,8 +183,7 @@ pub enum Error {
     Elsewhere(String),
     /// Databases exist, but the admin database with their catalog is missing.
     #[error(
-        "{} is missing, which lists the databases of the storage, and there are databases: {}. Put it back \
-         from a backup, or have the list made anew by `Storage::recover`",
+        "{} is missing, which lists the databases of the storage, and there are databases: {}. Restore it from a backup, or rebuild the list with `Storage::recover`",
         path.display(),
         databases.join(", ")
     )]
@@ -276,7 +276,7 @@ pub enum Error {
         name: String,
     },
     /// A stored record does not decode.
-    #[error("a record of {what} is damaged: `Storage::verify` tells what else is")]
+    #[error("a record of {what} is damaged: `Storage::verify` lists any other damage")]
     Damaged {
         /// The owner of the record.
         what: String,

@@ -133,7 +133,7 @@ impl Pool {
                 // The job waits for an existing thread. Without any it is dropped, and the next query or opening does
                 // its work.
                 Err(error) => {
-                    tracing::warn!(%error, "no thread for background work");
+                    tracing::warn!(%error, "failed to spawn a background thread");
                     if state.threads == 0 {
                         state.queue.clear();
                     }

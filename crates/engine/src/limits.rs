@@ -28,7 +28,7 @@ impl Budget {
     /// The limit of an unpaged response to a client.
     pub const RESPONSE: Self = Self {
         left: 256 << 20,
-        excess: "the answer would have more than 256 MiB: ask for less at once",
+        excess: "the response would exceed 256 MiB: request less data at once",
     };
 
     /// Charges `bytes`, and fails if the budget is exceeded.

@@ -227,7 +227,8 @@ impl<P> Drop for ProgressReporter<P> {
 fn spawn_listener_thread() -> Option<(Sender<Job>, JoinHandle<()>)> {
     let (sender, calls) = mpsc::channel::<Job>();
     let thread = jobs::spawn_thread(Box::new(move || calls.into_iter().for_each(|call| call())));
-    let thread =
-        thread.inspect_err(|error| tracing::warn!(%error, "no thread for the progress listener"));
+    let thread = thread.inspect_err(
+        |error| tracing::warn!(%error, "failed to spawn the progress listener's thread"),
+    );
     Some((sender, thread.ok()?))
 }

@@ -111,7 +111,7 @@ fn authorized_route(
         return Err(Problem::new(
             414,
             "target-too-long",
-            "the path and the query have up to 64 KiB",
+            "the path and the query are limited to 64 KiB",
         ));
     }
     let (route, names) = routes::find(method, target.split('?').next().unwrap_or_default())?;
@@ -133,7 +133,7 @@ fn check_sizes(route: &Route, request: &Request) -> Result<(), Problem> {
         return Err(Problem::new(
             431,
             "headers-too-long",
-            "the headers have up to 64 KiB",
+            "the headers are limited to 64 KiB",
         ));
     }
     let limit = if route.path.starts_with("/login") {

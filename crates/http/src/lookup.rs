@@ -126,7 +126,7 @@ impl Collection {
     fn by_type(&self) -> Result<JsonDocuments> {
         self.json.ok_or_else(|| {
 let name = short(&self.name);
-let detail = format!("documents of `{name}` are written by a program that has their type, with serde's traits");
+let detail = format!("documents of `{name}` can be written only by a program that has their type, with serde's traits");
 Problem::new(405, "type-unknown", detail)
 })
     }

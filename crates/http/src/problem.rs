@@ -56,7 +56,7 @@ impl Problem {
 
     /// The problem of a body that has more than `limit` bytes.
     pub(crate) fn body_too_long(limit: usize) -> Self {
-        let detail = format!("the body of this request has up to {} KiB", limit >> 10);
+        let detail = format!("the body of this request is limited to {} KiB", limit >> 10);
         Self::new(413, "body-too-long", detail)
     }
 

@@ -17,7 +17,7 @@ impl Query {
         let pairs = text.split('&').filter(|pair| !pair.is_empty());
         if pairs.clone().count() > PARAMETERS_MAX {
             return Err(Problem::invalid(format!(
-                "a request has at most {PARAMETERS_MAX} parameters"
+                "a request may have at most {PARAMETERS_MAX} parameters"
             )));
         }
         let pairs = pairs.map(|pair| {
@@ -45,7 +45,7 @@ impl Query {
             None | Some("false") => Ok(false),
             Some("" | "true") => Ok(true),
             Some(value) => Err(Problem::invalid(format!(
-                "`{name}` is set or not, and no `{value}`"
+                "`{name}` is a flag, and cannot be `{value}`"
             ))),
         }
     }
@@ -53,7 +53,8 @@ impl Query {
     pub fn take_number<T: FromStr>(&mut self, name: &str) -> Result<Option<T>> {
         let parse = |value: String| {
             let parsed = value.parse();
-            parsed.map_err(|_| Problem::invalid(format!("`{name}` is a number, and not `{value}`")))
+            parsed
+                .map_err(|_| Problem::invalid(format!("`{name}` must be a number, not `{value}`")))
         };
         self.take(name).map(parse).transpose()
     }
@@ -72,7 +73,7 @@ impl Query {
                 let names = names.collect::<Vec<_>>().join(", ");
                 let names = if names.is_empty() { "none" } else { &names };
                 return Err(Problem::invalid(format!(
-                    "`{name}` is no parameter of this request, which has {names}"
+                    "`{name}` is not a parameter of this request, which has {names}"
                 )));
             };
             if !is_list && self.0[..index].iter().any(|(other, _)| other == name) {
@@ -86,7 +87,7 @@ impl Query {
     pub fn finish(&self) -> Result<()> {
         match self.0.first() {
             Some((name, _)) => Err(Problem::invalid(format!(
-                "`{name}` does not go with the rest of this request"
+                "`{name}` cannot be combined with the rest of this request"
             ))),
             None => Ok(()),
         }

@@ -92,14 +92,14 @@ impl Gateway for HttpState {
     ) -> Result<Admission, Error> {
         let (method, target, headers) = decode_prefix::<(Method, &str, usize)>(request)?;
         if is_read && method != Method::Get {
-            return Err(Error::protocol("this request does not read"));
+            return Err(Error::protocol("this request is not read-only"));
         }
         let refuse = |problem: Problem| Ok(Admission::Refused(split(problem.into())));
         if let Err(problem) = authorize(storage, Access::default(), method, target) {
             return refuse(problem);
         }
         if headers > HEADERS_MAX {
-            let detail = format!("a request has up to {HEADERS_MAX} headers");
+            let detail = format!("a request is limited to {HEADERS_MAX} headers");
             return refuse(Problem::new(431, "headers-too-long", detail));
         }
         let changes_user = target.starts_with("/users") && method != Method::Get;

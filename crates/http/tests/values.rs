@@ -213,7 +213,7 @@ async fn an_import_keeps_ids_or_refuses() {
         .refuses(
             import("docs/things", r#"{"id": 7, "error": "it is damaged"}"#),
             422,
-            "could not read",
+            "unreadable document",
         )
         .await;
 
@@ -246,7 +246,7 @@ async fn every_route_refuses_what_it_would_ignore_before_it_does_anything() {
             .refuses(
                 route.example().with_query("dry_run", "true"),
                 400,
-                "`dry_run` is no parameter",
+                "`dry_run` is not a parameter",
             )
             .await;
         let checks_revisions =

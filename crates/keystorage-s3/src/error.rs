@@ -43,7 +43,7 @@ pub enum Error {
         location: String,
     },
     /// An object is corrupt.
-    #[error("{location} is damaged, put it back from a backup ({})", cause(&**source))]
+    #[error("{location} is damaged, restore it from a backup ({})", cause(&**source))]
     Damaged {
         /// The object in question.
         location: String,

@@ -156,7 +156,7 @@ const CHANGES: [(Change, &[&str]); 14] = [
             plan.put(documents, key, value);
             Ok(())
         },
-        &["document 9 has other contents than its revision says"],
+        &["document 9 has contents that do not match its revision"],
     ),
     (
         |plan| {
@@ -169,7 +169,7 @@ const CHANGES: [(Change, &[&str]); 14] = [
             plan.delete(contents, key);
             Ok(())
         },
-        &["document 5 is damaged: its contents are not whole"],
+        &["document 5 is damaged: its contents are incomplete"],
     ),
     (
         |plan| {
@@ -178,7 +178,7 @@ const CHANGES: [(Change, &[&str]); 14] = [
             plan.put(contents, key, b"left over".to_vec());
             Ok(())
         },
-        &["1 pieces of long contents belong to no document"],
+        &["1 overflow chunks belong to no document"],
     ),
     (
         |plan| {

@@ -39,7 +39,7 @@ impl Error {
 
     #[cold]
     pub(crate) fn malformed() -> Self {
-        Self::new(&"the Pot is cut off or malformed")
+        Self::new(&"the Pot data is truncated or malformed")
     }
 
     #[cold]

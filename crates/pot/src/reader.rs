@@ -16,7 +16,7 @@ pub(crate) fn read<'de, T>(
         let mut reader = Reader::new(input, guesses)?;
         let error = match attempt(&mut reader) {
             Ok(value) if reader.rest.is_empty() => return Ok(value),
-            Ok(_) => Error::new(&"there are bytes behind the value"),
+            Ok(_) => Error::new(&"there are trailing bytes after the value"),
             Err(error) => error,
         };
         let error = first_error.unwrap_or(error);

@@ -99,7 +99,7 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         client: ConnectedClient<Self>,
         _server: &CustomServer<Self>,
     ) -> Result<(), BackendError<Self::Error>> {
-        tracing::debug!(address = %client.address(), "a client is gone");
+        tracing::debug!(address = %client.address(), "a client has disconnected");
         Ok(())
     }
 }

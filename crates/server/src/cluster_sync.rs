@@ -69,14 +69,14 @@ async fn poll(state: &Weak<ServerState>) -> Option<()> {
             continue;
         };
         if let Err(error) = state.certificates.load().await {
-            tracing::debug!(%error, "the certificate stays as it is");
+            tracing::debug!(%error, "failed to reload the certificate");
         }
         if round == POLLS_PER_SWEEP {
             // The leader expires the sessions of lost nodes, and those older than the cluster.
             let is_up = |node| status.nodes.get(&node).is_some_and(|node| node.is_up);
             let is_lost = |node| status.leader == Some(status.node) && !is_up(node);
             if let Err(error) = state.sessions.sweep(status.node, is_lost).await {
-                tracing::debug!(%error, "sessions that have ended stay");
+                tracing::debug!(%error, "failed to remove expired sessions");
             }
         }
     }

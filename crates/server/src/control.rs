@@ -75,7 +75,7 @@ impl ControlSocket {
         self.listener.get_or_init(|| {
             JoinSet::from_iter([async {
                 let Err(error): io::Result<std::convert::Infallible> = accept.await;
-                tracing::warn!(%error, "commands cannot reach this server by its folder");
+                tracing::warn!(%error, "failed to open the control socket: commands cannot reach this server by its folder");
             }])
         });
     }

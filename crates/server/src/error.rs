@@ -30,7 +30,7 @@ pub enum Error {
     #[error(transparent)]
     Core(#[from] core::Error),
     /// A client has disconnected, or its message queue is full.
-    #[error("the client has left, or does not take what it is sent")]
+    #[error("the client has disconnected, or is not reading its messages")]
     InternalCommunication,
     /// The storage failed.
     #[error(transparent)]
@@ -48,7 +48,7 @@ pub enum Error {
     Acme(String),
     /// The certificate authority refused an order.
     #[cfg(feature = "acme")]
-    #[error("the certificate authority gives no certificate: {0}")]
+    #[error("the certificate authority issued no certificate: {0}")]
     AcmeOrder(String),
     /// The private key cannot sign, or is that of another certificate.
     #[error("the private key cannot sign for the certificate")]

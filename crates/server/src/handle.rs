@@ -145,8 +145,8 @@ impl ServerHandle {
         client.check_connect_permission()?;
         match self.notify(client, ClientEvent::Connected).await {
             Some(true) => Ok(()),
-            Some(false) => Err("the server does not want this client".to_owned()),
-            None => Err("the server cannot take this client".to_owned()),
+            Some(false) => Err("the server rejected this client".to_owned()),
+            None => Err("the server failed to accept this client".to_owned()),
         }
     }
 

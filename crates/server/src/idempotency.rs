@@ -91,7 +91,7 @@ impl IdempotencyCache {
                 outcome.unwrap_or_else(|| Err(unknown()))
             }
             Err(None) => Err(fault(
-                "a later write of this client has taken the place of this one",
+                "a later write of this client has superseded this one",
             )),
         }
     }
@@ -197,9 +197,9 @@ fn cacheable(outcome: &Outcome) -> Outcome {
         return outcome.clone();
     }
     Err(fault(if outcome.is_ok() {
-        "this was done, but its answer is too long to be kept"
+        "the request succeeded, but its response was too large to keep for a retry"
     } else {
-        "this has failed, and its error is too long to be kept"
+        "the request failed, and its error was too large to keep for a retry"
     }))
 }
 

@@ -16,7 +16,7 @@ pub const CONTROL_SOCKET: &str = "_control";
 pub async fn bind(path: &Path, mode: u32) -> io::Result<UnixListener> {
     if let Ok(found) = fs::symlink_metadata(path) {
         if !found.file_type().is_socket() {
-            let text = "there is a file which is no socket";
+            let text = "the path exists and is not a socket";
             return Err(io::Error::new(io::ErrorKind::AlreadyExists, text));
         }
         if UnixStream::connect(path).await.is_ok() {

@@ -16,7 +16,7 @@ impl WriteAlarm {
     fn transition(&self, writing: Writing) -> Option<Result<(), &'static str>> {
         let problem = match writing {
             Writing::DiskFull => Some("the disk is full"),
-            Writing::Failed => Some("the log could not be written: start the server again"),
+            Writing::Failed => Some("the WAL could not be written: restart the server"),
             _ => None,
         };
         let was_raised = self.0.swap(problem.is_some(), Ordering::Relaxed);
@@ -32,7 +32,7 @@ impl WriteAlarm {
             let health = storage.health().await;
             match self.transition(health.map_or(Writing::Possible, |health| health.writing)) {
                 Some(Err(problem)) => tracing::error!("nothing can be written: {problem}"),
-                Some(Ok(())) => tracing::info!("writing goes on"),
+                Some(Ok(())) => tracing::info!("the storage is writable again"),
                 None => {}
             }
         }

@@ -78,8 +78,7 @@ pub enum Error {
     },
     /// The structure of the file of a database is damaged.
     #[error(
-        "{} is damaged: {detail}. Put it back from a backup, or have what can be read of it saved \
-         (`recover_database`, with the feature `maintenance`)",
+        "{} is damaged: {detail}. Restore it from a backup, or salvage its readable data (`recover_database`, with the feature `maintenance`)",
         path.display()
     )]
     Corrupted {
@@ -102,8 +101,7 @@ pub enum Error {
     },
     /// A file cannot be [salvaged](crate::salvage()), because its catalog is lost.
     #[error(
-        "nothing can be saved of {}: the names of its tables are lost, or its key if it was encrypted. \
-         Put it back from a backup",
+        "nothing can be saved of {}: the names of its tables are lost, or its key if it was encrypted. Restore it from a backup",
         path.display()
     )]
     Lost {
@@ -122,8 +120,7 @@ pub enum Error {
     },
     /// A page is damaged, and none of its values can be read. Other pages are unaffected.
     #[error(
-        "a page of database `{database}` is damaged, with its values{keys} in table {table}. Put the file back from a backup, or have the others \
-         saved (`recover_database`, with the feature `maintenance`)"
+        "a page of database `{database}` is damaged, with its values{keys} in table {table}. Restore the file from a backup, or salvage the other values (`recover_database`, with the feature `maintenance`)"
     )]
     DamagedPage {
         /// The database.
@@ -180,14 +177,14 @@ pub enum Error {
     #[error("a thread panicked while it was writing")]
     Panicked,
     /// The database is replicated, and this node is not its leader.
-    #[error("another node leads database `{database}`: send writes there")]
+    #[error("another node is the leader of database `{database}`: send writes there")]
     NotLeading {
         /// The database.
         database: String,
     },
     /// The transaction was rolled back, because a new leader's entry took its index.
     #[error(
-        "the transaction did not happen, since another node leads database `{database}`: try again"
+        "the transaction did not happen, since another node is the leader of database `{database}`: try again"
     )]
     Displaced {
         /// The database.

@@ -143,7 +143,7 @@ impl Driver {
                 Poll::Ready(Ok(())) => {}
             }
             if buffer.filled().is_empty() {
-                return Poll::Ready(Err("the other side has closed the connection".to_owned()));
+                return Poll::Ready(Err("the peer has closed the connection".to_owned()));
             }
             let now = self.begin.elapsed();
             let mut state = self.lock();
@@ -188,7 +188,7 @@ impl Driver {
                     let since = sending.stuck_since.get_or_insert(self.begin.elapsed());
                     let is_over = self.begin.elapsed() >= *since + self.limits.io_timeout;
                     return if is_over {
-                        Poll::Ready("the other side does not read".to_owned())
+                        Poll::Ready("the peer is not reading".to_owned())
                     } else {
                         Poll::Pending
                     };
@@ -249,7 +249,7 @@ impl WriteBuffer {
             return Poll::Pending;
         }
         match stream.poll_shutdown(context) {
-            Poll::Ready(Ok(())) => Poll::Ready("both sides have said goodbye".to_owned()),
+            Poll::Ready(Ok(())) => Poll::Ready("the connection was closed gracefully".to_owned()),
             Poll::Ready(Err(error)) => describe(error),
             Poll::Pending => Poll::Pending,
         }

@@ -26,7 +26,7 @@ impl Fault {
     /// Makes a fault of the error of a custom API.
     #[must_use]
     pub fn of_api(name: ApiName, error: Bytes) -> Self {
-        let text = format!("api `{name}` answered with an error of its own");
+        let text = format!("api `{name}` returned an application error");
         let response = error;
         Self {
             code: API,

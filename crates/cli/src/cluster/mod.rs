@@ -90,8 +90,9 @@ pub enum Command {
 
 fn parse_node(text: &str) -> Result<NodeId, String> {
     let node = NodeId::from_str_radix(text, 16).ok();
-    node.filter(|_| text.len() == 16)
-        .ok_or_else(|| "a node has 16 digits, which `cluster status` shows".to_owned())
+    node.filter(|_| text.len() == 16).ok_or_else(|| {
+        "a node id has 16 hexadecimal digits, which `cluster status` shows".to_owned()
+    })
 }
 
 fn parse_mode(text: &str) -> Result<Mode, String> {

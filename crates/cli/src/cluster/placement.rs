@@ -220,7 +220,7 @@ fn replicas(status: &Status, policy: &PlacementPolicy) -> usize {
 fn check_replicas(after: usize, before: usize, force: bool) -> Result<(), Error> {
     if !force && (1..before.min(SAFE_REPLICAS)).contains(&after) {
         return refuse(format!(
-            "that leaves {after} of {before} replicas, and deletes the others. It takes three to go on after the loss of a node: add `--force` if you mean it"
+            "that leaves {after} of {before} replicas, and deletes the others. Three are needed to survive the loss of a node: add `--force` if you mean it"
         ));
     }
     Ok(())

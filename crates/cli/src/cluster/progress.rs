@@ -35,14 +35,15 @@ impl WaitOption {
     ) -> Result<Option<Status>, Error> {
         call::<()>(folder, &request).await?;
         if self.no_wait {
-            return print("It has begun. `cluster status` shows how far it is.").map(|()| None);
+            return print("The change has started. `cluster status` shows its progress.")
+                .map(|()| None);
         }
         let (mut last, mut changed, mut reported_at) = (Vec::new(), Instant::now(), Instant::now());
         loop {
             let status = status(folder).await;
             let mut status = status.or_else(|error| {
                 refuse(format!(
-                    "{error}. The change is stored, and the other nodes go on with it"
+                    "{error}. The change is stored, and the other nodes continue to apply it"
                 ))
             })?;
             let count = status.placements.len();

@@ -106,7 +106,7 @@ pub(super) fn plan(plan: &Plan, status: &Status) -> String {
     let mut loads = table(["NODE", "SIZE", "DATABASES", "LEADER OF"], loads)
         + "\nEach database counts as 1 MB at least.";
     if status.settings.replicas == Replicas::All && status.nodes.len() > 3 {
-        loads += "\n\nDatabases are on every node by default: `cluster set --replicas 3` shares them out.";
+        loads += "\n\nDatabases are on every node by default: `cluster set --replicas 3` distributes them.";
     }
     if plan.moves.is_empty() {
         return format!("{loads}\n\nNo move would make this more even.");
@@ -238,7 +238,7 @@ pub(super) fn status(status: &Status) -> String {
     for (id, node) in &status.nodes {
         let folders = node.set_aside.iter().map(|folder| folder.display());
         parts.extend(folders.map(|folder| {
-            format!("Node {id:016x} has set data aside in {folder}: look at it, then delete it.")
+            format!("Node {id:016x} has quarantined data in {folder}: look at it, then delete it.")
         }));
     }
     parts.join("\n\n")
@@ -291,7 +291,7 @@ pub(super) fn loss(status: &Status) -> String {
         });
         let ahead = ahead.collect::<Vec<_>>().join(", ");
         if node.is_up && !ahead.is_empty() {
-            notes.push(format!("Node {id:016x} runs and has more than this one: it is the better one to promote."));
+            notes.push(format!("Node {id:016x} is running and has newer data than this one: it is the better one to promote."));
         }
         let known = if ahead.is_empty() { "none" } else { &ahead };
         let (heard, ahead) = match node.silent_for {
@@ -310,7 +310,7 @@ pub(super) fn loss(status: &Status) -> String {
         .filter(|(_, source)| status.leader.is_some() || **source != status.node)
     {
         notes.push(format!(
-            "Database `{name}` has no quorum, and will go on from node {source:016x}."
+            "Database `{name}` has no quorum, and will continue from node {source:016x}."
         ));
     }
     notes.extend(unreachable(status));
@@ -347,7 +347,7 @@ pub(super) fn initialized((address, is_own): (String, bool)) -> String {
         "This server is a cluster of one now. Others reach it at {address}: `cluster add` says how."
     );
     if !is_own {
-        text += "\nThat is no address of this machine. If it is a mistake, run `cluster init` again with the right one.";
+        text += "\nThat is not an address of this machine. If it is a mistake, run `cluster init` again with the right one.";
     }
     text
 }

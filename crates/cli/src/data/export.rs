@@ -42,7 +42,7 @@ impl Export {
             _ => self.collections,
         };
         if self.to.is_none() && collections.len() != 1 {
-            let text = "there are several collections: say where their files go by `--to`";
+            let text = "there are several collections: specify an output folder with `--to`";
             return Err(failure(USAGE, text));
         }
         // Damage in one collection does not keep the others from being saved.

@@ -141,7 +141,7 @@ fn at_line(
     has_numbered: bool,
 ) -> anyhow::Error {
     let stored = HumanCount(stored);
-    let next = format!("{stored} documents are stored. Go on with --from-line {first}");
+    let next = format!("{stored} documents are stored. Resume with --from-line {first}");
     match error.downcast::<Refused>() {
         Ok(Refused(mut problem)) => {
             let place = match problem.line {
@@ -158,8 +158,7 @@ fn at_line(
         Err(error) => {
             let last = first + lines - 1;
             error.context(format!(
-                "{stored} documents are stored, and it is not known whether those of lines {first} to {last} are: look, and go on with \
-                 --from-line {first} or {}",
+                "{stored} documents are stored, and it is not known whether those of lines {first} to {last} are: check, and resume with --from-line {first} or {}",
                 last + 1
             ))
         }

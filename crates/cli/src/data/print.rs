@@ -9,7 +9,7 @@ use crate::target::{Target, collect_body, get};
 
 /// The error for watching a storage that this process has locked.
 pub(super) fn cannot_watch() -> anyhow::Error {
-    let text = "while this command has the folder open, nothing else can change it: run `serve` before, and then this";
+    let text = "while this command has the folder open, nothing else can change it: start `serve` first, then repeat this command";
     failure(1, text)
 }
 

@@ -79,7 +79,7 @@ pub(super) struct ViewPath {
 impl ViewPath {
     pub fn parse(text: &str) -> Result<Self, String> {
         let parts = text.split_once('/').or_else(|| text.rsplit_once('.'));
-        let help = "write its collection before it, as in notes/by-color";
+        let help = "expected a collection and a view, as in notes/by-color";
         let (collection, view) = parts.ok_or(help)?;
         Ok(Self {
             collection: collection.to_owned(),

@@ -107,9 +107,9 @@ fn back_up_if_due(
         return Ok(left);
     }
     match repository.add() {
-        Ok(backup) => tracing::info!(number = backup.number, "there is a new backup"),
+        Ok(backup) => tracing::info!(number = backup.number, "backup completed"),
         Err(error @ local::Error::IncompleteBackup { .. }) => {
-            tracing::error!(%error, "there is a new backup, without what is damaged");
+            tracing::error!(%error, "backup completed, but damaged data was skipped");
         }
         Err(error) => return Err(error),
     }

@@ -39,7 +39,8 @@ pub(crate) fn connector(
         return Ok(Arc::new(WebSocket { url: url.clone() }));
     }
     let scheme = url.scheme();
-    let text = format!("{url} begins with `{scheme}:`, and browsers know `ws://` and `wss://`");
+    let text =
+        format!("{url} begins with `{scheme}:`, and browsers support only `ws://` and `wss://`");
     Err(Error::InvalidUrl(text))
 }
 

@@ -127,9 +127,9 @@ impl Membership {
                     if self.ready(&admin).await.union(&present).count() < 3 =>
                 {
                     refused(if members.len() < 3 {
-                        "a quorum takes three nodes that run: `cluster add` invites one"
+                        "a quorum requires three running nodes: `cluster add` invites one"
                     } else {
-                        "a quorum takes three nodes that run and answer in time: see `cluster status`, and try again"
+                        "a quorum requires three running nodes that respond in time: see `cluster status`, and try again"
                     })
                 }
                 Change::Mode(mode) => self.set_mode(Some(mode)).await,
@@ -158,7 +158,7 @@ impl Membership {
     async fn remove(&self, admin: &RunningGroup, node: NodeId) -> Result<()> {
         if node == self.node.id {
             return refused(format!(
-                "node {node:016x} leads: `cluster promote` another one first"
+                "node {node:016x} is the leader: `cluster promote` another one first"
             ));
         }
         let (mut present, mut ready) = (admin.group.voters(), self.ready(admin).await);

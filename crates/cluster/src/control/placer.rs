@@ -163,7 +163,10 @@ impl Placer {
         });
         let mut rows = decided.await?;
         if !rows.is_empty() {
-            tracing::info!(count = rows.len(), "databases get other nodes or leaders");
+            tracing::info!(
+                count = rows.len(),
+                "reassigning database replicas or leaders"
+            );
         }
         rows.extend(catalog.orphans.iter().map(|id| Row::Placement(*id, None)));
         self.write_layout(&catalog, rows).await
@@ -294,7 +297,7 @@ fn apply_decision(
                 || settings.copy_bytes_per_second < COPY_BYTES_PER_SECOND_MIN
             {
                 return refused(
-                    "a database has one replica at least, and is copied with 1 MB a second at least",
+                    "a database needs at least one replica, and the copy rate must be at least 1 MB per second",
                 );
             }
             planner.layout.settings = settings.clone();

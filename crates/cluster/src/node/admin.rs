@@ -42,7 +42,7 @@ impl Node {
     #[boxed]
     pub async fn begin_removal(&self, node: NodeId) -> Result<()> {
         if node == self.id() {
-            return refused("a node does not remove itself: run this on another one");
+            return refused("a node cannot remove itself: run this on another one");
         }
         self.request(Change::Remove(node)).await
     }

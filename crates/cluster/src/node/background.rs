@@ -139,10 +139,10 @@ impl Services {
                 tracing::info!(
                     node = format!("{node:016x}"),
                     is_this_one = node == self.node.id,
-                    "a node leads"
+                    "leader elected"
                 );
                 if let Err(error) = self.groups.offload(GroupRegistry::remove_deleted).await {
-                    tracing::warn!(%error, "the files of deleted databases may stay");
+                    tracing::warn!(%error, "failed to remove the files of deleted databases");
                 }
             }
         }

@@ -119,7 +119,7 @@ impl Planner {
             self.admin.nodes.contains(node) && !policy.allows(self.layout.labels(**node))
         }) {
             return Err(format!(
-                "database `{name}` is for nodes{such}, and {node:016x} is none: `cluster place` changes that"
+                "database `{name}` is for nodes{such}, and {node:016x} is not one of them: `cluster place` changes that"
             ));
         }
         if let Some(node) = policy.nodes.iter().find(|node| !self.fits(**node, policy)) {
@@ -147,7 +147,9 @@ impl Planner {
                 "database `{name}` cannot have {count} replicas: the number of nodes{such} is {fitting}"
             ),
             1 | 2 if policy.mode == Some(Mode::Quorum) => {
-                format!("a quorum takes three replicas, and database `{name}` would have {count}")
+                format!(
+                    "a quorum requires three replicas, and database `{name}` would have {count}"
+                )
             }
             _ => return Ok(()),
         })

@@ -111,7 +111,7 @@ impl FromStr for Replicas {
         match text.parse() {
             Ok(count @ 1..) => Ok(Self::Count(count)),
             _ if text == "all" => Ok(Self::All),
-            _ => refused("write a number from 1 on, or `all`"),
+            _ => refused("expected a positive number, or `all`"),
         }
     }
 }

@@ -82,7 +82,7 @@ impl FromStr for Hours {
                     to_minute,
                 })
             }
-            _ => refused("write two times of the day in UTC, as in 22:00-04:30"),
+            _ => refused("expected two times of day in UTC, as in 22:00-04:30"),
         }
     }
 }

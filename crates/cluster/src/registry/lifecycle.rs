@@ -124,7 +124,7 @@ impl GroupRegistry {
                 .offload(move |this| this.files.delete(&this.catalog(), id, &name))
                 .await
             {
-                tracing::warn!(db.namespace = listing.name, %error, "the files of a deleted database stay");
+                tracing::warn!(db.namespace = listing.name, %error, "failed to remove the files of a deleted database");
             }
         }
         Ok(())
@@ -180,7 +180,7 @@ impl GroupRegistry {
             if let Some(error) = running.group.failure()
                 && !self.failed().contains(database)
             {
-                tracing::warn!(db.namespace = database, %error, "replication has failed, and is started again");
+                tracing::warn!(db.namespace = database, %error, "replication failed: restarting it");
             }
             running.group.stop().await;
         }

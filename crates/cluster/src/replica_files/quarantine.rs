@@ -78,7 +78,7 @@ impl ReplicaFiles {
             .skip(1)
             .take(2)
             .try_for_each(|path| DiskFolder::new(path).sync(""))?;
-        tracing::warn!(db.namespace = name, path = %kept.display(), "a database is set aside");
+        tracing::warn!(db.namespace = name, path = %kept.display(), "quarantined a database");
         self.empty(name)
     }
 

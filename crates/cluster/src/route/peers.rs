@@ -112,5 +112,5 @@ pub(crate) enum ReadOutput {
 }
 
 pub(super) fn unexpected_output() -> Error {
-    Error::protocol("the response of another node does not fit its request")
+    Error::protocol("the response of another node does not match its request")
 }

@@ -165,8 +165,9 @@ impl AsyncPages for RemotePages {
         let Some(call) = &mut self.0 else {
             return Ok(None);
         };
-        let gone =
-            |_| core::Error::unavailable("the node that had the rest of this response is gone");
+        let gone = |_| {
+            core::Error::unavailable("the node that was streaming this response is unreachable")
+        };
         let page = call.receive().await.map_err(gone)?;
         if is_last(&page) {
             self.0 = None;

@@ -85,7 +85,11 @@ impl Schematic {
                 format: described.format,
                 version: described.version,
                 encryption_key: None,
-                next_id: |_| Err(Error::unsupported("new ids take the types of the program")),
+                next_id: |_| {
+                    Err(Error::unsupported(
+                        "assigning new ids requires the application's types",
+                    ))
+                },
                 json: None,
                 decode: None,
                 decode_id: |_| Ok(()),

@@ -119,7 +119,7 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
         wait: bool,
     ) -> Result<TransactionsAfter, Error> {
         let _ = (id, collection, wait);
-        let missing = "this connection does not tell of changes";
+        let missing = "this connection does not support change notifications";
         Err(Error::unsupported(missing))
     }
 

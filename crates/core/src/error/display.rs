@@ -47,11 +47,11 @@ impl Display for Document<'_> {
 /// Returns the message for a document with corrupt contents.
 pub fn damaged(collection: &CollectionName, id: &DocumentId) -> String {
     let document = Document(collection, id);
-    format!("{document} is damaged: overwrite it, or put the folder back from a backup")
+    format!("{document} is damaged: overwrite it, or restore the folder from a backup")
 }
 
 /// The remedy for a damaged page, which cannot be overwritten.
-const REMEDY: &str = "put the folder back from a backup, or have the others saved (`recover_database`, with the feature `maintenance`)";
+const REMEDY: &str = "restore the folder from a backup, or salvage the other documents (`recover_database`, with the feature `maintenance`)";
 
 /// Returns the message for a damaged document that cannot be overwritten.
 pub fn damaged_unwritable(collection: &CollectionName, id: &DocumentId) -> String {
@@ -73,7 +73,7 @@ pub fn lost(collection: &CollectionName, beside: [Option<&DocumentId>; 2]) -> St
 /// Returns the message for a document that cannot be deserialized.
 pub fn unreadable(collection: &CollectionName, id: &DocumentId) -> String {
     let document = Document(collection, id);
-    format!("{document} does not hold what the program expects")
+    format!("{document} cannot be deserialized")
 }
 
 /// The id in a header, which is blank for a session that may not get the document.

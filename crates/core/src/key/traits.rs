@@ -138,7 +138,7 @@ pub trait Key<'k>: KeyEncoding<Self> + Clone + Send + Sync {
 #[derive(Clone, Debug, thiserror::Error, Serialize, Deserialize)]
 pub enum NextValueError {
     /// Keys of this type cannot be assigned automatically.
-    #[error("keys of this type are not given out")]
+    #[error("keys of this type cannot be generated")]
     Unsupported,
     /// The key is the last one of its type.
     #[error("the last key of this type is taken")]

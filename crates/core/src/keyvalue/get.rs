@@ -144,7 +144,7 @@ fn number<T>(
         (Some(converted), _) => Ok(Some(converted)),
         (None, Value::Bytes(_)) => Err(Error::key_value("the value is not a number")),
         (None, Value::Numeric(number)) => Err(Error::key_value(format!(
-            "{number:?} is not the same number as any {wanted}"
+            "{number:?} cannot be represented exactly as {wanted}"
         ))),
     }
 }

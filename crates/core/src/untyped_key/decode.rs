@@ -74,9 +74,7 @@ impl KeyLayout {
                 })
             }
             Self::Other(name) => {
-                return Err(invalid(format!(
-                    "nothing is known of the bytes of `{name}`"
-                )));
+                return Err(invalid(format!("unknown key encoding for `{name}`")));
             }
         })
     }
@@ -97,7 +95,7 @@ fn tagged(variant: &str, value: Value) -> Value {
 fn basic(kind: KeyKind, bytes: &[u8]) -> Result<Value, Error> {
     Ok(match kind {
         KeyKind::Unit if bytes.is_empty() => Value::Unit,
-        KeyKind::Unit => return Err(invalid("there are bytes where the key has none")),
+        KeyKind::Unit => return Err(invalid("the key has unexpected bytes")),
         KeyKind::Bool => Value::from(read::<bool>(bytes)?),
         KeyKind::U8 => Value::from(read::<u8>(bytes)?),
         KeyKind::U16 => Value::from(read::<u16>(bytes)?),

@@ -84,9 +84,7 @@ impl KeyLayout {
                 bytes_of(&units)?
             }
             Self::Other(name) => {
-                return Err(invalid(format!(
-                    "nothing is known of the bytes of `{name}`"
-                )));
+                return Err(invalid(format!("unknown key encoding for `{name}`")));
             }
         })
     }
@@ -297,7 +295,7 @@ fn moment(text: &str) -> Result<i128, Error> {
 
 fn duration(text: &str) -> Result<Duration, Error> {
     let nanos = text::parse_duration(text).and_then(|nanos| u128::try_from(nanos).ok());
-    let nanos = nanos.ok_or_else(|| invalid(format!("`{text}` is no duration, such as 1.5s")));
+    let nanos = nanos.ok_or_else(|| invalid(format!("`{text}` is not a duration, such as 1.5s")));
     from_nanos(nanos?)
 }
 
@@ -347,7 +345,7 @@ fn variant_of(value: &Value) -> Result<(&str, Option<&Value>), Error> {
         },
         name => name.as_str().map(|name| (name, None)),
     };
-    variant.ok_or_else(|| invalid(format!("`{value}` is no variant of an enum")))
+    variant.ok_or_else(|| invalid(format!("`{value}` is not a variant of an enum")))
 }
 
 fn named<'v>(variants: &'v [KeyVariant], name: &str) -> Result<&'v KeyVariant, Error> {

@@ -127,7 +127,7 @@ impl ViewDefinition {
                 }
                 tracing::info!(
                     view = %self.name,
-                    "the view has other keys, values or documents than before: its index is built anew"
+                    "the view's key, value or document type has changed: rebuilding its index"
                 );
                 state.generation.wrapping_add(1)
             }

@@ -147,11 +147,11 @@ impl StoredIndex for StoredView {
                 }
             };
             problems.push(format!(
-                "{what}: with another `version` the view is built anew"
+                "{what}: with another `version` the view is rebuilt"
             ));
         }
         if found.reduce_tree {
-            let detail = "its partial reductions are not those of its entries: with another `version` of the view they are made anew";
+            let detail = "its partial reductions are not those of its entries: with another `version` of the view they are rebuilt";
             problems.push(detail.to_owned());
         }
         for (header, _) in self.skipped(snapshot)? {

@@ -78,10 +78,10 @@ impl SkippedDocuments {
         if let Some(number) = self.reported.add(header) {
             tracing::warn!(
                 document = %header.id, db.collection.name = %self.name.collection, view = %self.name, %reason,
-                "the view leaves a document out"
+                "the view skipped a document"
             );
             if number == REPORTED_MAX {
-                tracing::warn!(view = %self.name, "further documents that are left out are not reported");
+                tracing::warn!(view = %self.name, "further skipped documents are not logged");
             }
         }
         self.has_skipped.store(true, Ordering::Release);

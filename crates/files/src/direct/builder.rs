@@ -121,7 +121,7 @@ fn created(results: Vec<OperationResult>) -> Result<Header, core::Error> {
     match results.into_iter().next() {
         Some(OperationResult::DocumentUpdated { header, .. }) => Ok(header),
         _ => Err(core::Error::protocol(
-            "the connection has not said which file was created",
+            "the response lacks the id of the created file",
         )),
     }
 }

@@ -54,8 +54,7 @@ pub(super) fn append_in_transaction<Config: FileLayout>(
     for bytes in bytes.chunks(Config::BLOCK_SIZE.max(1)) {
         let Boundary { number, offset } = extent.next;
         let next = number.checked_add(1).ok_or_else(|| {
-            let text =
-                format!("file {file} has had as many blocks as there can be: copy it to a new one");
+            let text = format!("file {file} has run out of block numbers: copy it to a new one");
             Error::limit_exceeded(text)
         })?;
         transaction.push(Operation::insert(

@@ -59,7 +59,8 @@ impl<Config: FileLayout> Files<Config> {
             let (bytes, file) = rest.split_last_chunk()?;
             Some((bytes, u32::from_be_bytes(*file), i64::from_be_bytes(*time)))
         };
-        let (bytes, file, time) = parts().ok_or_else(|| Error::damaged("the block is cut off"))?;
+        let (bytes, file, time) =
+            parts().ok_or_else(|| Error::damaged("the block is truncated"))?;
         let Some(extent) = self.extents.get_mut(&file).filter(|_| !bytes.is_empty()) else {
             return Ok(None);
         };

@@ -5,7 +5,7 @@ use super::{Problem, Query, RequestContext, Response, Result};
 /// Calls a custom API.
 pub async fn call(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let Some(apis) = context.access.apis else {
-        let detail = "custom APIs are answered by a server: run `serve` before, and then this";
+        let detail = "custom APIs need a server: start `serve` first, then repeat this command";
         return Err(Problem::new(404, "api-not-found", detail));
     };
     let response = apis

@@ -74,7 +74,7 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
         [None, None] => Operation::overwrite(name, id.clone(), contents),
         _ => {
             return Err(Problem::invalid(
-                "a change has `If-Match` with a revision, or `If-None-Match: *`",
+                "a write accepts only `If-Match` with a revision, or `If-None-Match: *`",
             ));
         }
     };

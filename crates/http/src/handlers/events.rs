@@ -44,7 +44,7 @@ pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Re
     let collections = collections.map(|name| Collection::find(&database, &name));
     let collections = collections.collect::<Result<Vec<_>, _>>()?;
     if topics.is_empty() && collections.is_empty() {
-        let detail = "say what is to be followed: `topics=..` or `changes=..`, with a collection";
+        let detail = "specify what to subscribe to: `topics=..` or `changes=..`, with a collection";
         return Err(Problem::invalid(detail));
     }
     let subscriber = database.create_subscriber().await?;
@@ -80,7 +80,7 @@ pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Re
 fn last_seen(request: &Request) -> Result<Option<u64>> {
     let id = request.header("last-event-id");
     let id = id.filter(|id| !id.is_empty()).map(str::parse);
-    let invalid = |_| Problem::invalid("`Last-Event-ID` is the number of a transaction");
+    let invalid = |_| Problem::invalid("`Last-Event-ID` must be a transaction id");
     id.transpose().map_err(invalid)
 }
 

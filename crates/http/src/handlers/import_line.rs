@@ -21,7 +21,7 @@ const WRAPPERS: [&str; 4] = ["$oid", "$uuid", "$numberInt", "$numberLong"];
 pub fn read(collection: &Collection, line: &[u8], renumber: bool) -> Result<FromJson> {
     let fields = Json::parse(line)?.fields().unwrap_or_default();
     if has_only(&fields, &["id", "error"]) && fields.len() == 2 && !renumber {
-        let detail = "an export has this in the place of a document that it could not read";
+        let detail = "this line is an export's placeholder for an unreadable document";
         return Err(Problem::new(422, "invalid-body", detail));
     }
     let (mut document, id_names) = if let Some(doc) = enveloped(collection, line, &fields) {

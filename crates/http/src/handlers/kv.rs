@@ -78,7 +78,9 @@ fn missing(context: &RequestContext<'_>) -> Problem {
 pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let limit = query.take_number("limit")?.unwrap_or(PAGE);
     if limit > PAGE {
-        return Err(Problem::invalid(format!("a page has up to {PAGE} keys")));
+        return Err(Problem::invalid(format!(
+            "a page is limited to {PAGE} keys"
+        )));
     }
     let with_values = query.take_flag("values")?;
     let range = KeyRange {
@@ -200,7 +202,7 @@ pub async fn set(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
 /// Increments a key by the number in the body. The stored number keeps its type.
 pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let amount = number(&context.request.body);
-    let amount = amount.ok_or_else(|| Problem::invalid("the body is the number to be added"))?;
+    let amount = amount.ok_or_else(|| Problem::invalid("the body must be the number to add"))?;
     let namespace = query.take("ns");
     let execute = |command| execute_in(&context, namespace.clone(), command);
     let stored = execute(Command::Get { delete: false }).await?;
@@ -208,7 +210,7 @@ pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
         Output::Value(Some(Value::Numeric(stored))) => Some(stored),
         Output::Value(Some(Value::Bytes(_))) => {
             return Err(Problem::invalid(
-                "the key holds bytes, which cannot be counted up or down",
+                "the key holds bytes, which cannot be incremented or decremented",
             ));
         }
         _ => None,

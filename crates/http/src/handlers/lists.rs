@@ -64,7 +64,9 @@ impl Pagination {
         let limit = match request.accepts_ndjson() {
             true => limit,
             false if limit > Some(PAGE_MAX) => {
-                let detail = format!("a page has up to {PAGE_MAX} items; lines have no limit");
+                let detail = format!(
+                    "a page is limited to {PAGE_MAX} items; NDJSON responses have no limit"
+                );
                 return Err(Problem::invalid(detail));
             }
             false => Some(limit.unwrap_or(PAGE)),
@@ -166,7 +168,8 @@ fn token(text: &str) -> Result<(Vec<u8>, Option<u64>)> {
         };
         Some((HEXLOWER.decode(cursor.as_bytes()).ok()?, epoch))
     };
-    parse().ok_or_else(|| Problem::invalid("`after` is the field `after` of the last page"))
+    parse()
+        .ok_or_else(|| Problem::invalid("`after` must be the field `after` of the previous page"))
 }
 
 /// Pages, of which the first one has been read.

@@ -71,7 +71,7 @@ pub async fn change_password(context: RequestContext<'_>, query: &mut Query) -> 
     let has_cookie = query.take_flag("cookie")?;
     let Passwords { password, new } = context.body()?;
     if new.as_str().is_empty() {
-        return Err(Error::invalid_json("new: a password is not empty").into());
+        return Err(Error::invalid_json("new: a password must not be empty").into());
     }
     super::users::check_length(&new)?;
     let login = logins(&context)?.change_password(password, new);
@@ -94,7 +94,7 @@ pub async fn complete_setup(context: RequestContext<'_>, _: &mut Query) -> Resul
         password,
     } = context.body()?;
     if username.trim().is_empty() || password.as_str().is_empty() {
-        let error = Error::invalid_json("an administrator has a name and a password");
+        let error = Error::invalid_json("an administrator needs a name and a password");
         return Err(error.into());
     }
     super::users::check_length(&password)?;

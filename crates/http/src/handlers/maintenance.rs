@@ -35,7 +35,7 @@ pub fn check_folders(context: &RequestContext<'_>) -> Result<()> {
     if context.access.is_local {
         return Ok(());
     }
-    let detail = "folders are named on the machine of the server alone: run this there";
+    let detail = "folder paths are accepted only locally: run this command on the server's machine";
     Err(Problem::new(403, "not-on-this-machine", detail))
 }
 

@@ -115,6 +115,6 @@ pub fn check(name: &str) -> Result<()> {
     if !name.trim().is_empty() && name.len() <= NAME_MAX && !name.contains(char::is_control) {
         return Ok(());
     }
-    let detail = format!("a name has 1 to {NAME_MAX} bytes, and no control characters");
+    let detail = format!("a name must have 1 to {NAME_MAX} bytes, and no control characters");
     Err(Problem::new(422, "invalid-name", detail))
 }

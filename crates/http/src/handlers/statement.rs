@@ -48,7 +48,7 @@ impl TryFrom<Value> for Actions {
     type Error = String;
 
     fn try_from(value: Value) -> Result<Self, String> {
-        let wrong = || "write `all`, or a list of names".to_owned();
+        let wrong = || "expected `all`, or a list of names".to_owned();
         match value {
             Value::String(all) if all == "all" => Ok(Self(ActionNameList::All)),
             Value::Array(names) => {

@@ -14,7 +14,7 @@ fn allowed<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks> {
         .storage
         .check_permission(bonsaidb_resource_name(), &compact)?;
     context.access.tasks.ok_or_else(|| {
-        let detail = "tasks are run by a server: run `serve` before, and then this";
+        let detail = "tasks need a server: start `serve` first, then repeat this command";
         Problem::new(404, "no-tasks", detail)
     })
 }
@@ -37,11 +37,11 @@ pub async fn begin(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
             return Err(Problem::invalid(detail));
         }
         (_, None) => {}
-        (_, Some(_)) => return Err(Problem::invalid("`path` is the place of a backup")),
+        (_, Some(_)) => return Err(Problem::invalid("`path` applies only to backups")),
     }
     if let Some(name) = &request.database {
         if request.name == Kind::Backup {
-            return Err(Problem::invalid("a backup has all databases"));
+            return Err(Problem::invalid("a backup always includes all databases"));
         }
         if context.access.hidden.contains(&&**name) {
             return Err(Error::DatabaseNotFound(name.clone()).into());

@@ -79,7 +79,7 @@ pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
             IdentityReference::role(named::find::<Role>(&admin, role).await?.header.id)
         }
         _ => {
-            let detail = "a token is for a `user` or a `role`: name one of both";
+            let detail = "a token is for a `user` or a `role`: specify exactly one";
             return Err(Problem::invalid(detail));
         }
     };

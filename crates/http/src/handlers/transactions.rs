@@ -41,7 +41,7 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
         return Err(Problem::new(
             413,
             "body-too-long",
-            format!("a transaction has up to {STEPS_MAX} changes"),
+            format!("a transaction is limited to {STEPS_MAX} changes"),
         ));
     }
     let steps = serde_json::from_slice::<Vec<Step<'_>>>(&context.request.body);

@@ -64,7 +64,7 @@ impl Fields {
 pub fn check_length(password: &SensitiveString) -> Result<()> {
     let max = Storage::PASSWORD_BYTES_MAX;
     if password.len() > max {
-        return Err(Error::invalid_json(format!("a password has at most {max} bytes")).into());
+        return Err(Error::invalid_json(format!("a password may have at most {max} bytes")).into());
     }
     Ok(())
 }

@@ -101,7 +101,7 @@ fn position(cursor: &[u8]) -> Result<Position> {
             rest.split_at_checked(u32::from_le_bytes(*length) as usize)?,
         ))
     };
-    let invalid = || Problem::invalid("`after` is the field `after` of the last page");
+    let invalid = || Problem::invalid("`after` must be the field `after` of the previous page");
     let (taken, (key, id)) = parts().ok_or_else(invalid)?;
     Ok(Position {
         key: Bytes::from(key.to_vec()),

@@ -6,15 +6,15 @@ use super::exposition::{Exposition, Kind, Metric};
 
 super::metrics! {
     HAS_LEADER Gauge "cluster_has_leader" "Whether this node reaches a leader: 1 or 0";
-    IS_LEADER Gauge "cluster_is_leader" "Whether this node leads: 1 or 0";
-    VOTERS Gauge "cluster_voters" "How many nodes vote";
-    EPOCH Gauge "cluster_epoch" "How many failovers were forced";
-    UP Gauge "cluster_node_up" "Whether a node answers this one: 1 or 0";
+    IS_LEADER Gauge "cluster_is_leader" "Whether this node is the leader: 1 or 0";
+    VOTERS Gauge "cluster_voters" "The number of voting nodes";
+    EPOCH Gauge "cluster_epoch" "The number of forced failovers";
+    UP Gauge "cluster_node_up" "Whether a node is reachable from this one: 1 or 0";
     LAG Gauge "cluster_node_lag_entries" "Committed entries that a node lacks";
     BYTES Gauge "cluster_node_bytes" "The size of the replicas of a node";
-    LEADERS Gauge "cluster_node_leaders" "How many databases a node leads";
-    STEPS Gauge "cluster_steps" "How many databases and nodes are being changed";
-    WITHOUT_QUORUM Gauge "cluster_databases_without_quorum" "How many databases take no writes since nodes are missing";
+    LEADERS Gauge "cluster_node_leaders" "The number of databases for which a node is the leader";
+    STEPS Gauge "cluster_steps" "The number of databases and nodes being reconfigured";
+    WITHOUT_QUORUM Gauge "cluster_databases_without_quorum" "The number of databases that reject writes because nodes are down";
 }
 
 pub(crate) fn text(status: &Status) -> String {

@@ -178,7 +178,7 @@ POST "/login/ticket" PUBLIC "Get a ticket for one request" => login::ticket {
 GET "/db" LIST_DATABASES "List the databases" => databases::list {
         response: r#"[{"name": "notes", "schema": "private.notes"}]"#
     };
-POST "/db" CREATE_DATABASE "Create a database; with `shards`, over so many shards" => databases::create {
+POST "/db" CREATE_DATABASE "Create a database; with `shards`, partitioned into that many shards" => databases::create {
         body: r#"{"name": "notes", "schema": "private.notes"}"#, errors: &[404, 409]
     };
 GET "/db/{database}" DESCRIBE "Describe a database: its collections and views" => databases::describe {

@@ -18,14 +18,17 @@ const PROBLEM: &str = r#"{"type": "urn:bonsaidb:document-not-found", "status": 4
 /// The description of each error status.
 const PROBLEMS: &[(u16, &str)] = &[
     (400, "The request is invalid"),
-    (401, "The login is wrong, or is needed"),
-    (403, "The client may not do this"),
+    (401, "Authentication failed or is required"),
+    (403, "Permission is denied"),
     (404, "The resource does not exist"),
     (405, "The resource does not support this method"),
     (409, "The request conflicts with stored data"),
     (410, "The cursor or feed position has expired"),
     (412, "A precondition failed"),
-    (422, "The body does not fit; the detail names the field"),
+    (
+        422,
+        "The request body is invalid; the detail names the field",
+    ),
     (429, "Too many requests"),
     (507, "The disk is full"),
 ];

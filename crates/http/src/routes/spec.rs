@@ -125,7 +125,7 @@ pub const PAGE: &[Parameter] = &[
     parameter(
         "after",
         r#""000000000000002a""#,
-        "The field `after` of the last page",
+        "The field `after` of the previous page",
     ),
 ];
 

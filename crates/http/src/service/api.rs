@@ -136,7 +136,7 @@ impl Http {
             Problem::new(
                 503,
                 "overloaded",
-                "too many requests without a login are open: try again",
+                "too many unauthenticated requests are in progress: try again",
             )
         })??;
         if let gateway::Body::Stream(inner) = response.body {
@@ -184,7 +184,7 @@ pub(super) fn method(method: &hyper::Method) -> Result<Method> {
         hyper::Method::PATCH => Method::Patch,
         hyper::Method::DELETE => Method::Delete,
         _ => {
-            let detail = format!("there is no {method} here");
+            let detail = format!("the method {method} is not supported");
             return Err(Problem::new(405, "method-not-allowed", detail));
         }
     })

@@ -54,7 +54,7 @@ impl<'a> Authenticator<'a> {
             let text = bearer.to_str().unwrap_or_default();
             let (scheme, token) = text.split_once(' ').unwrap_or_default();
             if !scheme.eq_ignore_ascii_case("bearer") {
-                let detail = "write `Authorization: Bearer`, and a token behind it";
+                let detail = "expected `Authorization: Bearer`, followed by a token";
                 return Err(refused(detail));
             }
             let found = sessions.find_bearer(anonymous, token.trim()).await?;
@@ -100,7 +100,7 @@ impl<'a> Authenticator<'a> {
 
         if self.address.is_none() && self.caller.is_from_router {
             static UNKNOWN: std::sync::Once = std::sync::Once::new();
-            UNKNOWN.call_once(|| tracing::warn!("the router does not tell the addresses of clients, so a guesser can delay the owner of an account: serve it with `into_make_service_with_connect_info::<SocketAddr>()`"));
+            UNKNOWN.call_once(|| tracing::warn!("the router does not provide client addresses, so password guessing can throttle the owner of an account: serve it with `into_make_service_with_connect_info::<SocketAddr>()`"));
         }
         let password = Authentication::password(username, password)?;
         let limiter = &http.server.state.login_limiter;
@@ -168,7 +168,7 @@ impl Logins for Authenticator<'_> {
         let (setup, storage) = (&self.http.state.setup, &self.http.server.state.storage);
         let created = setup.complete(storage, secret, username, password).await?;
         let Some(id) = created else {
-            let detail = "the link does not count any more: it works once, for 30 minutes, and as long as there are no users; without any, starting the server again gives another one";
+            let detail = "the link is no longer valid: it works once, for 30 minutes, and as long as there are no users; without any, starting the server again gives another one";
             return Err(Problem::new(403, "link-expired", detail));
         };
         self.log_in_again(username, id).await
@@ -182,7 +182,7 @@ impl Logins for Authenticator<'_> {
         let session = self.storage().session();
         let identity = session.and_then(|session| session.identity());
         let Some(Identity::User { id, username }) = identity else {
-            return Err(refused("log in as a user before"));
+            return Err(refused("log in as a user first"));
         };
         drop(self.check_password(username, present).await?);
         let storage = &self.http.server.state.storage;
@@ -205,8 +205,9 @@ impl Logins for Authenticator<'_> {
     fn ticket(&self) -> Result<String> {
         // Chained tickets would turn one leaked URL into a lasting login.
         let session = self.session.clone().filter(|_| !self.is_by_ticket);
-        let session =
-            session.ok_or_else(|| refused("log in before: a ticket does not get another one"))?;
+        let session = session.ok_or_else(|| {
+            refused("log in first: a ticket cannot be used to get another ticket")
+        })?;
         let ticket = self.http.state.tickets.issue(session)?;
         ticket.ok_or_else(|| {
             Problem::new(

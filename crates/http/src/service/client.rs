@@ -70,7 +70,7 @@ impl HttpClient {
         if self.is_private() {
             return Ok(());
         }
-        let detail = "passwords and tokens are taken by HTTPS only: use `serve DOMAIN`, `--https`, or `--behind-proxy ADDRESS` if a proxy of yours terminates TLS";
+        let detail = "passwords and tokens are accepted over HTTPS only: use `serve DOMAIN`, `--https`, or `--behind-proxy ADDRESS` if a proxy of yours terminates TLS";
         Err(Problem::new(403, "not-encrypted", detail))
     }
 

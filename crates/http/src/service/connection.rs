@@ -78,7 +78,7 @@ impl Http {
             }
         };
         if let Err(error) = ended {
-            tracing::debug!(%address, %error, "a connection by HTTP has ended");
+            tracing::debug!(%address, %error, "HTTP connection closed");
         }
         caller.end(&self.server).await;
     }

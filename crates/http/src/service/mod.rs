@@ -175,7 +175,7 @@ impl Http {
                 Origin::Foreign | Origin::None => false,
             };
             if !is_allowed {
-                let detail = "pages of this origin may not connect: `--allow-origin` lets them";
+                let detail = "pages of this origin may not connect: `--allow-origin` permits them";
                 return problem_response(Problem::new(403, "origin-not-allowed", detail));
             }
         }

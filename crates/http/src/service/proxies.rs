@@ -106,7 +106,7 @@ impl FromStr for TrustedProxies {
                     });
                     proxies.networks.push(network.map_err(|_| {
                         format!(
-                            "`{entry}` is no address: write 192.168.1.5, 10.0.0.0/8 or loopback"
+                            "`{entry}` is not an address: expected 192.168.1.5, 10.0.0.0/8 or loopback"
                         )
                     })?);
                 }

@@ -81,7 +81,9 @@ pub fn parse_origin(text: &str) -> Result<String, String> {
     if is_valid {
         Ok(origin)
     } else {
-        Err(format!("`{text}` is no origin such as https://example.com"))
+        Err(format!(
+            "`{text}` is not an origin such as https://example.com"
+        ))
     }
 }
 

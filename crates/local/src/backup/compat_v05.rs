@@ -45,7 +45,7 @@ pub(super) fn document_name(layout: &KeyLayout, id: &DocumentId) -> Result<Strin
     if document_id(layout, &name).as_ref() != Some(id) {
         let id = display::Id(id);
         let text = format!(
-            "document {id} cannot be stored in a backup: its id is no key of its collection"
+            "document {id} cannot be stored in a backup: its id is not a valid key of its collection"
         );
         return Err(core::Error::damaged(text).into());
     }

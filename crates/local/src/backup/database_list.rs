@@ -95,7 +95,7 @@ impl<'a> DatabaseList<'a> {
             return Err(Error::UnfinishedBackup);
         }
         parse(&object).ok_or_else(|| {
-            let error = io::Error::new(io::ErrorKind::InvalidData, "this is no list of databases");
+            let error = io::Error::new(io::ErrorKind::InvalidData, "invalid database list");
             self.at().error(NAME, error)
         })
     }

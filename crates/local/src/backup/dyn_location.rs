@@ -47,7 +47,7 @@ impl DynLocation {
             (Some(_), _) => "name a folder, or `s3://BUCKET/PREFIX`",
         };
         Err(bonsaidb_core::Error::invalid_request(format!(
-            "backups cannot be at `{}`: {reason}",
+            "invalid backup location `{}`: {reason}",
             path.display()
         ))
         .into())

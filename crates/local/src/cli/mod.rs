@@ -87,7 +87,7 @@ impl StorageCommand {
     pub fn execute_on(self, storage: &Storage) -> Result<(), Error> {
         if matches!(self, Self::Backup(_)) {
             for name in storage.databases_elsewhere()? {
-                eprintln!("database `{name}` is left out: other nodes have it");
+                eprintln!("database `{name}` is skipped: it is stored on other nodes");
             }
         }
         match self {

@@ -8,7 +8,7 @@ use std::time::Duration;
 ///
 /// A message that explains the format.
 pub fn parse_time(text: &str) -> Result<Duration, String> {
-    let wrong = || "write a number and s, m, h or d, as in 30m".to_owned();
+    let wrong = || "expected a number and s, m, h or d, as in 30m".to_owned();
     let unit = text.chars().last().ok_or_else(wrong)?;
     let seconds = match unit {
         's' => 1,

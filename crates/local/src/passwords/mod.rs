@@ -76,7 +76,7 @@ impl Passwords {
     ) -> Result<Receiver<Result<SensitiveString, Error>>, Error> {
         let max = PASSWORD_BYTES_MAX;
         if password.len() > max {
-            return Err(failed(format!("a password has at most {max} bytes")));
+            return Err(failed(format!("a password may have at most {max} bytes")));
         }
         Ok(self.run(
             Instant::now(),

@@ -126,7 +126,7 @@ impl Registry {
                 open
             }
             Err(error) => {
-                tracing::debug!(%error, "the administration database stays as it was");
+                tracing::debug!(%error, "failed to reopen the admin database: keeping the current handle");
                 Arc::clone(present)
             }
         }
@@ -283,7 +283,7 @@ impl Drop for Registry {
             if let Err(error) = database.key_value.close()
                 && !error.is_final()
             {
-                tracing::warn!(db.namespace = %database.name, %error, "keys were not written");
+                tracing::warn!(db.namespace = %database.name, %error, "failed to flush key-value entries");
             }
             database.close();
         }

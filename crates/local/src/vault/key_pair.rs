@@ -79,7 +79,7 @@ impl KeyPair {
         let private = <DhP256HkdfSha256 as Kem>::PrivateKey::from_bytes(&private.0);
         let derived = DhP256HkdfSha256::sk_to_pk(&private.map_err(unusable)?);
         if *derived.to_bytes() != *public.0 {
-            let detail = "the halves of the vault key do not belong together";
+            let detail = "the public and private parts of the vault key do not match";
             return Err(Error::Encryption(detail.to_owned()));
         }
         Ok(pair)

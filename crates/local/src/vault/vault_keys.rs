@@ -82,8 +82,8 @@ impl VaultKeys {
         self.0.set_vault_key_for(slot, pair)?;
         let text = match self.0.vault_key_for(slot)? {
             Some(found) if PublicKey::from(&found) == public => return Ok(found),
-            Some(_) => "another key was there after it was stored",
-            None => "no key was there after it was stored",
+            Some(_) => "reading the key back after storing it returned a different key",
+            None => "reading the key back after storing it returned nothing",
         };
         Err(Error::VaultKeyStorage(text.to_owned()))
     }

@@ -46,10 +46,10 @@ impl Check<'_> {
                         }
                         return Ok(ControlFlow::Continue(()));
                     }
-                    "has other contents than its revision says"
+                    "has contents that do not match its revision"
                 }
                 Err(Error::Damaged { .. } | Error::Store(store::Error::Corrupted { .. })) => {
-                    "is damaged: its contents are not whole"
+                    "is damaged: its contents are incomplete"
                 }
                 Err(error) if error.is_damaged_value() => return Ok(ControlFlow::Continue(())),
                 Err(error) => return Err(error),
@@ -63,7 +63,7 @@ impl Check<'_> {
             self.add(
                 Some(name),
                 None,
-                format!("document {id} does not hold what the program expects: {error}"),
+                format!("document {id} cannot be deserialized: {error}"),
             );
         }
         self.pieces(name, documents)?;
@@ -111,7 +111,7 @@ impl Check<'_> {
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
         if strays > 0 {
-            let detail = format!("{strays} pieces of long contents belong to no document");
+            let detail = format!("{strays} overflow chunks belong to no document");
             self.add(Some(name), None, detail);
         }
         Ok(())

@@ -87,7 +87,7 @@ impl<'a> Claim<'a> {
         }
         let is_later = |claim: &str| parse(claim).is_none_or(|(number, _)| number > self.number);
         if let Err(error) = archive.objects.retain(at(CLAIMS), &is_later) {
-            tracing::warn!(%error, "the claims of earlier backups stay");
+            tracing::warn!(%error, "failed to remove the claims of earlier backups");
         }
         Ok(())
     }

@@ -124,16 +124,16 @@ impl Display for RecoveredDatabase {
         if self.is_uncertain {
             writeln!(
                 f,
-                "  documents that were deleted or changed may be there as they were"
+                "  documents that were deleted or changed may have reappeared in an earlier state"
             )?;
         }
         if self.lacks_wal {
-            writeln!(f, "  what was written last before the crash may be missing")?;
+            writeln!(f, "  the last writes before the crash may be missing")?;
         }
         if self.was_interrupted {
             writeln!(
                 f,
-                "  an earlier recovery was interrupted: what it found to be lost may not be told here"
+                "  an earlier recovery was interrupted: its losses may be missing from this report"
             )?;
         }
         write!(f, "  the damaged file is {}", self.damaged_file.display())

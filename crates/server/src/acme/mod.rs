@@ -138,7 +138,7 @@ impl Acme {
                     let pause = timing::backoff(failures);
                     let (host, authority) =
                         (self.certificates.host(), &self.configuration.directory);
-                    tracing::warn!(%host, %authority, %error, again_in = ?pause, "no certificate could be ordered");
+                    tracing::warn!(%host, %authority, %error, again_in = ?pause, "failed to order a certificate");
                     pause
                 }
             };
@@ -166,7 +166,7 @@ impl Acme {
         self.certificates
             .replace(pair, Origin::Ordered(directory))
             .await?;
-        tracing::info!(%host, authority = %directory, "there is a new certificate");
+        tracing::info!(%host, authority = %directory, "obtained a new certificate");
         let renewal_in = self.renewal_in().await?;
         if renewal_in.is_zero() {
             let text = "the new one has to be renewed already: is the clock of this machine right?";

@@ -105,7 +105,9 @@ async fn prove(order: &mut Order, name: &str, challenge: &CertificateSlot) -> Re
         }
         let validation = authorization.challenge(ChallengeType::TlsAlpn01);
         let mut validation = validation.ok_or_else(|| {
-            Error::AcmeOrder("it does not ask by TLS (TLS-ALPN-01), the only way here".to_owned())
+            Error::AcmeOrder(
+                "it does not offer TLS-ALPN-01, the only supported challenge".to_owned(),
+            )
         })?;
         let authorization = validation.key_authorization();
         let response = challenge::certificate(name, authorization.digest().as_ref())?;
@@ -129,7 +131,7 @@ async fn reason(order: &mut Order) -> String {
             return problem.to_string();
         }
     }
-    "it does not say why".to_owned()
+    "no reason was given".to_owned()
 }
 
 /// Finalizes the order with a new key, and downloads the certificate.

@@ -106,7 +106,7 @@ impl AnyTcpService for Chain {
 fn parse_domain(text: &str) -> Result<String, String> {
     if text.contains('/') || text.parse::<std::net::IpAddr>().is_ok() {
         return Err(
-            "this is no domain. The addresses of --behind-proxy are separated by commas".to_owned(),
+            "invalid domain. The addresses of --behind-proxy are separated by commas".to_owned(),
         );
     }
     Ok(text.to_owned())
@@ -119,7 +119,7 @@ pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
         .rsplit_once(':')
         .is_some_and(|(_, port)| port.parse::<u16>().is_ok());
     if !has_port {
-        return Err("write a host and its port, as in localhost:5645".to_owned());
+        return Err("expected a host and its port, as in localhost:5645".to_owned());
     }
     let found = text.to_socket_addrs().map_err(|error| error.to_string())?;
     // Prefer IPv4: older clients try nothing else.
@@ -232,7 +232,7 @@ impl Serve {
                 .install_self_signed(false, Origin::Provisional)
                 .await?;
             let path = server.pinned_certificate_path();
-            tracing::info!(path = %path.display(), "made a certificate, which clients by QUIC and HTTPS have to know");
+            tracing::info!(path = %path.display(), "generated a certificate, which QUIC and HTTPS clients must trust");
         }
         // An earlier attempt may have stored one without learning of it.
         certificates.load_and_pin().await
@@ -344,7 +344,7 @@ fn raise_open_file_limit() {
             ..limit
         };
         if let Err(error) = setrlimit(Resource::Nofile, raised) {
-            tracing::warn!(%error, limit = ?limit.current, "few connections at once");
+            tracing::warn!(%error, limit = ?limit.current, "failed to raise the open-file limit");
         }
     }
 }
@@ -395,7 +395,7 @@ pub fn with_address(error: Error, address: &str) -> Error {
         Error::Io(error) => {
             let help = match error.kind() {
                 io::ErrorKind::PermissionDenied => {
-                    ": ports below 1024 are for programs that may bind them, which `setcap cap_net_bind_service=ep PROGRAM` allows"
+                    ": ports below 1024 require a privilege, which `setcap cap_net_bind_service=ep PROGRAM` grants"
                 }
                 _ => "",
             };

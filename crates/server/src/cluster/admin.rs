@@ -89,13 +89,13 @@ async fn execute(
         );
     }
     let node = || {
-        let text = "this server is no cluster yet: `cluster init` makes it one";
+        let text = "this server is not in a cluster yet: `cluster init` creates one";
         cluster.node().ok_or(NodeError::Refused(text.to_owned()))
     };
     Ok(match request {
         AdminRequest::Status => json!(node()?.status().await?),
         AdminRequest::CheckFailover(id) if id != node()?.id() => {
-            return refuse("run this with the folder of the node that is to lead");
+            return refuse("run this with the folder of the node that should become the leader");
         }
         AdminRequest::CheckFailover(_) => json!(node()?.check_failover().await?),
         AdminRequest::Init(Some(address)) if cluster.node().is_some() => {

@@ -63,7 +63,7 @@ impl Cluster {
         tracing::info!(
             node = format!("{:016x}", node.id()),
             address = node.address(),
-            "taking part in a cluster"
+            "running as a cluster node"
         );
         cluster.set_node(node);
         Ok(cluster)

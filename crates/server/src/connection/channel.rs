@@ -194,8 +194,9 @@ impl Channel {
             let limit = connection.response_bytes_max();
             let response = response.and_then(|response| match response.len() {
                 length if length > limit => {
-                    let text =
-                        format!("the answer has {length} bytes, and this client takes {limit}");
+                    let text = format!(
+                        "the response has {length} bytes, and this client accepts at most {limit}"
+                    );
                     Err(Fault::from(&Error::limit_exceeded(text)))
                 }
                 _ => Ok(response),

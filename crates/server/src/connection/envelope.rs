@@ -78,7 +78,7 @@ impl Connection {
         context.is_retry = options.first_server.is_some();
         if context.bookmark.epoch.0 > 0 && context.bookmark.epoch > self.bookmark(None).epoch {
             return Err(Error::unavailable(
-                "this node has not heard of a failover that was forced",
+                "this node has not yet learned of a forced failover",
             ));
         }
         if options

@@ -103,7 +103,7 @@ impl Connection {
         };
         tokio::select! {
             part = async { self.quota.current().with_capacity(parts.next().as_mut()).await } => part,
-            () = over => Err(Error::unavailable("the server shuts down")),
+            () = over => Err(Error::unavailable("the server is shutting down")),
         }
     }
 }

@@ -61,7 +61,7 @@ pub(super) fn authorize(
         Ok(LongRequest::Publish) => &[PubSub(PubSubAction::Publish)],
         Err(_) => {
             return Err(Error::limit_exceeded(
-                "a request that writes nothing has up to 8 MiB: ask for less at once",
+                "a read request is limited to 8 MiB: request less data at once",
             ));
         }
     };

@@ -130,7 +130,7 @@ impl Connection {
         }
         self.channel
             .driver
-            .with(|connection| connection.bye(SHUTTING_DOWN, "the server shuts down"));
+            .with(|connection| connection.bye(SHUTTING_DOWN, "the server is shutting down"));
         let goodbye = tokio::time::sleep(GOODBYE_TIMEOUT);
         tokio::select! {
                     end = driven => end,

@@ -57,9 +57,9 @@ pub(crate) async fn listen(server: &ServerHandle, config: BonsaiListenConfig) ->
                         .await;
                 }
                 Ok(Err(error)) => {
-                    tracing::debug!(%address, %error, "a client did not get through");
+                    tracing::debug!(%address, %error, "QUIC handshake failed");
                 }
-                Err(_) => tracing::debug!(%address, "a client takes too long to begin"),
+                Err(_) => tracing::debug!(%address, "QUIC handshake timed out"),
             }
         });
     }

@@ -54,8 +54,8 @@ pub(super) async fn accept(
             let is_private = is_secure || address.ip().to_canonical().is_loopback();
             serve(server, messages, address, is_private).await;
         }
-        Ok(Err(error)) => tracing::debug!(%address, %error, "no WebSocket with a client"),
-        Err(_) => tracing::debug!(%address, "a client takes too long to ask for a WebSocket"),
+        Ok(Err(error)) => tracing::debug!(%address, %error, "WebSocket handshake failed"),
+        Err(_) => tracing::debug!(%address, "WebSocket handshake timed out"),
     }
 }
 

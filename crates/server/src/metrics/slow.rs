@@ -40,7 +40,7 @@ impl SlowRequests {
             db.collection.name = request.collection,
             network.protocol.name = request.protocol.label(),
             milliseconds = u64::try_from(request.time.as_millis()).unwrap_or(u64::MAX),
-            "a request took long"
+            "slow request"
         );
         let mut recent = lock(&self.0);
         if recent.len() == CAPACITY {

@@ -53,13 +53,13 @@ impl Writer {
             .map_err(|source| identity.io("read", source))?;
         let mut header = match length {
             0 => Header::new(),
-            _ if length < offset_of(1) => return Err(corrupted("it is cut short")),
+            _ if length < offset_of(1) => return Err(corrupted("it is truncated")),
             _ => Header::read(&*backing).map_err(|source| identity.io("read", source))?,
         };
         let commit = header.commit(&*backing).filter(|_| header.is_sound());
         let commit = commit.ok_or_else(|| corrupted("its header is damaged"))?;
         if length < offset_of(commit.blocks) {
-            return Err(corrupted("it is cut short"));
+            return Err(corrupted("it is truncated"));
         }
         if let Some(spare) = header.flipped().commit(&*backing)
             && spare.number > commit.number

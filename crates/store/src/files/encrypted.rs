@@ -48,7 +48,7 @@ impl DatabaseFiles {
         let keys = self.keys.as_ref();
         keys.ok_or_else(|| {
             self.encrypted(
-                "the vault, which has the keys, is not open: it takes the feature `encryption`"
+                "the vault, which has the keys, is not open: it requires the feature `encryption`"
                     .to_owned(),
             )
         })

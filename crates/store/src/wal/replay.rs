@@ -121,7 +121,7 @@ fn open(folder: &Arc<dyn Folder>, id: u64) -> Result<Option<Segment>> {
     match Header::decode(id, &header) {
         DecodedHeader::Header(header) => {
             if !header.allows(reader.length) {
-                return Err(corrupted(folder, id, "it does not have its length"));
+                return Err(corrupted(folder, id, "it has the wrong length"));
             }
             Ok(Some(Segment { header, reader }))
         }
@@ -176,9 +176,11 @@ impl Replay<'_> {
             }
         }
         match limit {
-            Some(limit) if limit != self.at => {
-                Err(corrupted(self.folder, id, "it does not end where it did"))
-            }
+            Some(limit) if limit != self.at => Err(corrupted(
+                self.folder,
+                id,
+                "it does not end at its recorded position",
+            )),
             _ => Ok(()),
         }
     }

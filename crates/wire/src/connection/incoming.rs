@@ -71,10 +71,10 @@ impl Connection {
             return Ok(());
         };
         if (kind == Kind::Hello) == self.peer.is_some() {
-            return Err(Violation("a hello is out of place"));
+            return Err(Violation("unexpected hello frame"));
         }
         if self.ready.len() + self.send_queue.len() > BACKLOG_MAX {
-            return Err(Violation("the other side sends, and does not read"));
+            return Err(Violation("the peer keeps sending without reading"));
         }
         match (kind, self.side) {
             (Kind::Hello, _) => self.handle_hello(body),
@@ -105,15 +105,15 @@ impl Connection {
                     .push_back(Event::Bye(u16::from_le_bytes(*code), text));
                 Ok(())
             }
-            (Kind::Request | Kind::Response | Kind::Fault | Kind::Cancel | Kind::Push, _) => {
-                Err(Violation("a frame is one of the other side"))
-            }
+            (Kind::Request | Kind::Response | Kind::Fault | Kind::Cancel | Kind::Push, _) => Err(
+                Violation("the peer sent a frame that its role does not allow"),
+            ),
         }
     }
 
     fn handle_hello(&mut self, body: &[u8]) -> Result<(), Violation> {
         let hello = body.strip_prefix(VERSION);
-        let hello = hello.ok_or(Violation("the protocol is another one"))?;
+        let hello = hello.ok_or(Violation("protocol mismatch"))?;
         let (identity, hello) = hello.split_first_chunk::<16>().ok_or(SHORT_FRAME)?;
         // Fields of later versions are ignored.
         let (sizes, _) = hello.split_first_chunk::<12>().ok_or(SHORT_FRAME)?;
@@ -145,7 +145,7 @@ impl Connection {
         }
         if !self.partial.is_empty() {
             return Err(Violation(
-                "a long request came before the last one was whole",
+                "a large request began before the previous one was complete",
             ));
         }
         self.check_new(id)?;
@@ -322,7 +322,7 @@ impl PartialBody {
 
     fn add(&mut self, part: &[u8]) -> Result<(), Violation> {
         if self.body.len() + part.len() > self.length {
-            return Err(Violation("a body is longer than it said"));
+            return Err(Violation("a body is longer than its declared length"));
         }
         self.body.extend_from_slice(part);
         Ok(())
@@ -331,7 +331,7 @@ impl PartialBody {
     fn end(mut self, last: &[u8]) -> Result<Vec<u8>, Violation> {
         self.add(last)?;
         if self.body.len() < self.length {
-            return Err(Violation("a body is shorter than it said"));
+            return Err(Violation("a body is shorter than its declared length"));
         }
         Ok(self.body)
     }
@@ -342,4 +342,4 @@ impl PartialBody {
     }
 }
 
-const CREDIT_EXCEEDED: Violation = Violation("there is more than was allowed");
+const CREDIT_EXCEEDED: Violation = Violation("the peer exceeded its flow-control credit");

@@ -59,13 +59,13 @@ impl KeepAlive {
         }
         let is_over = |begun| now >= begun + self.limits.io_timeout;
         if !self.is_ready {
-            return Err(Violation("the hello takes too long"));
+            return Err(Violation("the handshake timed out"));
         }
         if self.begun_at.is_some_and(is_over) {
-            return Err(Violation("a frame takes too long"));
+            return Err(Violation("receiving a frame timed out"));
         }
         if self.pinged_at.is_some() {
-            return Err(Violation("the other side is silent"));
+            return Err(Violation("keep-alive timed out"));
         }
         self.pinged_at = Some(now);
         Ok(true)

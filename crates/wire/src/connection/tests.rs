@@ -258,19 +258,19 @@ fn who_is_silent_is_asked_and_then_given_up() {
     client.tick(40 * SECOND).unwrap();
     assert_eq!(
         client.tick(41 * SECOND),
-        Err(Violation("the other side is silent"))
+        Err(Violation("keep-alive timed out"))
     );
     // A frame that comes byte by byte.
     server.receive(&[0], 30 * SECOND).unwrap();
     server.receive(&[0], 45 * SECOND).unwrap();
     assert_eq!(
         server.tick(50 * SECOND),
-        Err(Violation("a frame takes too long"))
+        Err(Violation("receiving a frame timed out"))
     );
     let mut silent = Connection::new(Side::Server, SERVER, Limits::new(Side::Server), NOW);
     assert_eq!(
         silent.tick(20 * SECOND),
-        Err(Violation("the hello takes too long"))
+        Err(Violation("the handshake timed out"))
     );
 }
 

@@ -151,7 +151,7 @@ impl Reducer<'_> {
         if !self.warned.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 view = %self.name, bytes,
-                "the view reduces to long values, which are not stored: its reduces read more"
+                "the view's reduced values are too large to store: reduce queries will read more entries"
             );
         }
     }

@@ -139,7 +139,7 @@ pub fn finish(
         user.contents.argon_hash = Some(hash);
         // After a conflict, the next login tries again.
         if let Err(error) = user.update(&accounts.host.internal_admin()) {
-            tracing::debug!(%error, "the hash of a password was not renewed");
+            tracing::debug!(%error, "failed to rehash a password");
         }
     }
     accounts

@@ -18,7 +18,7 @@ fn parse_id(text: &str) -> Result<u64, String> {
     let id = AuthenticationToken::from_text(text)
         .map(|(id, _)| id)
         .or_else(|| text.parse().ok());
-    id.ok_or_else(|| "write the id that `admin token list` shows".to_owned())
+    id.ok_or_else(|| "expected the id that `admin token list` shows".to_owned())
 }
 
 /// Commands for tokens.

@@ -117,7 +117,7 @@ impl UserCommand {
             Self::SetPassword { username } => {
                 let password = new_password()?;
                 storage.set_user_password(&username, password).await?;
-                println!("user `{username}` has another password");
+                println!("user `{username}` has a new password");
             }
             Self::AddRole { username, role } => {
                 storage.add_role_to_user(&username, &role).await?;
