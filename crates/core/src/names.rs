@@ -10,7 +10,7 @@ use std::ops::Deref;
 use std::str::FromStr;
 use std::sync::Arc;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// A text that is not an encoded name.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
@@ -95,6 +95,9 @@ impl Display for Name {
         if !f.alternate() {
             return Display::fmt(text, f);
         }
+        if text.bytes().all(is_plain) {
+            return f.write_str(text);
+        }
         for byte in text.bytes() {
             if is_plain(byte) {
                 f.write_char(char::from(byte))?;
@@ -122,16 +125,30 @@ impl Serialize for Name {
 
 impl<'de> Deserialize<'de> for Name {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // Names are repeated in errors, logs and metrics.
-        const BYTES_MAX: usize = 1_024;
-        let name = String::deserialize(deserializer)?;
-        if name.len() > BYTES_MAX {
-            return Err(serde::de::Error::invalid_length(
-                name.len(),
-                &"a name of at most 1024 bytes",
-            ));
+        deserializer.deserialize_string(NameVisitor)
+    }
+}
+
+struct NameVisitor;
+
+impl de::Visitor<'_> for NameVisitor {
+    type Value = Name;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a name of at most 1024 bytes")
+    }
+
+    fn visit_str<E: de::Error>(self, name: &str) -> Result<Name, E> {
+        match name {
+            "private" => Ok("private".into()), // The usual authority needs no allocation.
+            _ if name.len() <= 1_024 => Ok(name.to_owned().into()),
+            // Names are repeated in errors, logs and metrics.
+            _ => Err(E::invalid_length(name.len(), &self)),
         }
-        Ok(Self::from(name))
+    }
+
+    fn visit_bytes<E: de::Error>(self, name: &[u8]) -> Result<Name, E> {
+        self.visit_str(str::from_utf8(name).map_err(E::custom)?)
     }
 }
 
@@ -224,7 +241,9 @@ pub trait Qualified: Display + Sized {
 
     /// Returns the encoded form.
     fn encoded(&self) -> String {
-        format!("{self:#}")
+        let mut encoded = String::with_capacity(48);
+        let _ = write!(encoded, "{self:#}"); // A string takes everything.
+        encoded
     }
 }
 

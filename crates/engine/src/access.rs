@@ -139,10 +139,9 @@ impl<'a> Access<'a> {
     }
 
     /// Reads a whole selection.
+    #[inline]
     pub fn select(&self, selection: Selection) -> Result<Page> {
-        let page =
-            Cursor::open(self.engine, selection)?.next(self.engine, PageCapacity::unlimited())?;
-        Ok(page.unwrap_or_default())
+        Cursor::read_all(self.engine, selection)
     }
 
     /// Plans a transaction, and enqueues its commit.

@@ -56,7 +56,7 @@ impl Context {
         let collection = self
             .collections
             .get(name)
-            .ok_or(Error::Core(core::Error::CollectionNotFound))?;
+            .ok_or_else(|| Error::from(core::Error::CollectionNotFound))?;
         encryption::check_key(&collection.encryption_key)?;
         Ok(collection)
     }

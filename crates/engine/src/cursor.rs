@@ -47,11 +47,7 @@ impl Cursor {
                 query,
                 with_documents,
             } => {
-                let reads = if with_documents {
-                    Reads::Documents
-                } else {
-                    Reads::Mappings
-                };
+                let reads = reads(with_documents);
                 let view = engine.view(&query.view)?;
                 let snapshot =
                     view.with_snapshot(engine, (&query).into(), reads, |now| Ok(now.clone()))?;
@@ -59,6 +55,33 @@ impl Cursor {
                 Source::View(Arc::clone(view), snapshot, query, with_documents)
             }
         })))
+    }
+
+    /// Reads a whole selection. A view query borrows its snapshot, which is cheaper than a cursor that owns it.
+    #[inline]
+    pub(crate) fn read_all(engine: &Arc<Engine>, selection: Selection) -> Result<Page> {
+        let mut capacity = PageCapacity::unlimited();
+        let Selection::Mappings {
+            ref query,
+            with_documents,
+        } = selection
+        else {
+            return Ok(Self::open(engine, selection)?
+                .next(engine, capacity)?
+                .unwrap_or_default());
+        };
+        let (view, mut page) = (engine.view(&query.view)?, Page::default());
+        view.with_snapshot(engine, query.into(), reads(with_documents), |snapshot| {
+            let query = &mut view.select_query(&snapshot.index, query)?;
+            if with_documents {
+                page = mappings_with_documents(engine, view, snapshot, query, &mut capacity)?;
+            } else {
+                page.mappings = view.mappings_with_revisions(engine, snapshot, query, &mut capacity)?;
+            }
+            Ok(())
+        })?;
+        page.epoch = engine.transaction_log.epoch;
+        Ok(page)
     }
 
     /// Returns a cursor over documents of a given snapshot.
@@ -196,4 +219,12 @@ pub(crate) fn distinct(mut ids: Vec<DocumentId>) -> Vec<DocumentId> {
     ids.sort_unstable();
     ids.dedup();
     ids
+}
+
+const fn reads(with_documents: bool) -> Reads<'static> {
+    if with_documents {
+        Reads::Documents
+    } else {
+        Reads::Mappings
+    }
 }

@@ -29,7 +29,7 @@ impl WriteAlarm {
     /// Checks the storage after a failed request, or while the alarm is raised, and logs a change.
     pub async fn observe(&self, storage: &AsyncStorage, outcome: Outcome) {
         if outcome == Outcome::Failed || self.0.load(Ordering::Relaxed) {
-            let health = storage.health().await;
+            let health = Box::pin(storage.health()).await;
             match self.transition(health.map_or(Writing::Possible, |health| health.writing)) {
                 Some(Err(problem)) => tracing::error!("nothing can be written: {problem}"),
                 Some(Ok(())) => tracing::info!("the storage is writable again"),

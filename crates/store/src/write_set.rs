@@ -5,7 +5,10 @@
 //! 2. After admission every effect is a put or a delete: max merges are resolved, and appended keys are numbered.
 //! 3. `bytes` is the sum of the lengths of all keys and values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, btree_map};
+use std::iter::Chain;
+use std::ops::{Bound, RangeBounds};
+use std::option;
 
 use crate::ids::TableId;
 use crate::value::WriteValue;
@@ -34,7 +37,52 @@ impl Effect {
 }
 
 /// The effects of one transaction on one table, in key order.
-pub(crate) type TableWrites = BTreeMap<Vec<u8>, Effect>;
+///
+/// A small transaction writes one row to each of several tables. That row is inline, which saves allocating a B-tree node.
+#[derive(Debug, Default)]
+pub(crate) struct TableWrites {
+    /// Set only while `many` is empty.
+    only: Option<(Vec<u8>, Effect)>,
+    many: BTreeMap<Vec<u8>, Effect>,
+}
+
+/// A key range of [`TableWrites`].
+pub(crate) type WritesRange<'a> =
+    Chain<option::IntoIter<(&'a Vec<u8>, &'a Effect)>, btree_map::Range<'a, Vec<u8>, Effect>>;
+
+impl TableWrites {
+    pub(crate) fn len(&self) -> usize {
+        usize::from(self.only.is_some()) + self.many.len()
+    }
+
+    pub(crate) fn get(&self, key: &[u8]) -> Option<&Effect> {
+        match &self.only {
+            Some((only, effect)) => (only == key).then_some(effect),
+            None => self.many.get(key),
+        }
+    }
+
+    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = (&Vec<u8>, &Effect)> {
+        let only = self.only.iter().map(|(key, effect)| (key, effect));
+        only.chain(&self.many)
+    }
+
+    /// The range must not be inverted.
+    pub(crate) fn range(&self, range: (Bound<&[u8]>, Bound<&[u8]>)) -> WritesRange<'_> {
+        let only = self.only.as_ref().map(|(key, effect)| (key, effect));
+        let only = only.filter(|(key, _)| RangeBounds::<[u8]>::contains(&range, &key[..]));
+        only.into_iter().chain(self.many.range::<[u8], _>(range))
+    }
+
+    fn insert(&mut self, key: Vec<u8>, effect: Effect) -> Option<Effect> {
+        if self.len() == 0 {
+            self.only = Some((key, effect));
+            return None;
+        }
+        self.many.extend(self.only.take());
+        self.many.insert(key, effect)
+    }
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Writes {
@@ -69,10 +117,11 @@ impl Writes {
         let Some(writes) = self.tables.get_mut(&table) else {
             return;
         };
-        if let Some(old) = writes.remove(key) {
+        let only = writes.only.take_if(|(only, _)| only == key);
+        if let Some(old) = only.map(|(_, old)| old).or_else(|| writes.many.remove(key)) {
             self.bytes -= key.len() + old.length();
         }
-        if writes.is_empty() {
+        if writes.len() == 0 {
             self.tables.remove(&table);
         }
     }
@@ -83,7 +132,11 @@ impl Writes {
 
     /// Returns the effect on a key, to be turned into another one with the same value.
     pub(crate) fn get_mut(&mut self, table: TableId, key: &[u8]) -> Option<&mut Effect> {
-        self.tables.get_mut(&table)?.get_mut(key)
+        let writes = self.tables.get_mut(&table)?;
+        match &mut writes.only {
+            Some((only, effect)) => (only == key).then_some(effect),
+            None => writes.many.get_mut(key),
+        }
     }
 
     pub(crate) fn table(&self, table: TableId) -> Option<&TableWrites> {
@@ -94,8 +147,11 @@ impl Writes {
         self.tables.iter().map(|(table, writes)| (*table, writes))
     }
 
-    pub(crate) fn into_tables(self) -> impl Iterator<Item = (TableId, TableWrites)> {
-        self.tables.into_iter()
+    pub(crate) fn into_tables(
+        self,
+    ) -> impl Iterator<Item = (TableId, impl Iterator<Item = (Vec<u8>, Effect)>)> {
+        let tables = self.tables.into_iter();
+        tables.map(|(table, rows)| (table, rows.only.into_iter().chain(rows.many)))
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -111,8 +167,8 @@ impl Writes {
     pub(crate) fn check(&self) {
         let mut bytes = 0;
         for writes in self.tables.values() {
-            assert!(!writes.is_empty(), "1: a table without writes");
-            for (key, effect) in writes {
+            assert!(writes.len() > 0, "1: a table without writes");
+            for (key, effect) in writes.iter() {
                 assert!(
                     !matches!(effect, Effect::MaxMerge(_)),
                     "2: unresolved raise"

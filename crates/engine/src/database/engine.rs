@@ -182,7 +182,7 @@ impl Engine {
         let view = self
             .views
             .get(name)
-            .ok_or(Error::Core(core::Error::ViewNotFound))?;
+            .ok_or_else(|| Error::from(core::Error::ViewNotFound))?;
         encryption::check_key(&view.encryption_key)?;
         if self.store.is_replicated() && !self.options.read_only && view.tables().is_err() {
             let text = format!(

@@ -244,7 +244,7 @@ fn escaped(key: &[u8], end: u8) -> Vec<u8> {
 fn push_escaped(key: &[u8], end: u8, bytes: &mut Vec<u8>) {
     for byte in key {
         match *byte {
-            END | ESCAPE => bytes.extend_from_slice(&[ESCAPE, byte + 1]),
+            END | ESCAPE => bytes.extend([ESCAPE, byte + 1]),
             other => bytes.push(other),
         }
     }

@@ -203,7 +203,9 @@ impl ViewIndex {
 
     /// Returns the current tables. For a lazy view they are stable only within a [flight](super::single_flight).
     pub fn tables(&self) -> Result<Tables> {
-        let first = self.tables.ok_or(Error::Store(store::Error::ReadOnly))?;
+        let first = self
+            .tables
+            .ok_or_else(|| Error::from(store::Error::ReadOnly))?;
         if self.policy.is_eager() {
             return Ok(first);
         }
@@ -212,7 +214,9 @@ impl ViewIndex {
 
     /// Returns the oldest generation of tables that exists. A newer one is still being built.
     pub(super) fn tables_where(&self, is_there: impl Fn(TableId) -> bool) -> Result<Tables> {
-        let first = self.tables.ok_or(Error::Store(store::Error::ReadOnly))?;
+        let first = self
+            .tables
+            .ok_or_else(|| Error::from(store::Error::ReadOnly))?;
         if self.policy.is_eager() || is_there(first.entries) {
             return Ok(first);
         }

@@ -17,6 +17,11 @@ impl Service for Direct<'_> {
     fn call(&self, request: Request) -> Result<Response, Error> {
         let database = self.0;
         match request {
+            // The most frequent requests skip the engine's dispatch.
+            Request::Get(ref collection, ref id) => {
+                Ok(database.access().get(collection, id)?.into())
+            }
+            Request::Select(selection) => Ok(database.access().select(selection)?.into()),
             Request::Publish(topics, payload) => {
                 let relay = &database.state.relay;
                 relay.publish_raw_to_all(topics, payload.into_vec());

@@ -165,7 +165,7 @@ impl AsyncService for LocalService {
     async fn call(&self, request: Request) -> Result<Response, core::Error> {
         let is_short = match request {
             Request::Transaction(transaction) => return self.apply(transaction).await,
-            Request::DeleteSelected(query) => return self.delete_selected(query).await,
+            Request::DeleteSelected(query) => return Box::pin(self.delete_selected(query)).await,
             Request::Publish(..) | Request::CountShards => return Direct(self).call(request),
             Request::Get(..) => true,
             Request::KeyOperation(_) => !self.state.key_value.may_wait(),

@@ -179,7 +179,7 @@ impl Channel {
             Ok(Reply::Whole(response)) => self.send(id, Ok(response), false),
             Ok(Reply::Messages(messages)) => {
                 self.send(id, Ok(Vec::new()), true);
-                self.forward(id, messages).await;
+                Box::pin(self.forward(id, messages)).await;
             }
             Err(fault) => self.send(id, Err(fault), false),
         }

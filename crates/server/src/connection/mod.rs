@@ -4,6 +4,7 @@ mod channel;
 mod control;
 mod envelope;
 mod gateway;
+mod inline;
 mod limits;
 mod quota;
 mod requests;
@@ -24,6 +25,7 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
 use self::channel::Channel;
+use self::inline::InlineRequests;
 use self::quota::ConnectionQuota;
 use crate::Transport;
 use crate::client::Client;
@@ -116,10 +118,18 @@ impl Connection {
 
     async fn drive(self: &Arc<Self>, stream: Pin<Box<dyn ByteStream + '_>>) -> String {
         let shutdown = &self.server.state.shutdown;
-        let driven = self
+        let inline = Mutex::default();
+        let io = self
             .channel
             .driver
-            .run(stream, |event| self.handle_event(event));
+            .run(stream, |event| self.handle_event(event, &inline));
+        tokio::pin!(io);
+        let driven = std::future::poll_fn(|context| {
+            lock(&inline).poll(context);
+            let polled = io.as_mut().poll(context);
+            lock(&inline).poll(context);
+            polled
+        });
         tokio::pin!(driven);
         let driven = self.channel.limited(driven);
         tokio::pin!(driven);
@@ -138,7 +148,7 @@ impl Connection {
         }
     }
 
-    fn handle_event(self: &Arc<Self>, event: Event) {
+    fn handle_event<'a>(self: &'a Arc<Self>, event: Event, inline: &Mutex<InlineRequests<'a>>) {
         match event {
             Event::Ready(identity) => {
                 let _ = self.identity.set(identity); // There is one hello.
@@ -163,6 +173,19 @@ impl Connection {
                     return waiting.push_back((id, body));
                 }
                 drop(state);
+                let mut inline = lock(inline);
+                // The task of an unproven connection may be paused.
+                if self.quota.is_proven()
+                    && inline.has_capacity()
+                    && limits::is_short_transaction(&body)
+                {
+                    let work = async move {
+                        let reply = self.reply(id, body).await;
+                        self.channel.respond(id, reply).await;
+                        id
+                    };
+                    return inline.push(id, Box::pin(work));
+                }
                 self.begin(id, body);
             }
             Event::Drained if self.lock().is_admitted => self.begin_waiting(),
@@ -174,6 +197,7 @@ impl Connection {
                 );
             }
             Event::Cancelled(id) => {
+                lock(inline).cancel(id);
                 let mut state = self.lock();
                 if let Some(waiting) = &mut state.waiting {
                     waiting.retain(|(waiting, _)| *waiting != id);

@@ -260,7 +260,7 @@ fn is_in_memory(inner: &Instance, rows: &Import) -> Result<bool> {
             .queued
             .iter()
             .filter_map(|entry| entry.writes.table(table));
-        let is_queued = queued.any(|writes| writes.range::<[u8], _>(range).next().is_some());
+        let is_queued = queued.any(|writes| writes.range(range).next().is_some());
         let layers = head.published.layers(table, range, Direction::Ascending);
         if is_queued || layers.into_iter().any(Layer::has_any) {
             return Ok(true);

@@ -8,7 +8,6 @@
 //! 3. A damaged row is ignored if a newer source overrides it.
 
 use std::cmp::Ordering;
-use std::collections::btree_map;
 use std::ops::ControlFlow;
 
 use super::ScanItem;
@@ -16,13 +15,13 @@ use super::file_range::FileRange;
 use crate::error::Result;
 use crate::memtable::MemtableRange;
 use crate::rows::{Direction, KeyRange, is_empty_range};
-use crate::write_set::{Effect, TableWrites};
+use crate::write_set::{Effect, TableWrites, WritesRange};
 
 /// One source above the stored rows, at its next entry.
 #[allow(clippy::large_enum_variant)] // Most layers are the large one.
 pub(crate) enum Layer<'a> {
     Writes {
-        range: btree_map::Range<'a, Vec<u8>, Effect>,
+        range: WritesRange<'a>,
         head: Option<(&'a Vec<u8>, &'a Effect)>,
     },
     /// A memtable, and the number of bytes to strip from the start of its row keys.
@@ -32,9 +31,10 @@ pub(crate) enum Layer<'a> {
 impl<'a> Layer<'a> {
     pub(crate) fn of_writes(writes: &'a TableWrites, range: KeyRange<'_>) -> Self {
         let range = if is_empty_range(range) {
-            btree_map::Range::default()
+            None.into_iter()
+                .chain(std::collections::btree_map::Range::default())
         } else {
-            writes.range::<[u8], _>(range)
+            writes.range(range)
         };
         Self::Writes { range, head: None }
     }

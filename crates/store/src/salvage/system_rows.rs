@@ -137,7 +137,7 @@ impl SystemRows {
         }
         if continuation == WalContinuation::SkipAhead {
             for (table, rows) in self.skipped_progress().tables() {
-                for (key, effect) in rows {
+                for (key, effect) in rows.iter() {
                     writes.set(table, key.clone(), effect.clone());
                 }
             }

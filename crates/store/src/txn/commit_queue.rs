@@ -112,7 +112,7 @@ impl CommitQueueEntry {
             return;
         }
         for (table, rows) in self.writes.tables() {
-            for key in rows.keys() {
+            for (key, _) in rows.iter() {
                 for memtable in memtables {
                     memtable.withdraw(table, key, self.position);
                 }

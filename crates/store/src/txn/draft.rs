@@ -95,9 +95,9 @@ impl Draft {
                 continue;
             };
             let touched = if keys.len() <= writes.len() {
-                keys.iter().any(|key| writes.contains_key(key))
+                keys.iter().any(|key| writes.get(key).is_some())
             } else {
-                writes.keys().any(|key| keys.contains(key))
+                writes.iter().any(|(key, _)| keys.contains(key))
             };
             if touched {
                 return false;

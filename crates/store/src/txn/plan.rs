@@ -150,7 +150,12 @@ impl<'a> Plan<'a> {
         self.guard(table, key);
         let is_beyond = self.draft.writes.table(table).is_some_and(|writes| {
             writes.len() >= EMPTY_RANGE_HITS_MIN
-                && writes.keys().next_back().map(Vec::as_slice) < Some(key)
+                && writes
+                    .iter()
+                    .map(|(key, _)| key)
+                    .next_back()
+                    .map(Vec::as_slice)
+                    < Some(key)
         });
         if is_beyond && self.empty_range.covers(table, key) {
             return Ok(None);

@@ -220,7 +220,7 @@ fn set_lengths(replicated: usize, all: usize, fixed: &mut [u8]) {
 
 fn push_writes(writes: &Writes, scope: Scope, record: &mut Encoded) {
     for (table, rows) in writes.tables().filter(|(table, _)| table.scope() == scope) {
-        for (key, effect) in rows {
+        for (key, effect) in rows.iter() {
             let bytes = &mut record.bytes;
             bytes.extend_from_slice(&table.as_u32().to_le_bytes());
             varint::push(key.len() as u64, bytes);
