@@ -76,7 +76,8 @@ impl Cursor {
             if with_documents {
                 page = mappings_with_documents(engine, view, snapshot, query, &mut capacity)?;
             } else {
-                page.mappings = view.mappings_with_revisions(engine, snapshot, query, &mut capacity)?;
+                page.mappings =
+                    view.mappings_with_revisions(engine, snapshot, query, &mut capacity)?;
             }
             Ok(())
         })?;

@@ -26,12 +26,14 @@ impl AsyncDatabase {
 #[async_trait]
 impl AsyncService for AsyncDatabase {
     async fn call(&self, request: Request) -> Result<Response, Error> {
-        crate::span::instrument(
-            request.name(),
-            &self.database.state.name,
-            Stack(&self.service()).call(request),
-        )
-        .await
+        let (name, service) = (request.name(), self.service());
+        let called = std::pin::pin!(async {
+            match request {
+                Request::FollowTransactions { .. } => Stack(&service).call(request).await,
+                _ => Stack(&service).call_once(request).await, // Saves a boxed future.
+            }
+        });
+        crate::span::instrument(name, &self.database.state.name, called).await
     }
 
     async fn scan(

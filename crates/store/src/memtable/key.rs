@@ -6,7 +6,7 @@ use std::sync::Arc;
 const INLINE_BYTES: usize = 40;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Key {
+pub(crate) enum Key {
     /// Padded with zeros, and with the length.
     Inline([u8; INLINE_BYTES], u8),
     Long(Arc<[u8]>),

@@ -10,7 +10,7 @@
 //! 4. The filter, once there is one, knows every row.
 
 mod filter;
-mod key;
+pub(crate) mod key;
 mod range;
 #[cfg(test)]
 mod tests;

@@ -1,9 +1,7 @@
 //! The read set of a transaction, which admission validates against concurrent writes.
 
-use std::cmp::Ordering;
-use std::ops::Range;
-
 use crate::ids::TableId;
+use crate::memtable::key::Key;
 
 /// The keys that a plan depends on, by table.
 #[derive(Debug, Default)]
@@ -22,7 +20,7 @@ impl ReadSet {
     /// Sorts the keys, after the last one is added.
     pub(crate) fn close(&mut self) {
         for (_, keys) in &mut self.0 {
-            keys.close();
+            keys.0.sort_unstable();
         }
     }
 
@@ -31,51 +29,27 @@ impl ReadSet {
     }
 }
 
-/// The keys of one table, in one buffer to save allocations.
+/// The keys of one table, in order after `close`.
 #[derive(Debug, Default)]
-pub(crate) struct KeySet {
-    bytes: Vec<u8>,
-    /// The range of each key in `bytes`, in key order after `close`.
-    spans: Vec<Range<usize>>,
-    is_unordered: bool,
-}
+pub(crate) struct KeySet(Vec<Key>);
 
 impl KeySet {
     fn add(&mut self, key: &[u8]) {
-        let order = self.iter().next_back().map(|last| last.cmp(key));
-        match order {
-            Some(Ordering::Equal) => return,
-            Some(Ordering::Greater) => self.is_unordered = true,
-            Some(Ordering::Less) | None => {}
-        }
-        let start = self.bytes.len();
-        self.bytes.extend_from_slice(key);
-        self.spans.push(start..self.bytes.len());
-    }
-
-    fn close(&mut self) {
-        if self.is_unordered {
-            let bytes = &self.bytes;
-            let key = |span: &Range<usize>| &bytes[span.clone()];
-            self.spans.sort_unstable_by(|a, b| key(a).cmp(key(b)));
-            self.is_unordered = false;
+        if self.iter().next_back() != Some(key) {
+            self.0.push(Key::new(key));
         }
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.spans.len()
+        self.0.len()
     }
 
     pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &[u8]> {
-        self.spans.iter().map(|span| &self.bytes[span.clone()])
+        self.0.iter().map(Key::bytes)
     }
 
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
-        debug_assert!(!self.is_unordered, "looked for before the keys were closed");
-        let found = self
-            .spans
-            .binary_search_by(|span| self.bytes[span.clone()].cmp(key));
-        found.is_ok()
+        self.0.binary_search_by(|own| own.bytes().cmp(key)).is_ok()
     }
 }
 

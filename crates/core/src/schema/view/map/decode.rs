@@ -30,8 +30,11 @@ impl Serialized {
     pub(crate) fn deserialized_mappings<View: SerializedView>(
         mappings: &[Self],
     ) -> Result<ViewMappings<View>, Error> {
-        let mappings = mappings.iter();
-        mappings.map(Self::deserialized_mapping::<View>).collect()
+        let mut decoded = Vec::with_capacity(mappings.len());
+        for mapping in mappings {
+            decoded.push(mapping.deserialized_mapping::<View>()?);
+        }
+        Ok(decoded)
     }
 
     /// Decodes key, value and the id of the document.
