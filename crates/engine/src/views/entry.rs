@@ -319,10 +319,11 @@ impl EntryRange {
 
     /// The entries of one key. It starts at the key's [part](key_part) of them.
     pub fn of_key(key: &[u8]) -> Self {
-        Self {
-            start: escaped(key, END),
-            end: Some(escaped(key, ESCAPE)),
-        }
+        let start = escaped(key, END);
+        let mut end = start.clone();
+        end[start.len() - 1] = ESCAPE;
+        let end = Some(end);
+        Self { start, end }
     }
 
     pub fn of_range(range: &connection::Range<Bytes>) -> Self {

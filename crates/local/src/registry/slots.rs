@@ -37,7 +37,8 @@ impl Slots {
 
     /// Returns a database if it is open and its slot is not locked.
     pub fn try_database(&self, name: &str) -> Option<Arc<OpenDatabase>> {
-        let state = lock(&self.0).get(&name.to_lowercase()).cloned()?;
+        let slot = |name: &str| lock(&self.0).get(name).cloned();
+        let state = slot(name).or_else(|| slot(&name.to_lowercase()))?;
         let state = state.try_lock().ok()?;
         state.database.clone().filter(|open| open.name == name)
     }

@@ -49,7 +49,10 @@ impl FileVersion {
 
     pub(crate) fn tree(&self) -> Result<&Tree> {
         self.btree.identity.check_open()?;
-        self.tree.as_deref().ok_or(Error::Closed)
+        match &self.tree {
+            Some(tree) => Ok(tree),
+            None => Err(Error::Closed), // `ok_or` would build and drop an error on every read.
+        }
     }
 }
 
