@@ -33,12 +33,6 @@ pub(crate) fn failure(status: u8, text: impl Into<String>) -> anyhow::Error {
 #[error("{}", .0.detail)]
 pub(crate) struct Refused(pub Problem);
 
-impl Refused {
-    pub const fn is_forbidden(&self) -> bool {
-        self.0.status == 403
-    }
-}
-
 /// Maps an HTTP status to an exit status.
 const fn of_status(status: u16) -> u8 {
     match status {

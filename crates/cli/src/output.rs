@@ -9,7 +9,7 @@ use serde_json::Value;
 /// Prints JSON: indented on a terminal, and otherwise one value per line.
 #[derive(Debug)]
 pub(crate) struct Output {
-    is_machine_readable: bool,
+    pub is_machine_readable: bool,
     failure: OnceLock<io::Error>,
 }
 
@@ -19,10 +19,6 @@ impl Output {
             is_machine_readable: json || !io::stdout().is_terminal(),
             failure: OnceLock::new(),
         }
-    }
-
-    pub const fn is_machine_readable(&self) -> bool {
-        self.is_machine_readable
     }
 
     /// Whether nothing more can be printed.

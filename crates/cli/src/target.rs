@@ -201,9 +201,7 @@ impl Target {
         if let Self::Local(storage) = self {
             return Ok(storage.as_blocking().databases_elsewhere()?);
         }
-        let status = self
-            .request_json(Request::new(Method::Get, ["status"]))
-            .await?;
+        let status = self.request_json(get(["status"])).await?;
         Ok(serde_json::from_value(status["cluster"]["elsewhere"].clone()).unwrap_or_default())
     }
 

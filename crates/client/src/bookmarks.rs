@@ -32,10 +32,8 @@ impl Bookmarks {
         let mut known = self.lock();
         if epoch > known.epoch {
             // Indexes of different epochs are not comparable.
-            *known = OfEpoch {
-                epoch,
-                indexes: HashMap::new(),
-            };
+            known.epoch = epoch;
+            known.indexes.clear();
         }
         if let Some(database) = database.filter(|_| epoch == known.epoch) {
             let last = known.indexes.entry(database.to_owned()).or_default();

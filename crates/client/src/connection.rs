@@ -3,7 +3,6 @@
 mod response_stream;
 
 use std::collections::HashMap;
-use std::fmt::{self, Debug};
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -409,13 +408,7 @@ fn error_of(fault: &[u8]) -> Error {
     }
 }
 
-impl Debug for Connection {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Connection")
-            .field("number", &self.number)
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => Connection { number: self.number });
 
 /// Encodes an operation that is valid on one connection only.
 pub(crate) fn on_connection(session: u64, control: &Control) -> Result<Vec<u8>, Error> {

@@ -1,6 +1,5 @@
 //! The connection state of a client: reconnects, retries, timeouts, and failover between addresses.
 
-use std::fmt::{self, Debug};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -522,10 +521,4 @@ async fn listen_to_apis(
     Ok(())
 }
 
-impl Debug for Link {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Link")
-            .field("ways", &self.options.connectors)
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => Link { ways: self.options.connectors });

@@ -23,6 +23,7 @@ use crate::{NodeId, Result, lock};
 const ISOLATED_AFTER: Duration = Duration::from_secs(4);
 
 /// The lease of this node, and those that it grants as the leader of `_admin`.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct Leases {
     node: Arc<LocalNode>,
     groups: Arc<GroupRegistry>,
@@ -36,21 +37,6 @@ pub(crate) struct Leases {
 }
 
 impl Leases {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        groups: &Arc<GroupRegistry>,
-        reads: &Arc<ReadIndex>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            groups: Arc::clone(groups),
-            reads: Arc::clone(reads),
-            isolated_since: Mutex::default(),
-            granted: Mutex::default(),
-            tenure: Mutex::default(),
-        })
-    }
-
     pub fn is_isolated(&self) -> bool {
         lock(&self.isolated_since).is_some()
     }

@@ -14,6 +14,7 @@ use crate::tasks::abort_if;
 use crate::{Error, NodeId, Result, lock};
 
 /// Sends requests to the leader of a group, or to any of its replicas.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct Locator {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -21,18 +22,6 @@ pub(crate) struct Locator {
 }
 
 impl Locator {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        peers: &Arc<PeerTable>,
-        groups: &Arc<GroupRegistry>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            peers: Arc::clone(peers),
-            groups: Arc::clone(groups),
-        })
-    }
-
     /// The known leader of a group, unless it is down.
     fn live_leader(&self, running: &RunningGroup) -> Option<NodeId> {
         running

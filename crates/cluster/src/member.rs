@@ -110,12 +110,8 @@ impl FromStr for Invitation {
     }
 }
 
-/// Omits the secret.
-impl fmt::Debug for Invitation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Invitation").finish_non_exhaustive()
-    }
-}
+// Omits the secret.
+bonsaidb_core::debug_fields!(self => Invitation {});
 
 #[cfg(test)]
 mod tests {

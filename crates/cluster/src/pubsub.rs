@@ -24,6 +24,7 @@ use crate::{NodeId, lock};
 const TOKENS_MAX: usize = 100_000;
 
 /// Sends, receives and deduplicates published messages.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct PubSub {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -35,17 +36,6 @@ pub(crate) struct PubSub {
 }
 
 impl PubSub {
-    pub fn new(node: &Arc<LocalNode>, peers: &Arc<PeerTable>) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            peers: Arc::clone(peers),
-            outboxes: Mutex::default(),
-            published: Notify::default(),
-            received: Mutex::default(),
-            tokens: Mutex::default(),
-        })
-    }
-
     fn is_new(&self, token: WriteToken) -> bool {
         let (known, order) = &mut *lock(&self.tokens);
         if !known.insert(token) {

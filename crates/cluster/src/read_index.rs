@@ -17,6 +17,7 @@ use crate::tasks::RETRY_INTERVAL;
 use crate::{Error, Result, lock};
 
 /// Advances the read barriers of groups.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct ReadIndex {
     node: Arc<LocalNode>,
     groups: Arc<GroupRegistry>,
@@ -26,19 +27,6 @@ pub(crate) struct ReadIndex {
 }
 
 impl ReadIndex {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        groups: &Arc<GroupRegistry>,
-        locator: &Arc<Locator>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            groups: Arc::clone(groups),
-            locator: Arc::clone(locator),
-            clock: Mutex::default(),
-        })
-    }
-
     /// Waits until this node has every write that was acknowledged before `since`. It fails only when the group does not run any more.
     pub async fn confirm(&self, running: &RunningGroup, since: Instant) -> Result<()> {
         let barrier = &running.barrier;

@@ -30,6 +30,7 @@ mod catalog;
 pub mod circulate;
 mod clock;
 pub mod connection;
+mod debug_fields;
 pub mod document;
 mod error;
 #[cfg(feature = "json")]
@@ -60,7 +61,7 @@ mod view_macros;
 
 pub use any_error::AnyError;
 #[doc(hidden)]
-pub use bonsaidb_macros::boxed;
+pub use bonsaidb_macros::{Inject, boxed};
 #[doc(hidden)]
 pub use error::display;
 pub use error::{Error, IncompleteView, StorageErrorKind};

@@ -1,6 +1,6 @@
 //! The certificate store: the server's TLS certificate and private key, in its internal database.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::SystemTime;
 
@@ -112,7 +112,7 @@ pub struct Certificates {
     /// The domain given to `serve`, which overrides it.
     host_override: OnceLock<String>,
     /// The file to which a self-signed certificate is exported for local clients.
-    pinned: PathBuf,
+    pub pinned: PathBuf,
     is_read_only: bool,
     is_memory_only: bool,
     pub(crate) active: Arc<CertificateSlot>,
@@ -178,10 +178,6 @@ impl Certificates {
         self.active
             .set(certified.map_err(|_| Error::TlsSigningError)?);
         Ok(())
-    }
-
-    pub fn pinned_path(&self) -> &Path {
-        &self.pinned
     }
 
     #[boxed]

@@ -1,6 +1,5 @@
 //! One stream of a QUIC connection as a stream of bytes.
 
-use std::fmt::{self, Debug};
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -89,10 +88,4 @@ impl Drop for QuicStream {
     }
 }
 
-impl Debug for QuicStream {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("QuicStream")
-            .field("peer", &self.connection.remote_address())
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => QuicStream { peer: self.connection.remote_address() });

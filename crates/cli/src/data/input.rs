@@ -1,18 +1,13 @@
 //! Command input, from an argument or standard input.
 
-use std::io::Read;
+use std::io;
 
 use anyhow::Result;
 use serde_json::{Value, json};
 
 /// Returns the argument, or else reads standard input.
 pub(super) fn text(given: Option<String>) -> Result<String> {
-    if let Some(text) = given {
-        return Ok(text);
-    }
-    let mut text = String::new();
-    std::io::stdin().read_to_string(&mut text)?;
-    Ok(text)
+    Ok(given.map_or_else(|| io::read_to_string(io::stdin()), Ok)?)
 }
 
 /// Returns JSON unchanged, and any other text as a JSON string.

@@ -24,7 +24,7 @@ pub(crate) async fn database(target: &Target, chosen: Option<String>) -> Result<
         return Ok(name);
     }
     let databases = match target.request_json(get(["db"])).await {
-        Err(error) if error.downcast_ref().is_some_and(Refused::is_forbidden) => {
+        Err(error) if matches!(error.downcast_ref(), Some(Refused(why)) if why.status == 403) => {
             let text = "this user may not list databases: name one by `--database`";
             return Err(failure(FORBIDDEN, text));
         }
@@ -88,7 +88,7 @@ pub(super) async fn info(target: &Target, chosen: Option<String>, output: &Outpu
     let chosen = chosen.as_deref();
     for name in names(&databases).filter(|name| chosen.is_none_or(|chosen| chosen == *name)) {
         let database = target.request_json(get(["db", name])).await?;
-        if output.is_machine_readable() {
+        if output.is_machine_readable {
             output.print(&database);
             continue;
         }

@@ -1,6 +1,5 @@
 //! [`AsyncClient`]: the client's handle of a storage.
 
-use std::fmt::{self, Debug};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -57,7 +56,7 @@ pub struct AsyncClient {
     /// Dropped before the link, so that it can still log out.
     pub(super) session: Option<Arc<RemoteSession>>,
     pub(crate) link: Opaque<Arc<Link>>,
-    timeout: Duration,
+    pub(super) timeout: Duration,
     level: Option<ReadLevel>,
 }
 
@@ -107,10 +106,6 @@ impl AsyncClient {
             )),
             Err(error) => Err(error.into()),
         }
-    }
-
-    pub(super) const fn timeout(&self) -> Duration {
-        self.timeout
     }
 
     /// Encodes an operation for this handle's session.
@@ -203,10 +198,4 @@ impl PartialEq for AsyncClient {
     }
 }
 
-impl Debug for AsyncClient {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("AsyncClient")
-            .field("link", &self.link)
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => AsyncClient { link: self.link });

@@ -1,6 +1,5 @@
 //! [`AsyncRemoteDatabase`]: the client's handle of a database.
 
-use std::fmt::{self, Debug};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -117,10 +116,4 @@ impl AsyncPubSubHandle for AsyncRemoteDatabase {
     }
 }
 
-impl Debug for AsyncRemoteDatabase {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("AsyncRemoteDatabase")
-            .field("name", &self.name)
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => AsyncRemoteDatabase { name: self.name });

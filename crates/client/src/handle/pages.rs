@@ -36,7 +36,7 @@ impl RemotePages {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, crate::Error> {
         let client = &self.database.client;
         let next = async { Ok(self.rest.next().await?) };
-        within(&client.link.runtime, client.timeout(), next).await
+        within(&client.link.runtime, client.timeout, next).await
     }
 }
 

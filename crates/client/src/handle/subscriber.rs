@@ -196,7 +196,7 @@ impl AsyncRemoteSubscriber {
             registration: Registration::create(client, database, &queue).await?,
             link: Arc::downgrade(&client.link),
             session: client.session.as_ref().map(Arc::downgrade),
-            timeout: client.timeout(),
+            timeout: client.timeout,
             database: database.to_owned(),
             queue: Arc::downgrade(&queue),
             topics: BTreeSet::new(),

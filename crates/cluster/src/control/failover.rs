@@ -28,6 +28,7 @@ use crate::{Error, Result, Status};
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Begins and adopts epochs.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct Failover {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -39,26 +40,6 @@ pub(crate) struct Failover {
 }
 
 impl Failover {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        peers: &Arc<PeerTable>,
-        files: &Arc<ReplicaFiles>,
-        groups: &Arc<GroupRegistry>,
-        reads: &Arc<ReadIndex>,
-        monitor: &Arc<Monitor>,
-        membership: &Arc<Membership>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            peers: Arc::clone(peers),
-            files: Arc::clone(files),
-            groups: Arc::clone(groups),
-            reads: Arc::clone(reads),
-            monitor: Arc::clone(monitor),
-            membership: Arc::clone(membership),
-        })
-    }
-
     pub async fn check_failover(&self) -> Result<Status> {
         // Only fetches the read index: this node may be too far behind to apply it.
         let admin = self.groups.admin()?;

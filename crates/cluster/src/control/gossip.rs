@@ -22,6 +22,7 @@ use crate::{NodeId, NodeStatus, ReplicaStatus, lock};
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends and serves heartbeats.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct Gossip {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -31,21 +32,6 @@ pub(crate) struct Gossip {
 }
 
 impl Gossip {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        peers: &Arc<PeerTable>,
-        files: &Arc<ReplicaFiles>,
-        groups: &Arc<GroupRegistry>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            peers: Arc::clone(peers),
-            files: Arc::clone(files),
-            groups: Arc::clone(groups),
-            roster: Mutex::default(),
-        })
-    }
-
     fn heartbeat(&self, to: NodeId, changes: impl FnOnce() -> RosterDelta) -> Heartbeat {
         let (has, its_members) = self.peers.versions(to).unzip();
         let (lineage, members) = {

@@ -21,6 +21,7 @@ const INVITATION_TTL: Duration = Duration::from_secs(60 * 60);
 const INVITATIONS_MAX: usize = 100;
 
 /// The open invitations of this node.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct Invitations {
     node: Arc<LocalNode>,
     leases: Arc<Leases>,
@@ -31,21 +32,6 @@ pub(crate) struct Invitations {
 }
 
 impl Invitations {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        leases: &Arc<Leases>,
-        gossip: &Arc<Gossip>,
-        membership: &Arc<Membership>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            leases: Arc::clone(leases),
-            gossip: Arc::clone(gossip),
-            membership: Arc::clone(membership),
-            secrets: Mutex::default(),
-        })
-    }
-
     pub fn invite(&self) -> Result<Invitation> {
         let (secret, certificate) = (random()?, self.node.file().identity.certificate());
         let mut invitations = lock(&self.secrets);

@@ -28,6 +28,7 @@ use crate::{Error, Mode, NodeId, Result, Status};
 const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serializes all changes of the cluster on the leader of `_admin`.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct Membership {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -41,27 +42,6 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        peers: &Arc<PeerTable>,
-        groups: &Arc<GroupRegistry>,
-        locator: &Arc<Locator>,
-        gossip: &Arc<Gossip>,
-        monitor: &Arc<Monitor>,
-        placer: &Arc<Placer>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            peers: Arc::clone(peers),
-            groups: Arc::clone(groups),
-            locator: Arc::clone(locator),
-            gossip: Arc::clone(gossip),
-            monitor: Arc::clone(monitor),
-            placer: Arc::clone(placer),
-            changing: tokio::sync::Mutex::default(),
-        })
-    }
-
     /// Changes the advertised host of the only node.
     pub async fn set_host(&self, host: String) -> Result<()> {
         if self.node.others().next().is_some() {

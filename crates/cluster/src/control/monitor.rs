@@ -22,6 +22,7 @@ use crate::{DatabaseStatus, Mode, NodeId, Result, Settings, Status};
 pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Derives the status of the cluster.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct Monitor {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -31,22 +32,6 @@ pub(crate) struct Monitor {
 }
 
 impl Monitor {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        peers: &Arc<PeerTable>,
-        groups: &Arc<GroupRegistry>,
-        leases: &Arc<Leases>,
-        gossip: &Arc<Gossip>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            peers: Arc::clone(peers),
-            groups: Arc::clone(groups),
-            leases: Arc::clone(leases),
-            gossip: Arc::clone(gossip),
-        })
-    }
-
     /// Exchanges heartbeats with all peers, and returns the resulting status.
     pub async fn refresh_status(&self) -> Status {
         join(self.leases.renew_lease(), self.gossip.broadcast_heartbeat()).await;

@@ -25,6 +25,7 @@ use crate::{Error, NodeId, PlacementPolicy, Plan, Replicas, Result, SelectNodes,
 const COPY_BYTES_PER_SECOND_MIN: u64 = 1_000_000;
 
 /// Plans placements and stores them.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct Placer {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -35,23 +36,6 @@ pub(crate) struct Placer {
 }
 
 impl Placer {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        peers: &Arc<PeerTable>,
-        groups: &Arc<GroupRegistry>,
-        leases: &Arc<Leases>,
-        monitor: &Arc<Monitor>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            peers: Arc::clone(peers),
-            groups: Arc::clone(groups),
-            leases: Arc::clone(leases),
-            monitor: Arc::clone(monitor),
-            selector: Mutex::default(),
-        })
-    }
-
     pub async fn plan_balance(self: &Arc<Self>) -> Result<Plan> {
         let status = self.monitor.refresh_status().await;
         status.leader.ok_or(Error::NoLeader)?;

@@ -8,7 +8,6 @@ mod background;
 mod dispatch;
 mod services;
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -273,11 +272,7 @@ impl Drop for Node {
     }
 }
 
-impl fmt::Debug for Node {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Node")
-            .field("id", &self.id())
-            .field("address", &self.address())
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => Node {
+    id: self.id(),
+    address: self.address(),
+});

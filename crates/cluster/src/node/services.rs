@@ -1,4 +1,6 @@
 //! The services of a node: construction, startup and shutdown. Each service holds only those that are listed before it.
+//!
+//! Most constructors are derived by `Inject`: their parameters are the `Arc` fields of the service, in order.
 
 use std::io;
 use std::sync::{Arc, Mutex, Weak};

@@ -22,17 +22,12 @@ use crate::raft::{bootstrap, claim, group_of};
 use crate::{Error, Result};
 
 /// Creates, quarantines and deletes replicas. Methods block, and changes require the lifecycle lock of the registry.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct ReplicaFiles {
     node: Arc<LocalNode>,
 }
 
 impl ReplicaFiles {
-    pub fn new(node: &Arc<LocalNode>) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-        })
-    }
-
     /// Creates the replica of a group unless it exists.
     pub fn ensure_replica(&self, catalog: &Catalog, id: u64, name: &str) -> Result<()> {
         let was_member = self.node.file().state.was_in(id);
@@ -140,10 +135,9 @@ impl ReplicaFiles {
     pub fn replicas(&self) -> Result<Vec<(u64, String, Replica)>> {
         let mut replicas = Vec::new();
         for name in self.node.store().databases()? {
-            replicas.extend(
-                self.replica(&name)?
-                    .map(|(group, replica)| (group, name, replica)),
-            );
+            if let Some((group, replica)) = self.replica(&name)? {
+                replicas.push((group, name, replica));
+            }
         }
         Ok(replicas)
     }

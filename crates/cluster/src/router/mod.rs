@@ -208,13 +208,10 @@ impl Router {
     }
 
     fn is_deleted(&self, database: &str) -> bool {
-        let entries = self
-            .groups
-            .holds_lease()
-            .then(|| self.node.storage.catalog_entries().ok())
-            .flatten();
+        let entries = || self.node.storage.catalog_entries();
         database != ADMIN_DATABASE_NAME
-            && entries.is_some_and(|entries| entries.iter().all(|(_, one)| one.name != database))
+            && self.groups.holds_lease()
+            && entries().is_ok_and(|entries| entries.iter().all(|(_, one)| one.name != database))
     }
 
     fn has_copy(&self, database: &str) -> bool {

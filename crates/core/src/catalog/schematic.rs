@@ -3,7 +3,6 @@
 use std::any::TypeId;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
-use std::fmt::{self, Debug};
 
 use crate::Error;
 use crate::catalog::upgrade::BeginUpgrade;
@@ -353,15 +352,11 @@ impl Schematic {
     }
 }
 
-impl Debug for Schematic {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Schematic")
-            .field("name", &self.name)
-            .field("collections", &self.collections.keys())
-            .field("views", &self.views.keys())
-            .finish_non_exhaustive()
-    }
-}
+crate::debug_fields!(self => Schematic {
+    name: self.name,
+    collections: self.collections.keys(),
+    views: self.views.keys(),
+});
 
 fn next_id<C: Collection>(id: Option<DocumentId>) -> Result<DocumentId, Error> {
     let failed = |error: NextValueError| Error::DocumentPush(C::collection_name(), error);

@@ -9,7 +9,6 @@ mod listener;
 mod source;
 
 use std::collections::HashMap;
-use std::fmt::{self, Debug};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -211,10 +210,4 @@ fn remove(groups: &mut Groups, group: &Group) {
     }
 }
 
-impl Debug for Live {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Live")
-            .field("groups", &self.groups())
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => Live { groups: self.groups() });

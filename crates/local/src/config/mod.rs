@@ -5,7 +5,6 @@ mod argon;
 mod builder;
 
 use std::collections::HashMap;
-use std::fmt::{self, Debug};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -314,16 +313,12 @@ impl Default for StorageConfiguration {
     }
 }
 
-impl Debug for StorageConfiguration {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("StorageConfiguration")
-            .field("path", &self.path)
-            .field("memory_only", &self.memory_only)
-            .field("read_only", &self.read_only)
-            .field("schemas", &self.schemas.keys())
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => StorageConfiguration {
+    path: self.path,
+    memory_only: self.memory_only,
+    read_only: self.read_only,
+    schemas: self.schemas.keys(),
+});
 
 /// The numbers of background threads.
 #[derive(Clone, Debug)]

@@ -5,7 +5,6 @@ mod routing;
 
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::request::{Request, Service};
-use std::fmt::{self, Debug};
 use std::sync::Arc;
 
 use bonsaidb_core::connection::{HasSchema, HasSession, Session, StorageConnection};
@@ -176,10 +175,4 @@ impl HasSchema for Database {
     }
 }
 
-impl Debug for Database {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Database")
-            .field("name", &self.state.name)
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => Database { name: self.state.name });

@@ -270,11 +270,7 @@ fn failed(error: impl std::fmt::Display) -> Error {
     Error::password_hashing(error)
 }
 
-impl std::fmt::Debug for Passwords {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Passwords").finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => Passwords {});
 
 #[cfg(test)]
 mod tests {

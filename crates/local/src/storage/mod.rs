@@ -4,7 +4,6 @@ mod connection;
 mod session;
 mod state;
 
-use std::fmt::{self, Debug};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -278,11 +277,7 @@ impl StorageNonBlocking for Storage {
     }
 }
 
-impl Debug for Storage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Storage")
-            .field("path", &self.registry().path)
-            .field("id", &self.state.id)
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!(self => Storage {
+    path: self.registry().path,
+    id: self.state.id,
+});

@@ -107,12 +107,8 @@ impl Damage {
         matches!(Self::of(error), Some(Self::Corrupt | Self::Missing))
     }
 
-    /// Whether the error is a missing vault key.
-    pub fn is_missing_key(error: &Error) -> bool {
-        Self::of(error) == Some(&Self::NoKey)
-    }
-
-    fn of(error: &Error) -> Option<&Self> {
+    /// The damage that caused `error`, if any.
+    pub fn of(error: &Error) -> Option<&Self> {
         let Error::Backup(error) = error else {
             return None;
         };

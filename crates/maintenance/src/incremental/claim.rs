@@ -138,7 +138,9 @@ pub(super) fn expect_descendant(
         let manifest = match Manifest::load(archive, number) {
             // The previous backup identifies the owner.
             Err(error) if Damage::has_caused(&error) => continue,
-            Err(error) if Damage::is_missing_key(&error) => return Err(foreign_backup()),
+            Err(error) if Damage::of(&error) == Some(&Damage::NoKey) => {
+                return Err(foreign_backup());
+            }
             manifest => manifest?,
         };
         // The folder is a stale copy if it knows only earlier backups, or a different one with this number.

@@ -193,23 +193,7 @@ struct Layer<'a> {
     next: Option<Row>,
 }
 
-impl<'a> Layer<'a> {
-    fn new(
-        archive: Archive<'a>,
-        run: &Run,
-        until: Option<u64>,
-        has_revisions: bool,
-    ) -> Result<Self, Error> {
-        let mut layer = Self {
-            has_revisions,
-            reader: RunReader::new(archive, run)?,
-            until: until.map(|transaction| (transaction, Vec::new())),
-            next: None,
-        };
-        layer.advance()?;
-        Ok(layer)
-    }
-
+impl Layer<'_> {
     fn advance(&mut self) -> Result<(), Error> {
         self.next = None;
         while let Some((key, value)) = self.reader.next()? {
@@ -266,8 +250,15 @@ impl<'a> MergeReader<'a> {
         layers: impl Iterator<Item = (&'b Run, Option<u64>)>,
         has_revisions: bool,
     ) -> Result<Self, Error> {
-        let layers = layers
-            .map(|(run, until)| Layer::new(archive, run, until, has_revisions && until.is_none()));
+        let layers = layers.map(|(run, until)| {
+            let mut layer = Layer {
+                has_revisions: has_revisions && until.is_none(),
+                reader: RunReader::new(archive, run)?,
+                until: until.map(|transaction| (transaction, Vec::new())),
+                next: None,
+            };
+            layer.advance().map(|()| layer)
+        });
         Ok(Self {
             layers: layers.collect::<Result<_, _>>()?,
         })

@@ -1,7 +1,6 @@
 //! Verification of incremental backups: reads every run, and reports the backups that cannot be restored.
 
 use std::collections::HashMap;
-use std::fmt::{self, Display};
 
 use bonsaidb_local::Error;
 
@@ -11,6 +10,7 @@ use super::run::{Run, RunReader};
 
 /// A backup that is partly or wholly unreadable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("backup {number}: {detail}")]
 #[non_exhaustive]
 pub struct UnreadableBackup {
     /// The number of the backup.
@@ -29,12 +29,6 @@ impl UnreadableBackup {
             is_damaged: Damage::has_caused(error),
             detail: error.to_string(),
         }
-    }
-}
-
-impl Display for UnreadableBackup {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "backup {}: {}", self.number, self.detail)
     }
 }
 

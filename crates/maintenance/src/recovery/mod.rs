@@ -105,15 +105,10 @@ impl Display for RecoveredDatabase {
             writeln!(f, "  {collection}")?;
         }
         write!(f, "  keys: {} saved, {} lost", self.keys, self.lost_keys)?;
-        writeln!(
-            f,
-            "{}",
-            if self.lacks_keys {
-                "; others may be missing"
-            } else {
-                ""
-            }
-        )?;
+        if self.lacks_keys {
+            write!(f, "; others may be missing")?;
+        }
+        writeln!(f)?;
         if self.orphaned_rows > 0 {
             let count = self.orphaned_rows;
             writeln!(

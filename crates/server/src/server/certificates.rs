@@ -23,7 +23,7 @@ impl<B: Backend> CustomServer<B> {
     /// certificate, in DER format.
     #[must_use]
     pub fn pinned_certificate_path(&self) -> PathBuf {
-        self.state().certificates.pinned_path().to_owned()
+        self.state().certificates.pinned.clone()
     }
 
     /// Generates and installs a self-signed certificate. Clients must pin it.

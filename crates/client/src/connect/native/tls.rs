@@ -24,7 +24,7 @@ pub(super) fn configuration(
     let builder = builder
         .with_safe_default_protocol_versions()
         .map_err(|error| Error::transport("tls", error))?;
-    let mut configuration = match certificate {
+    let builder = match certificate {
         Some(certificate) => {
             let certificate = certificate.clone();
             let pinned = Pinned {
@@ -32,13 +32,11 @@ pub(super) fn configuration(
                 provider,
             };
             let builder = builder.dangerous();
-            let builder = builder.with_custom_certificate_verifier(Arc::new(pinned));
-            builder.with_no_client_auth()
+            builder.with_custom_certificate_verifier(Arc::new(pinned))
         }
-        None => builder
-            .with_root_certificates(roots()?)
-            .with_no_client_auth(),
+        None => builder.with_root_certificates(roots()?),
     };
+    let mut configuration = builder.with_no_client_auth();
     let protocols = protocol.into_iter();
     configuration.alpn_protocols = protocols.map(|name| name.as_bytes().to_vec()).collect();
     Ok(configuration)

@@ -99,18 +99,13 @@ impl TokenCommand {
                 role,
                 expires_in,
             } => {
-                let identity = match (&username, &role) {
-                    (_, Some(role)) => IdentityReference::role(role.as_str())?,
-                    (username, None) => {
-                        IdentityReference::user(username.as_deref().unwrap_or_default())?
-                    }
+                let name = role.as_deref().or(username.as_deref()).unwrap_or_default();
+                let (kind, identity) = match role {
+                    Some(_) => ("role", IdentityReference::role(name)?),
+                    None => ("user", IdentityReference::user(name)?),
                 };
                 // Creating the token would report this as a failed login.
                 if identity.resolve_async(&admin).await?.is_none() {
-                    let (kind, name) = match (&username, &role) {
-                        (_, Some(role)) => ("role", role.as_str()),
-                        (username, None) => ("user", username.as_deref().unwrap_or_default()),
-                    };
                     return Err(missing(kind, name));
                 }
                 let token =

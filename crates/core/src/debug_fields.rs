@@ -1,0 +1,16 @@
+//! `Debug` for types that show only a few of their fields.
+
+/// Implements `Debug` as a non-exhaustive struct with the given values: `debug_fields!(self => Node { id: self.id() })`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! debug_fields {
+    ($self:ident => $name:ident { $($field:ident: $value:expr),* $(,)? }) => {
+        impl ::std::fmt::Debug for $name {
+            fn fmt(&$self, f: &mut ::std::fmt::Formatter<'_>) -> ::std::fmt::Result {
+                f.debug_struct(stringify!($name))
+                    $(.field(stringify!($field), &$value))*
+                    .finish_non_exhaustive()
+            }
+        }
+    };
+}
