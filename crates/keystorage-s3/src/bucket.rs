@@ -47,13 +47,9 @@ impl Bucket {
             !["false", "0", "off", "no", "n"].contains(&&*allowed.to_lowercase())
         });
         if let Some(endpoint) = &endpoint {
-            let scheme = endpoint
-                .parse::<http::Uri>()
-                .ok()
-                .and_then(|uri| uri.scheme_str().map(str::to_owned));
-            if !(scheme.as_deref() == Some("https")
-                || (scheme.as_deref() == Some("http") && allows_http))
-            {
+            let uri = endpoint.parse::<http::Uri>().ok();
+            let scheme = uri.as_ref().and_then(http::Uri::scheme_str);
+            if !(scheme == Some("https") || (scheme == Some("http") && allows_http)) {
                 return Err(Error::Failed { location: name, source: "the endpoint has to begin with https://, or with http:// if AWS_ALLOW_HTTP is true".into() });
             }
         }

@@ -73,20 +73,15 @@ impl KvCommand {
             Self::Delete { key } => drop(target.request(of_key(Method::Delete, &key)).await?),
             Self::List { prefix } => {
                 let prefix = prefix.unwrap_or_default();
-                let mut after = None::<String>;
-                loop {
-                    let mut request = get(["db", database, "kv"]).with_query("prefix", &prefix);
-                    if let Some(after) = &after {
-                        request = request.with_query("after", after);
-                    }
+                let first = get(["db", database, "kv"]).with_query("prefix", &prefix);
+                let mut next = Some(first.clone());
+                while let Some(request) = next {
                     let page = target.request_json(request).await?;
                     for key in page["items"].as_array().into_iter().flatten() {
                         output.print(key);
                     }
-                    after = page["after"].as_str().map(str::to_owned);
-                    if after.is_none() {
-                        break;
-                    }
+                    let after = page["after"].as_str();
+                    next = after.map(|after| first.clone().with_query("after", after));
                 }
             }
         }

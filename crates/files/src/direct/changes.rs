@@ -276,10 +276,7 @@ pub(super) async fn delete_async<Config: FileLayout, D: AsyncConnection>(
                     continue;
                 }
             }
-            transaction.push(Operation::delete(
-                Config::blocks_name(),
-                stored.header.clone(),
-            ));
+            transaction.push(Operation::delete(Config::blocks_name(), stored.header));
             let numbers = first.number..next.number;
             delete_blocks_async::<Config, D>(file, numbers, &mut transaction, database).await?;
         }

@@ -11,6 +11,7 @@ use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
 use super::AsyncBufferedAppend;
+use super::cursor::Cursor;
 use super::{Async, AsyncMode, Blocking, BufferedAppend, Contents, Mode, changes};
 use crate::layout::FileLayout;
 use crate::path::{FilePath, check_name, folder};
@@ -203,11 +204,8 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
         let stored = changes::extent_async::<Config, D>(self.id(), &self.database.0);
         let stored = stored.await?;
         let stored = stored.ok_or_else(|| changes::not_found::<Config>(self.id()))?;
-        Ok(Contents::new(
-            self.id(),
-            stored.extent,
-            self.database.clone(),
-        ))
+        let cursor = Cursor::new(self.id(), stored.extent, Config::BLOCK_SIZE);
+        Ok(Contents::new(cursor, self.database.clone()))
     }
 
     /// Removes whole blocks, as long as `new_length` bytes are left: it may be up to a block more. With 0, the file is empty afterwards. If

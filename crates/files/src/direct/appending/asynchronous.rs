@@ -4,7 +4,7 @@ use std::fmt::{self, Debug};
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
-use std::sync::Mutex;
+use std::sync::{Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 
 use bonsaidb_core::Error;
@@ -59,10 +59,9 @@ where
     }
 
     fn appending(&mut self) -> &mut Option<Appending> {
-        match self.appending.get_mut() {
-            Ok(appending) => appending,
-            Err(poisoned) => poisoned.into_inner(),
-        }
+        self.appending
+            .get_mut()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Appends the buffer. No write is accepted until that completes.

@@ -3,7 +3,7 @@
 use std::io::{self, Seek, SeekFrom};
 use std::ops::Range;
 use std::pin::Pin;
-use std::sync::Mutex;
+use std::sync::{Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 
 use bonsaidb_core::Error;
@@ -24,10 +24,7 @@ pub(super) struct Fetching(Mutex<Option<Pin<Box<dyn Future<Output = Fetched> + S
 
 impl Fetching {
     fn get(&mut self) -> &mut Option<Pin<Box<dyn Future<Output = Fetched> + Send>>> {
-        match self.0.get_mut() {
-            Ok(fetching) => fetching,
-            Err(poisoned) => poisoned.into_inner(),
-        }
+        self.0.get_mut().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn stop(&mut self) {

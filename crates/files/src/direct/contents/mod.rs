@@ -15,7 +15,6 @@ use bonsaidb_macros::twin;
 use super::cursor::Cursor;
 use super::{AsyncMode, Blocking, Mode};
 use crate::block;
-use crate::extent::Extent;
 use crate::layout::FileLayout;
 
 /// The contents of a file as they were when [`File::contents`](super::File::contents) was called.
@@ -56,10 +55,10 @@ pub struct Contents<Database: Clone, Config: FileLayout> {
 }
 
 impl<Database: Clone, Config: FileLayout> Contents<Database, Config> {
-    pub(super) fn new(file: u32, extent: Extent, database: Database) -> Self {
+    pub(super) fn new(cursor: Cursor, database: Database) -> Self {
         Self {
             database,
-            cursor: Cursor::new(file, extent, Config::BLOCK_SIZE),
+            cursor,
             has_failed: false,
             #[cfg(feature = "async")]
             fetching: asynchronous::Fetching::default(),
@@ -204,14 +203,7 @@ impl<Database: Clone, Config: FileLayout> Seek for Contents<Database, Config> {
 /// A clone is an independent reader at the same position.
 impl<Database: Clone, Config: FileLayout> Clone for Contents<Database, Config> {
     fn clone(&self) -> Self {
-        Self {
-            database: self.database.clone(),
-            cursor: self.cursor.clone(),
-            has_failed: false,
-            #[cfg(feature = "async")]
-            fetching: asynchronous::Fetching::default(),
-            config: PhantomData,
-        }
+        Self::new(self.cursor.clone(), self.database.clone())
     }
 }
 
