@@ -82,7 +82,7 @@ impl Callbacks {
         match callback(&response) {
             Ok(done) => done.await,
             Err(error) => {
-                tracing::warn!(%name, %error, "failed to decode a response pushed by the server")
+                tracing::warn!(%name, %error, "failed to decode a response pushed by the server");
             }
         }
     }

@@ -510,7 +510,7 @@ async fn listen_to_apis(
             match decode::<ApiMessage>(&message) {
                 Ok(message) => callbacks.take(message).await,
                 Err(error) => {
-                    tracing::warn!(%error, "failed to decode a response pushed by the server")
+                    tracing::warn!(%error, "failed to decode a response pushed by the server");
                 }
             }
         }
