@@ -1,4 +1,5 @@
-//! The blocking handles of a client. The calling thread is parked while a runtime drives the connection.
+//! The blocking client API: storage, database and subscriber handles that wrap the async ones, and park the calling
+//! thread.
 
 use std::time::Duration;
 

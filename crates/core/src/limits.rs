@@ -1,4 +1,4 @@
-//! Constants for the limits that all connections enforce.
+//! Limits common to all backends: the page size of transaction log listings, and the number of shards.
 
 /// The most transactions that one call of `list_executed_transactions` returns.
 pub const LIST_TRANSACTIONS_MAX_RESULTS: u32 = 1000;

@@ -1,4 +1,5 @@
-//! The block format: a piece of a file, followed by a 16-byte trailer with its offset and generation.
+//! The stored format of a block (a chunk of a file): its bytes, then a 16-byte trailer with its offset and generation
+//! (truncation count).
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};

@@ -1,4 +1,4 @@
-//! The storage layout of a set of files: the part of a `FileConfig` that handles and collections depend on.
+//! The storage settings of a set of files: metadata type, block size and collection names, and their defaults.
 
 use std::fmt::Debug;
 

@@ -1,4 +1,4 @@
-//! Files inside of a `BonsaiDb` database: on this machine or over a network, blocking or async.
+//! Large object storage: files with paths and metadata, stored in chunks in a `BonsaiDb` database, embedded or remote.
 //!
 //! [`FileConfig`] creates, finds and lists files, [`File`](direct::File) is one of them, and [`Contents`](direct::Contents) reads it.
 //!

@@ -1,5 +1,5 @@
-//! S3 storage for BonsaiDb's [backups](S3BackupLocation) and vault keys. It keeps the key of an encrypted storage off
-//! its disk.
+//! S3 storage for BonsaiDb's [backups](S3BackupLocation) and key-encryption keys (vault keys), which it keeps off the
+//! database's disk.
 //!
 //! ```no_run
 //! # fn main() -> Result<(), bonsaidb_local::Error> {

@@ -1,4 +1,4 @@
-//! Vault keys in a bucket, each an object.
+//! S3 storage of vault keys, which encrypt the master keys of encryption at rest. Each is one object.
 
 use std::fmt::Display;
 

@@ -1,4 +1,5 @@
-//! `#[boxed]`: an `async fn` that is compiled once, in its own crate.
+//! `#[boxed]`: an attribute that makes an `async fn` return a boxed future, to shorten the compile times of its
+//! callers.
 //!
 //! The body of an ordinary `async fn`, with all that it awaits, is compiled again in each crate that awaits it. A function that returns a
 //! boxed future is not. This costs one allocation a call.

@@ -1,4 +1,4 @@
-//! `#[derive(Dispatcher)]`: from a request to the handlers that `#[derive(Actionable)]` made for it.
+//! `#[derive(Dispatcher)]`: the routing of a request enum's variants to their permission-checking handlers.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote, quote_spanned};

@@ -1,4 +1,5 @@
-//! `#[derive(FileConfig)]`: files with metadata, names or blocks of their own.
+//! `#[derive(FileConfig)]`: the settings of a large object store in `bonsaidb-files`: metadata type, block size and
+//! collection names.
 
 use proc_macro2::TokenStream;
 use quote::quote;

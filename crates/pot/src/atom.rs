@@ -1,4 +1,5 @@
-//! Atoms, the units of Pot: a header with a kind and an argument, and for some kinds bytes after it.
+//! Atoms, the tokens of the binary document format Pot: a header with a type tag and an integer argument, and for some
+//! types a payload.
 //!
 //! The first byte of a header has the kind in 3 bits, a continuation bit, and the lowest 4 bits of the argument. Each further byte has
 //! a continuation bit and the next 7 bits. A header may be *padded* with bytes that add only zeros. The crate `pot` ignores them; here

@@ -1,4 +1,4 @@
-//! The error of reading and writing, with the path of the field at fault.
+//! The error of encoding or decoding a binary document, with the path of the field at fault.
 
 use std::fmt::{self, Display, Write};
 use std::io;

@@ -1,4 +1,4 @@
-//! Exact conversions between `f32` and IEEE 754 binary16, in which Pot stores the floats that fit.
+//! Exact conversions between `f32` and IEEE 754 binary16, in which documents store the floats that fit.
 
 /// 2^-24, the smallest subnormal binary16.
 const SUBNORMAL: f32 = 1. / 16_777_216.;

@@ -1,4 +1,5 @@
-//! The Pot tokenizer, independent of serde.
+//! The tokenizer of Pot, the self-describing binary format of documents. It resolves interned field names and tracks
+//! nesting, independently of serde.
 
 use std::fmt::{self, Display};
 

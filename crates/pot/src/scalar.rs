@@ -1,4 +1,5 @@
-//! Typed scalar reads: a fast path for the usual atom, and lossless conversions from the others.
+//! Decoding of numbers, strings and other scalars in a binary document: a fast path for the expected encoding, and
+//! lossless conversions from others.
 
 use std::any::type_name;
 use std::borrow::Cow;

@@ -1,4 +1,4 @@
-//! The writer as a serde `Serializer`.
+//! The serde `Serializer` for Pot, the self-describing binary format of documents.
 
 use serde::ser::{self, Serialize, Serializer};
 

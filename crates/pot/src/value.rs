@@ -1,4 +1,5 @@
-//! A dynamically typed Pot value, for tools and for keys known only by their layout.
+//! A dynamically typed value of the binary document format Pot, like `serde_json::Value`, for documents and keys whose
+//! Rust type is unknown.
 
 use std::fmt::{self, Display};
 

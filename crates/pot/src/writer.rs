@@ -1,4 +1,5 @@
-//! The Pot encoder, independent of serde.
+//! The low-level encoder of Pot, the self-describing binary format of documents. It writes scalars, containers and
+//! interned field names, independently of serde.
 
 use std::cell::Cell;
 

@@ -1,4 +1,4 @@
-//! The sharding layer: one database over several shards, as a service over their services.
+//! The sharding layer: request routing and scatter-gather queries for a hash-partitioned database.
 //!
 //! 1. A document is in the shard that its id hashes to. Part 0 has the key-value entries and pub/sub, and no documents.
 //! 2. A write goes to one shard. A read of many documents goes to all, and their responses are merged.

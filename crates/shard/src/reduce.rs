@@ -1,5 +1,5 @@
-//! Distributed reductions: each shard reduces its own mappings. If their results cannot be [combined](crate::combine), the merged
-//! mappings are reduced in order instead.
+//! Distributed aggregation: each shard reduces its own index entries. If the results cannot be
+//! [combined](crate::combine), the merged entries are reduced in order instead.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

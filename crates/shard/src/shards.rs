@@ -1,4 +1,5 @@
-//! [`Shards`]: the interface of the sharding layer to the parts of a database.
+//! [`Shards`]: the trait through which the sharding layer opens and calls the partitions of a database, wherever they
+//! are hosted.
 
 use std::sync::{Arc, mpsc};
 

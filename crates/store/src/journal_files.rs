@@ -1,4 +1,5 @@
-//! The inventory of a store's [journal](crate::Journal) files.
+//! Discovery, naming and deletion of [journal](crate::Journal) files: the unsynced redo logs that databases keep beside
+//! the WAL.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! The configuration of a store.
+//! The configuration of the storage engine.
 
 use crate::encryption::MasterKeys;
 use crate::lock::Lock;

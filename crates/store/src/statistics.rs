@@ -1,4 +1,4 @@
-//! The counters and gauges of a store.
+//! The metrics and health status of the storage engine and its databases.
 //!
 //! Counting takes no lock and allocates nothing. Gauges are computed on demand, and resume no suspended database.
 

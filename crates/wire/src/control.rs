@@ -1,4 +1,5 @@
-//! [`Control`]: the operations that address the server or the connection instead of a database, and their responses.
+//! [`Control`]: the RPCs that address the server or the connection instead of a database, such as logins and
+//! subscriptions, and their responses.
 
 // A new variant must be classified.
 #![deny(clippy::wildcard_enum_match_arm)]

@@ -1,4 +1,4 @@
-//! The I/O driver: it runs a [`Connection`] on an ordered byte stream.
+//! The I/O driver: it runs the protocol's state machine ([`Connection`]) and its timers on an ordered byte stream.
 
 use std::cell::RefCell;
 use std::future::poll_fn;

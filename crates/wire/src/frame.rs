@@ -1,4 +1,4 @@
-//! Frames: `length: u24, kind: u8, id: u32`, little-endian, then `length` bytes.
+//! The frame format of the RPC protocol: `length: u24, kind: u8, id: u32`, little-endian, then `length` bytes.
 
 /// The bytes in front of the body of a frame.
 pub(crate) const HEADER_BYTES: usize = 8;

@@ -1,4 +1,5 @@
-//! One stream of a QUIC connection as a stream of bytes.
+//! The QUIC transport of the RPC protocol: its settings, and the adapter from one bidirectional stream to async reads
+//! and writes.
 
 use std::future::Future;
 use std::io;

@@ -1,4 +1,4 @@
-//! The runtime of a client in a browser: the event loop.
+//! The async runtime that the client builder selects in a browser: the event loop.
 
 use bonsaidb_wire::runtime::Handle;
 

@@ -1,4 +1,5 @@
-//! [`AsyncClient`]: the client's handle of a storage.
+//! [`AsyncClient`]: the async client of a server, for logins, custom API calls, and the management of databases and
+//! users.
 
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;

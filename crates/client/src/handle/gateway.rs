@@ -1,4 +1,5 @@
-//! The tunnel to the server's JSON API, for the command line. The client treats its requests as opaque bytes.
+//! Client calls to the server's HTTP/JSON API, tunneled through the RPC connection as opaque bytes. The command line
+//! uses them.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;

@@ -1,4 +1,4 @@
-//! Remote handles: a storage, a database and a subscriber whose operations are requests to a server.
+//! The async client API: handles to a server, a database, a cursor and a pub/sub subscriber, whose operations are RPCs.
 
 mod client;
 mod database;

@@ -1,4 +1,4 @@
-//! The admin collection that lists the databases of a storage.
+//! The system catalog of databases: the admin collection with the name and schema of each.
 
 use serde::{Deserialize, Serialize};
 

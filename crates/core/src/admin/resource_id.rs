@@ -1,4 +1,5 @@
-//! Encoding of the document id in a parsed resource name, with the key type from the storage's schemas.
+//! Document ids in user-entered permission rules: encodes the `42` of `document.42` with its collection's primary key
+//! type.
 
 #[cfg(feature = "async")]
 use crate::connection::AsyncStorageConnection;

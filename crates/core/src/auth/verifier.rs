@@ -1,4 +1,5 @@
-//! The verifier of a token's secret, with the keys of SCRAM (RFC 5802, section 3).
+//! Token verifiers: the hash that a server stores instead of an authentication token's secret, as in SCRAM (RFC 5802,
+//! section 3).
 //!
 //! ```text
 //! secret     = RANDOM [".exp" SECONDS]

@@ -1,4 +1,5 @@
-//! The type-erased JSON codec of a collection.
+//! The type-erased interface through which tools read, write and patch a collection's documents as JSON, and validate
+//! filters.
 
 #[cfg(feature = "json")]
 use crate::Error;

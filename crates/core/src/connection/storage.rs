@@ -1,4 +1,5 @@
-//! The connection trait of a storage: management of its databases, users, groups and roles.
+//! The connection trait of a storage (a set of databases, embedded or on a server): logins, and management of
+//! databases, users and roles.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

@@ -1,4 +1,5 @@
-//! Blanket implementations of the database connection traits, which turn each call into a request to a service.
+//! Blanket implementations of the database connection traits, which turn each method call into a request value for a
+//! backend to execute.
 
 use arc_bytes::serde::Bytes;
 #[cfg(feature = "async")]

@@ -1,4 +1,5 @@
-//! The connection traits, implemented once for every [`Service`](crate::request::Service).
+//! The adapter from the public connection traits to request values, shared by embedded and remote handles. A
+//! [`Service`](crate::request::Service) executes the requests.
 //!
 //! A handle type implements the small traits of this module. The blanket implementations turn each method of the connection traits
 //! into a request.

@@ -1,4 +1,5 @@
-//! The blanket implementation of the storage connection trait, which turns each call into a storage request.
+//! The blanket implementation of the trait that manages databases and users, which turns each method call into a
+//! request value.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

@@ -1,4 +1,5 @@
-//! Lossless JSON: every value round-trips.
+//! JSON access to typed documents: lossless serialization and parsing, merge patches, and validation of field paths
+//! against a type.
 //!
 //! Values have the JSON that `serde_json` gives them. Those that it would change or refuse have a *form*, an object with one field:
 //!

@@ -1,4 +1,5 @@
-//! Type-erased values for the JSON algorithms. An application compiles only these few methods for each of its types.
+//! Trait objects that hide a document's Rust type from the JSON reader and writer, so that an application compiles only
+//! a few methods per type.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,4 +1,4 @@
-//! The shared implementation of `KeyEncoding` for types of a built-in `KeyKind`.
+//! The `KeyEncoding` boilerplate shared by primitive key types, such as integers and strings.
 
 /// Implements `KeyEncoding<$key>` for `$type`, given its kind, fixed length, error type and encoder.
 macro_rules! basic_encoding {

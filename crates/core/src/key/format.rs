@@ -1,5 +1,5 @@
-//! `KeyFormat`: the encoding of keys as a `transmog` format, for collections and views whose
-//! values are keys too.
+//! `KeyFormat`: the order-preserving key encoding as a serialization format (`transmog`) for document contents and view
+//! values.
 
 use std::io::{self, ErrorKind, Read, Write};
 

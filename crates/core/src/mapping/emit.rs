@@ -1,4 +1,4 @@
-//! The `Emit` trait, with which map functions create the mappings of a document.
+//! The `Emit` trait, with which a view's map function creates the index entries of a document.
 
 use crate::Error;
 use crate::key::Key;

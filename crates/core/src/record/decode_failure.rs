@@ -1,4 +1,5 @@
-//! A per-thread record of the last document that failed to decode.
+//! A per-thread record of the last document that failed to decode, by which the indexer tells such failures from a map
+//! function's own errors.
 //!
 //! A `map` over bytes decodes documents itself, and 0.5's API reports a failure as [`Error::Other`], like the function's own errors. The indexer
 //! distinguishes the two by this record: an undecodable document is left out of the view, while any other error fails the update.

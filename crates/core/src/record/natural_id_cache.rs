@@ -1,4 +1,5 @@
-//! A per-thread cache of contents whose natural id was checked as they were serialized.
+//! A per-thread cache of serialized documents whose natural id (a primary key derived from the contents) is already
+//! validated.
 //!
 //! The planner would otherwise decode them again, which adds a quarter to the cost of an embedded write. A miss costs only that decode.
 

@@ -1,4 +1,4 @@
-//! References to a document of a named collection: by name, encoded id or primary key.
+//! References to a document in a collection with a unique name index: by name, encoded id or primary key.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! The adapter from async services to blocking ones. It parks the calling thread, and needs no runtime.
+//! The adapter from async request executors to blocking ones. It parks the calling thread, and needs no runtime.
 
 use std::pin::pin;
 use std::sync::Arc;

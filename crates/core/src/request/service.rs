@@ -1,4 +1,5 @@
-//! [`Service`]: the one trait that the engine, each layer above it, and each database handle implement.
+//! [`Service`]: the trait that executes requests on one database. The engine, each middleware layer and each database
+//! handle implement it.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

@@ -1,4 +1,4 @@
-//! Type-erased checks of a document's contents: that they decode, and which natural id they hold.
+//! Type-erased validation of a document's contents: that they decode, and which primary key (natural id) they hold.
 
 use crate::Error;
 pub use crate::catalog::Decode;

@@ -1,4 +1,4 @@
-//! The entry API of named collections: find, then update or insert (upsert).
+//! The upsert builder: finds a document by its unique name, then updates or inserts it, with retries on conflicts.
 
 use bonsaidb_macros::twin;
 

@@ -1,4 +1,4 @@
-//! The JSON codec of a collection: lossless, type-erased conversion of its documents.
+//! The construction of a collection's lossless JSON codec from the serde implementations of its document type.
 //!
 //! Tools without the Rust type read and write documents through it. The `Collection` derive supplies it if the contents
 //! implement serde's traits, and the [`Schematic`](crate::schema::Schematic::json_documents) holds it. It requires the

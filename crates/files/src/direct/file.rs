@@ -1,4 +1,4 @@
-//! [`File`]: a handle to a file. Its methods are written once, for both kinds of handles.
+//! [`File`]: a blocking or async handle to a stored file, to read, append to, truncate, move or delete it.
 
 use std::fmt::{self, Debug};
 

@@ -1,4 +1,5 @@
-//! Code generation for `#[derive(Actionable)]`: the handler trait of one variant.
+//! Code generation for `#[derive(Actionable)]`: the handler trait and permission check for one variant of a request
+//! enum.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};

@@ -1,4 +1,5 @@
-//! Code generation for a collection's natural id: a marked field, an expression, a closure or a function.
+//! Code generation for a natural id: a primary key taken from a document's contents by a marked field, an expression, a
+//! closure or a function.
 
 use proc_macro2::{Ident, Span, TokenStream, TokenTree};
 use quote::{ToTokens, quote, quote_spanned};

@@ -1,4 +1,5 @@
-//! Code generation for a collection's previous versions: `previous = [NoteV1, NoteV2]`, oldest first.
+//! Code generation for schema evolution: reading the older document types listed in `previous = [NoteV1, NoteV2]`,
+//! oldest first.
 //!
 //! The current version is the length of this list plus one, so `_` is a placeholder for a retired type.
 

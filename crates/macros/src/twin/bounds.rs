@@ -1,4 +1,4 @@
-//! Token-level removal of a trait bound, for the blocking code that `#[twin]` generates.
+//! Token-level removal of a trait bound, for the blocking code that `#[twin]` generates from async code.
 
 use proc_macro2::{Delimiter, TokenTree};
 

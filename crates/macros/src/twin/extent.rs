@@ -1,4 +1,5 @@
-//! The token scanner that finds the end of the item, statement or field after `#[only(..)]`.
+//! The token scanner that finds the end of an item, statement or field that `#[only(..)]` marks as async-only or
+//! blocking-only.
 //!
 //! | it begins with | it ends with |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! The arguments of `#[twin(..)]`.
+//! The argument parser of `#[twin(..)]`, the macro that generates blocking code from async code.
 
 use proc_macro2::{TokenStream, TokenTree};
 use quote::quote;

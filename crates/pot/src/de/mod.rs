@@ -1,4 +1,4 @@
-//! The reader as a serde `Deserializer`.
+//! The serde `Deserializer` for Pot, the self-describing binary format of documents.
 //!
 //! These functions are monomorphized for each type, so they delegate as much as possible to the non-generic reader.
 

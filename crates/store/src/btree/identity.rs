@@ -1,4 +1,5 @@
-//! The error context of an open B+ tree file: its name and status, and constructors for its I/O and corruption errors.
+//! The lifecycle guard of a database file (open, closed or deleted), which fails reads after a close, and the
+//! constructors of the I/O and corruption errors that name the file.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! The new pages of one commit: each gets free blocks, and neighbours are written together.
+//! The page writer of a B+ tree commit: allocates free blocks for new pages, and coalesces adjacent writes.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Decoded rows in one buffer: those of a packed leaf, or those that wait to be written.
+//! An arena of decoded key-value rows: those of a prefix-compressed leaf, or those that wait to be written.
 
 /// Keys and values, one after the other.
 #[derive(Debug, Default)]

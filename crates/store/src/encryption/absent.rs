@@ -1,4 +1,4 @@
-//! The stand-in for `MasterKeys` without the feature `encryption`.
+//! Stubs of the encryption key ring, for builds without the feature `encryption`.
 
 use std::convert::Infallible;
 use std::io;

@@ -1,4 +1,5 @@
-//! The file swap of a salvage, which keeps the damaged file under another name.
+//! The crash-safe replacement of a corrupt database file by its repaired copy. The corrupt file is kept under another
+//! name.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The optimistic transaction loop: plan, validate, and retry on a conflict.
+//! The optimistic transaction loop: execute, validate, and retry on a conflict.
 //!
 //! Planning holds no lock. If admission finds the read set outdated, the transaction is planned again, from the fourth
 //! attempt on with a [lease](crate::txn::Leases).

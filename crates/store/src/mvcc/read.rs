@@ -1,4 +1,4 @@
-//! The `Read` trait of snapshots and plans, and its range iterator.
+//! The `Read` trait: point lookups and range scans, common to snapshots and write transactions.
 
 use std::iter::FusedIterator;
 use std::ops::{Bound, ControlFlow};

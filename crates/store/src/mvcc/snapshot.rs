@@ -1,4 +1,4 @@
-//! The public MVCC snapshot.
+//! The public MVCC snapshot: a read-only, consistent view of a database's tables at one commit.
 
 use std::sync::Arc;
 

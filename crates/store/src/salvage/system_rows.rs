@@ -1,4 +1,4 @@
-//! Salvage of the system rows: the catalog and the WAL position.
+//! Recovery of the table catalog and the WAL position from a corrupt database file.
 //!
 //! They occupy a few pages, with a copy after the free list. If both are damaged, stale versions serve for everything
 //! except the WAL position.

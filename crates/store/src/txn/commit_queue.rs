@@ -1,4 +1,4 @@
-//! The commit queue: a singly linked list of admitted write sets, oldest first.
+//! The commit queue: a singly linked list of validated write sets, in commit order.
 //!
 //! A plan holds the entry that was last when it began. From there it reaches exactly the write sets to validate
 //! against. Reference counting frees the entries that no plan can reach.

@@ -1,4 +1,4 @@
-//! Transactions with optimistic concurrency control: planning, validation and the commit pipeline.
+//! Transactions with optimistic concurrency control: execution, validation and the commit pipeline.
 
 mod commit_queue;
 mod draft;

@@ -1,4 +1,5 @@
-//! The plan of a write transaction: buffered writes and a read set.
+//! `Plan`: the handle of a running write transaction. It buffers row and table changes, and records reads for
+//! optimistic validation.
 //!
 //! A plan reads its own writes first, then the queued write sets, then the published version. Its writes are private
 //! until admission.

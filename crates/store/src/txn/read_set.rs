@@ -1,4 +1,4 @@
-//! The read set of a transaction, which admission validates against concurrent writes.
+//! The read set of an optimistic transaction, which is validated against concurrent writes before it commits.
 
 use crate::ids::TableId;
 use crate::memtable::key::Key;

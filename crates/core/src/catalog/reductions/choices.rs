@@ -1,4 +1,4 @@
-//! The reductions that select one value: `Min`, `Max`, `First` and `Last`.
+//! The view aggregates that select one value: `Min`, `Max`, `First` and `Last`.
 
 use std::cmp::Ordering;
 use std::fmt::{self, Display};

@@ -1,4 +1,5 @@
-//! The serialized state of reductions, for tools that show their results without their types.
+//! Descriptions of an aggregate's serialized state, such as a sum and a count, from which tools compute its result
+//! without its Rust type.
 
 use serde::{Deserialize, Serialize};
 

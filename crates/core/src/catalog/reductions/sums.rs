@@ -1,4 +1,4 @@
-//! The reductions `Sum` and `Average`.
+//! The view aggregates `Sum` and `Average`, with compensated summation of floats.
 
 use std::fmt::{self, Display};
 

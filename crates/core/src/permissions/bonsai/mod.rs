@@ -1,4 +1,5 @@
-//! The resources and actions of BonsaiDb.
+//! The built-in vocabulary of access control: BonsaiDb's actions (privileges) and resource names (the objects that they
+//! apply to).
 //!
 //! The functions build resource names, and [`BonsaiAction`] lists the actions. Each action documents the resource that
 //! it is checked against.

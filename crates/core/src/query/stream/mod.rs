@@ -1,4 +1,4 @@
-//! Result streams: the documents of a list or the mappings of a query, with one page in memory.
+//! Result streams: cursors over a collection scan or a view query, with one page of results in memory.
 //!
 //! A [`Selection`] describes the read, a connection returns [`Pages`], [`items`] iterates over them, and [`token`]
 //! encodes the position to resume from.

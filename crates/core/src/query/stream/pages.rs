@@ -1,4 +1,5 @@
-//! Paged reads: the selection that a stream requests, and the pages that a connection returns.
+//! The backend interface of paged scans: the description of what to read, a page of results, and the cursor trait that
+//! yields pages.
 
 use std::collections::BTreeMap;
 use std::mem;

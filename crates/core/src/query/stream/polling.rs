@@ -1,4 +1,4 @@
-//! Polling of an [`AsyncStream`]: the one part of a stream that has no blocking twin.
+//! The async-only part of a result cursor ([`AsyncStream`]): cancel-safe polling for the next item.
 
 use std::future::poll_fn;
 use std::pin::Pin;

@@ -1,6 +1,9 @@
-//! Page tokens. `d2a.EPOCH.SOURCE` is the position after the document with the id `2a`, and `m2a.616e61.1.EPOCH.SOURCE` that after the
-//! first mapping it emitted under a key. `EPOCH` is that of the database and `SOURCE` a hash of the collection's or view's name, so that
-//! no other history, list or query accepts the token. All parts are hexadecimal. An empty token is the beginning.
+//! Page tokens: the text form of a scan position, for keyset pagination.
+//!
+//! `d2a.EPOCH.SOURCE` is the position after the document with the id `2a`, and `m2a.616e61.1.EPOCH.SOURCE` that after
+//! the first mapping it emitted under a key. `EPOCH` is that of the database and `SOURCE` a hash of the collection's or
+//! view's name, so that no other history, list or query accepts the token. All parts are hexadecimal. An empty token is
+//! the beginning.
 
 use std::cmp::Ordering;
 use std::fmt::{self, Display};

@@ -1,4 +1,5 @@
-//! The commit pipeline of a database: serial admission, group commit, and publication of MVCC versions.
+//! The commit pipeline of a database: serial validation and ordering (admission), group commit, and publication of MVCC
+//! versions.
 //!
 //! A write set is *admitted* under the admission lock, which fixes its order and makes it visible to plans. Its thread
 //! inserts it into the memtable, still invisible to snapshots, and waits for the WAL. Once it and all earlier ones are

@@ -1,4 +1,4 @@
-//! `LimitedResolutionDuration`: a number of whole units of time.
+//! `LimitedResolutionDuration`: a compact key type for durations, as a number of whole units such as seconds or days.
 
 use std::borrow::Cow;
 use std::fmt::{Debug, Display, Formatter};

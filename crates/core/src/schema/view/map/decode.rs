@@ -1,4 +1,4 @@
-//! Decoding of serialized mappings into the key and value types of their view.
+//! Decoding of serialized index entries into the key and value types of their view.
 
 use crate::catalog::View;
 use crate::document::{CollectionDocument, OwnedDocument};
