@@ -1,4 +1,4 @@
-//! The built-in commands, and their execution on an open target.
+//! The top-level built-in commands, and their execution on a local storage or a remote server.
 
 use anyhow::Result;
 use bonsaidb_http::gateway::{Method, Request};

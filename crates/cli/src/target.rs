@@ -1,4 +1,5 @@
-//! The target of a command: a storage in this process, or a remote server. Both take the same requests.
+//! The target of a command, a storage in this process or a remote server: connecting, logging in, and sending it JSON
+//! API requests.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The cluster catalog: the [`Layout`] as `_admin` stores it, in the list of databases and in the table `cluster`.
+//! The cluster catalog: the settings, node labels and replica placements that the replicated system database `_admin`
+//! stores, and their encoding.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;

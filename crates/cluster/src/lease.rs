@@ -1,5 +1,5 @@
-//! Read leases on `_admin`. A node authorizes from its own replica while its last read barrier began less than
-//! [`LEASE`] ago.
+//! Read leases on `_admin`, the system database of users and permissions. A node authorizes from its own replica while
+//! its last read barrier began less than [`LEASE`] ago.
 //!
 //! Invariant: a change of `_admin` is acknowledged only when each node has applied it, or its earlier lease has
 //! expired. So a revocation holds on all nodes, including partitioned ones. The rates of monotonic clocks may differ by

@@ -1,4 +1,5 @@
-//! [`Access`]: the dispatcher that executes a [`Request`] on the engine's documents, views or key-value store.
+//! The request dispatcher of a database, which executes reads, writes and deletions by query on its documents, views
+//! and key-value store.
 
 use std::sync::Arc;
 

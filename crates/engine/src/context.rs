@@ -1,4 +1,5 @@
-//! The context that the parts of an engine share: the store, the schema, the collections and the options.
+//! The shared state of an open database: its storage engine, schema, collections and options, and the change counter
+//! that triggers background work.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};

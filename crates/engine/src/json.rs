@@ -1,4 +1,4 @@
-//! The conversion of Pot values and keys to JSON, without their types.
+//! The schema-less conversion of keys and stored values to JSON. Values are in Pot, a self-describing binary format.
 //!
 //! The module `inspect` of `bonsaidb-maintenance` documents the mapping.
 

@@ -1,4 +1,5 @@
-//! The per-server state of this crate, shared by all HTTP services of a server and by the wire-protocol tunnel.
+//! The state that all JSON API requests of a server share, such as live queries and background tasks, and the entry
+//! point for those tunneled through the wire protocol.
 
 use std::any::Any;
 use std::sync::{Arc, Mutex, Weak};

@@ -1,4 +1,4 @@
-//! The rotation of a storage's vault key and master key.
+//! The rotation of the keys for encryption at rest: the master key, and the vault key that wraps it.
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::HasSession;

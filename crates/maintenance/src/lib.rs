@@ -1,4 +1,5 @@
-//! Maintenance tools for a BonsaiDb storage.
+//! Maintenance tools for a BonsaiDb storage: incremental backups, recovery of damaged databases, and schema-less
+//! inspection.
 //!
 //! - [`IncrementalBackups`]: incremental backups, and point-in-time restore.
 //! - [`recover_database`]: salvages the readable data of a damaged database.

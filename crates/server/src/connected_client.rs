@@ -1,4 +1,5 @@
-//! The typed handle of a connected client, as backends and API handlers see it.
+//! The application's handle to a connected client: its address, sessions and application data, and pushing messages to
+//! it.
 
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};

@@ -1,4 +1,4 @@
-//! `ServerDatabase`: the typed handle of a server's database.
+//! `ServerDatabase`: the handle through which application code in the server's process reads and writes one database.
 
 use std::ops::Deref;
 

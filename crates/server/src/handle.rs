@@ -1,4 +1,5 @@
-//! The type-erased server handle, and the hooks through which it calls the application's backend.
+//! The internal, non-generic handle to a running server: it opens and closes the server, admits clients, and reports
+//! their events to the application's callbacks.
 //!
 //! Listeners and connections use this handle instead of `CustomServer<B>`, so they are compiled once, in this crate.
 

@@ -1,4 +1,5 @@
-//! The typed arguments of a [`CommandLine`]. Built-in commands are passed to `bonsaidb-cli` without type parameters.
+//! The argument parsing and dispatch of an application's command line, which merges its own subcommands with the
+//! built-in ones of `bonsaidb-cli`.
 
 use std::path::PathBuf;
 

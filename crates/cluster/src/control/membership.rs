@@ -1,4 +1,5 @@
-//! Cluster membership: changes of the members, voters and leader of `_admin`.
+//! Cluster membership: adding, promoting and removing nodes, by reconfiguring the Raft group of the system database
+//! `_admin`.
 //!
 //! The leader of `_admin` makes them, according to the configured mode.
 

@@ -1,4 +1,4 @@
-//! The dispatch of incoming streams and peer requests to the services.
+//! The dispatch of incoming Raft streams and RPCs from other nodes to their handlers.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Operator commands on the planner, and their validation. Errors are messages for the operator.
+//! Operator changes to replica placement, and their validation: policies, node labels, draining, preferred leaders and
+//! moves. Errors are messages for the operator.
 
 use super::{Health, Labels, Move, Nodes, PlacementPolicy, Planner, Replicas};
 use crate::{Mode, NodeId};

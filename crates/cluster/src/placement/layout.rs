@@ -1,4 +1,5 @@
-//! The cluster layout: settings, node labels and placements, and the goal that they imply for each group.
+//! The desired state of a cluster: settings, node labels and replica placements, and the members and leader that they
+//! imply for each Raft group.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The next reconfiguration step of a group towards its goal. It depends only on the group's state, so any leader can
-//! resume a move.
+//! The next reconfiguration step of a Raft group towards its desired members and leader. It depends only on the group's
+//! state, so any leader can resume a move.
 //!
 //! Invariants:
 //! 1. A replica is removed only when all nodes of the goal have theirs, so a move never leaves fewer than before.

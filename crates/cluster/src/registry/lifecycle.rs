@@ -1,5 +1,5 @@
-//! The lifecycle of groups. A node starts a group that it bootstraps or that a leader contacts, and runs it until the
-//! replica is evicted or the database is deleted.
+//! The starting and stopping of this node's Raft groups to match the cluster catalog. A node starts a group that it
+//! bootstraps or that a leader contacts, and runs it until the replica is evicted or the database is deleted.
 
 use std::io::Write;
 use std::sync::Arc;

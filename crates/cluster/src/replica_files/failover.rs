@@ -1,6 +1,8 @@
-//! The effects of a forced failover on replica files: entering a new epoch, or a new
-//! [generation](crate::epoch::generation) of one database. The catalog names the source of a generation, and each node
-//! enters it when it starts the group.
+//! The handling of replica files after a forced failover of the cluster or of one database: a replica either continues
+//! in the new history, or is set aside as diverged.
+//!
+//! The failover starts a new epoch, or a new [generation](crate::epoch::generation) of one database. The catalog names
+//! the source of a generation, and each node enters it when it starts the group.
 //!
 //! Invariants:
 //! 1. Generations exchange no messages. A leader of the old one takes no writes, since it has no lease without the decision.

@@ -1,4 +1,5 @@
-//! The replica files of a node. They are empty or absent for groups of which it is no member.
+//! The creation, lookup and deletion of a node's replica files. They are empty or absent for Raft groups of which it is
+//! no member.
 //!
 //! Invariants:
 //! 1. A group has the catalog id of its database, and a replica belongs to one group permanently.

@@ -1,5 +1,7 @@
-//! The router: the node's implementation of [`Peers`]. Its futures may be polled anywhere, since all timers and I/O run
-//! on the node's runtime.
+//! The node's side of request routing: it decides whether the local replica may serve a read, waits for it to catch up,
+//! and forwards requests to other nodes.
+//!
+//! It implements [`Peers`]. Its futures may be polled anywhere, since all timers and I/O run on the node's runtime.
 
 mod remote;
 mod storage;

@@ -1,4 +1,5 @@
-//! The implementation of [`Cluster`], through which the storage calls its node.
+//! The callbacks through which the local storage uses the cluster: request routing, waits for a lease or leader,
+//! restores, and the placement of new databases.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Read-only schemas derived from a database's stored descriptions, for programs that lack its types.
+//! Read-only schemas built from the collection and view metadata stored in a database, for programs that lack its Rust
+//! types.
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::BorrowedDocument;

@@ -1,4 +1,5 @@
-//! The registry of index kinds, and the operations that span all of them.
+//! The registry of index types, such as map/reduce views, and the listing, migration and dropping of indexes across all
+//! types.
 
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::{Plan, Scope, Snapshot};

@@ -1,4 +1,4 @@
-//! The background conversion of documents that an earlier version stored with inline field names.
+//! The background format upgrade of old documents, which moves their inline field names to the collection's dictionary.
 //!
 //! Each batch updates a cursor in the meta table. Contents and revisions do not change, so the transaction log gets no
 //! record.

@@ -1,4 +1,4 @@
-//! The background work of a database: index builds, format conversion, trimming, and compaction when idle.
+//! The background work of a database: index builds, format upgrades, log truncation, and compaction when idle.
 
 mod trim;
 

@@ -1,4 +1,4 @@
-//! Background trimming of the change logs, the transaction log, the history and idempotency records.
+//! Background deletion of old rows from the change logs, the transaction log, the undo log and the idempotency records.
 
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,5 @@
-//! The key-value store's single-key operations and key listing.
+//! The key-value store's single-key operations and key listing, with flush scheduling and back-pressure for its
+//! write-back cache.
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::{Arc, Condvar, Mutex};

@@ -1,4 +1,5 @@
-//! The tables of the key-value store: entries, and their index by expiration time.
+//! The stored entries of the key-value store and their expiration index, and the planning of key-value transactions and
+//! expiry for replicated databases.
 //!
 //! A replicated database has no cache, because other nodes write too. Its key-value transactions are planned here, with
 //! optimistic concurrency. Only the leader's clock counts, and expiry is a write, so no later leader revives a key.

@@ -1,5 +1,5 @@
-//! The [`IndexKind`] implementation of map/reduce views, which prepares their tables when a database opens, and on
-//! followers.
+//! The registration of map/reduce views as an index type: it migrates, opens and lists their tables, and on followers
+//! marks replicated entries for re-aggregation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The [`Index`] implementation of views: background builds, trimming and statistics.
+//! The maintenance hooks that the engine calls on an open view: background builds, log truncation, statistics and
+//! closing.
 
 use std::any::Any;
 use std::sync::atomic::Ordering;

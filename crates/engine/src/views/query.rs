@@ -1,4 +1,5 @@
-//! View queries: key selection, paging, and the revisions of mappings.
+//! The execution of view queries: key selection, paged scans of index entries with their documents' revisions, and
+//! aggregation.
 
 use std::collections::VecDeque;
 use std::mem;

@@ -1,4 +1,4 @@
-//! Reduce queries, which update the reduce tree and then read it.
+//! Reduce (aggregate) queries of a view, which update its tree of stored partial aggregates and then read it.
 //!
 //! A lazy view updates its entries and its tree in one flight. An eager view's entries keep changing, so its result is
 //! read within the plan that updates the tree.

@@ -1,4 +1,4 @@
-//! The choice of MVCC snapshots for a view query, by its access policy.
+//! The choice and pinning of MVCC snapshots for a view query, by the staleness that the query accepts.
 //!
 //! A view snapshot pairs documents with an index. It is *consistent* if the index holds exactly what the documents
 //! emit. A lazy view pins its last consistent one, for stale reads that also return documents.

@@ -1,4 +1,5 @@
-//! The indexer, which builds eager views and catches lazy views up with their documents.
+//! The indexer of a view: it builds eager views (which transactions then maintain), and catches lazy (deferred) views
+//! up with their documents.
 //!
 //! 1. Lazy entries and reduce trees are written only within a [flight](super::single_flight). Transactions also write
 //!    the entries of a built eager view.

@@ -1,4 +1,5 @@
-//! Incremental updates of view entries: the diff between a document's old and new mappings.
+//! Incremental updates of a view's index entries, from the diff between the keys and values that a document emitted
+//! before and emits now.
 
 use std::sync::atomic::Ordering;
 

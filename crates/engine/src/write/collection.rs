@@ -1,4 +1,5 @@
-//! The planner for one collection within a transaction: documents, eager views, change log and ids.
+//! The part of a transaction that writes one collection: inserts, updates and deletions with their revision checks,
+//! index updates, change log rows and id assignment.
 //!
 //! It reads the latest admitted state, and adds the rows that its results depend on to the read set.
 

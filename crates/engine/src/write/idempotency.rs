@@ -1,4 +1,6 @@
-//! Idempotency records: the last write in each client slot, with its result, so that a retry is applied exactly once.
+//! Idempotency records: the stored results of each client's latest writes, so that a retry is applied exactly once.
+//!
+//! A client has one *slot* for each concurrent write, and each slot records its last write:
 //!
 //! Client, 16 bytes ‖ slot, 2 bytes big-endian -> write number, varint ‖ planning time in Unix milliseconds, varint ‖
 //! CRC-32 of the transaction, 4 bytes little-endian ‖ outcome length, varint ‖ outcome. A long outcome uses [overflow

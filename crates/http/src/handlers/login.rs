@@ -1,4 +1,5 @@
-//! The `/login` routes: login, logout, password changes, tickets and first-run setup.
+//! The `/login` routes: login, logout, the caller's identity, password changes, single-use URL credentials (*tickets*)
+//! and first-run setup.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{HasSession, Identity, SensitiveString};

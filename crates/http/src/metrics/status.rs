@@ -1,4 +1,4 @@
-//! The server's part of `/api/status`, beside the statistics of its storage.
+//! The server and cluster statistics in the JSON response of `/api/status`.
 
 use bonsaidb_server::internal::{ServerState, SlowRequest};
 use serde_json::{Map, Value, json};

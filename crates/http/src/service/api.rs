@@ -1,4 +1,5 @@
-//! The `/api` endpoint: admission, authentication and quotas around the gateway.
+//! The `/api` endpoint, which applies admission, authentication and quotas to an HTTP request, and passes it to the
+//! JSON API.
 
 use std::pin::pin;
 use std::sync::Arc;

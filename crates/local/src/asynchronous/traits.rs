@@ -1,4 +1,5 @@
-//! The service and handle traits of the async handles, from which they get the connection traits.
+//! The request execution of the async storage and database handles: the trait implementations behind their public
+//! connection API.
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;

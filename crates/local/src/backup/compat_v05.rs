@@ -1,4 +1,6 @@
-//! The backup layout of BonsaiDb 0.5, which [`Storage::backup`](crate::Storage::backup) also writes:
+//! The object names and encodings of full backups, which are compatible with BonsaiDb 0.5.
+//!
+//! [`Storage::backup`](crate::Storage::backup) writes this layout:
 //!
 //! | container | object name | object |
 //! |---|---|---|

@@ -1,4 +1,5 @@
-//! The file `backup-lineage`: the backups that this storage has made or was restored from.
+//! The record of the backups that this storage has made or was restored from (the file `backup-lineage`), and the check
+//! that refuses to write over another storage's backup.
 //!
 //! A storage writes to a backup location only if it descends from the last backup there. Otherwise a server on an empty volume would
 //! replace or prune the good backups of the real one. The file belongs to the folder and not to a database, so that it is copied and

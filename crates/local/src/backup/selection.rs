@@ -1,4 +1,5 @@
-//! The selection of databases, parts and names for a restore.
+//! The selection of databases and shards to restore from a backup, with their renaming and the checks of completeness
+//! and permissions.
 
 use std::collections::BTreeSet;
 

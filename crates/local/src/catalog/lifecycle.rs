@@ -1,4 +1,5 @@
-//! The creation and deletion of databases. A database's slot stays locked while its files and its catalog entry change.
+//! The creation and deletion of databases, and their crash recovery. A database's name stays locked while its files and
+//! its catalog entry change.
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;

@@ -1,4 +1,4 @@
-//! The location of a backup on the command line.
+//! The command-line argument that names a backup location, and the full backup and restore that use it.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,5 @@
-//! The request context of a database handle, and its links to the cluster and to its shards.
+//! The request options of a database handle, such as read consistency and idempotency token, and its lookup of the
+//! cluster, local replica and shards that serve a request.
 
 use std::sync::Arc;
 

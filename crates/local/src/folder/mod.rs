@@ -1,4 +1,4 @@
-//! The folder of a storage: its lock, its id and its vault, which are opened before any database.
+//! The data directory of a storage: its lock, id and encryption keys, which are opened before any database.
 
 #[cfg(feature = "async")]
 pub mod closing;

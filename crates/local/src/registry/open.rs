@@ -1,4 +1,4 @@
-//! The state that all handles of a database share: its engine, shard layout and pub/sub relay.
+//! The state that all handles of a database share: its engine, shard layout and pub/sub broker.
 
 use std::ops::Deref;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The pub/sub relay of each open database. A relay outlives the reopening of a replicated database.
+//! The in-process pub/sub broker (*relay*) of each open database. It outlives the reopening of a replicated database.
 
 use std::collections::HashMap;
 use std::ops::Deref;

@@ -1,4 +1,4 @@
-//! [`Direct`]: the local engine and pub/sub relay as a blocking service.
+//! The blocking execution of authorized requests on the local database and its pub/sub broker, in the calling thread.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Pages, Selection};

@@ -1,4 +1,4 @@
-//! [`LocalService`]: the local engine as an async service, and the choice of the thread for each request.
+//! The async execution of requests on the local database, either in the calling task or on a blocking thread.
 //!
 //! Point reads and the planning of small writes run in the calling task while they are fast. Other work is offloaded to Tokio's
 //! blocking pool. A commit is awaited, so no thread waits for its sync or its quorum.

@@ -1,4 +1,5 @@
-//! The layers between a database handle and its engine. Each is a [`Service`] that wraps the next.
+//! The request middleware between a database handle and its engine: authorization, sharding, cluster routing and local
+//! execution. Each layer is a [`Service`] that wraps the next.
 //!
 //! ```text
 //! blocking, one local database:            Authorize -> Direct -> engine

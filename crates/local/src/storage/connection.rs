@@ -1,4 +1,5 @@
-//! The execution of storage requests, and the opening of database handles.
+//! The execution of requests that address no single database, such as managing databases and users, and the opening of
+//! database handles.
 
 use bonsaidb_core::Error;
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]

@@ -1,4 +1,4 @@
-//! The wrapping of backup keys with the vault key.
+//! The wrapping of backup encryption keys with the storage's key-encryption key (the *vault key*).
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_store::find_encrypted;

@@ -1,4 +1,4 @@
-//! The traits for external storage of vault keys.
+//! The traits for external stores of key-encryption keys (*vault keys*).
 
 use std::fmt::{Debug, Display};
 

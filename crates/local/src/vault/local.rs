@@ -1,4 +1,4 @@
-//! A vault key storage in a local folder.
+//! A store for key-encryption keys (*vault keys*) in a local folder.
 
 use std::fs;
 use std::io::{self, Write};

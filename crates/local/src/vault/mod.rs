@@ -1,4 +1,4 @@
-//! Encryption at rest.
+//! Encryption at rest: the key hierarchy of a storage, with its creation, loading and rotation.
 //!
 //! **In scope:** lost, stolen, copied or discarded disks and storage folders, against an attacker without the vault
 //! key. Keep that key elsewhere: a [`LocalVaultKeyStorage`] on another disk, an object store, or your own

@@ -1,4 +1,5 @@
-//! The vault keys of a storage in their [key storage](super::VaultKeyStorage): the current one, and all former ones.
+//! The lookup and rotation of a storage's key-encryption keys (*vault keys*), current and former, in their [key
+//! storage](super::VaultKeyStorage).
 //!
 //! A key storage has one slot for each id, and a failed write may leave a slot empty. So a rotation first copies the current key to a
 //! slot of its own, under an id derived from the storage's. Those slots are never overwritten, and earlier backups stay readable.

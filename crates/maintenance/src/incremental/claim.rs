@@ -1,5 +1,5 @@
-//! Writer fencing for a backup repository: only a descendant of the last backup may add the next, and only one at a
-//! time.
+//! Writer fencing for a backup repository: only a storage that made the last backup, or was restored since, may add the
+//! next, and only one at a time.
 //!
 //! Locations have no atomic creation, so concurrent storages are fenced by what they list after writing:
 //!

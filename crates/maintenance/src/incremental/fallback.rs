@@ -1,4 +1,6 @@
-//! The fallback for damaged values: a lookup in those runs of the last backup that the new one replaces.
+//! The lookup of a value in the previous backup, for when the database's copy is damaged.
+//!
+//! It reads those runs of the last backup that the new one replaces.
 
 use std::collections::BTreeMap;
 

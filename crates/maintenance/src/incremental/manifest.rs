@@ -1,4 +1,4 @@
-//! The JSON manifest of an incremental backup: its databases and their runs.
+//! The JSON manifest of an incremental backup: its databases, and the sorted runs that hold their data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -1,4 +1,6 @@
-//! The repair of salvaged rows, which restores these invariants:
+//! The repair of rows salvaged from a damaged database, with a report of the lost documents.
+//!
+//! It restores these invariants:
 //!
 //! 1. Every document is complete. Fragments of others are removed.
 //! 2. The id counters are at least the greatest stored ids.

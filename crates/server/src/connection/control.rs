@@ -1,4 +1,5 @@
-//! The execution of [`Control`] operations: storage requests, logins, subscribers and custom APIs.
+//! The execution of requests that address no single database: management of databases and users, logins, pub/sub
+//! subscribers and custom APIs.
 //!
 //! The numbers of sessions and subscribers are valid on their own connection only.
 

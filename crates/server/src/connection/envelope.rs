@@ -1,4 +1,5 @@
-//! The decoding of a request: its envelope, its operation, and the way in which a retry of it is deduplicated.
+//! The decoding and admission of a client request: checks of its quota, database access and failover epoch, and the
+//! choice of how a retry is deduplicated.
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{Bookmark, HasSession};

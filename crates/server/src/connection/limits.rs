@@ -1,4 +1,5 @@
-//! Checks of a request's size and database name, before it is decoded.
+//! Early checks of a client request: its size, its database name, its access to that database, and the connection's
+//! limit on sessions and subscribers.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSession;

@@ -1,4 +1,5 @@
-//! The adapter from the type-erased [`Hooks`] to a [`Backend`] and its API handlers.
+//! The forwarding of client events, such as connects and logins, and of custom API calls to the application's
+//! [`Backend`] callbacks and API handlers.
 
 use std::any::Any;
 use std::sync::Arc;

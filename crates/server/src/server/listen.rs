@@ -1,4 +1,4 @@
-//! The listening methods of a server. Each erases its type parameters and calls a listener.
+//! The public server methods that accept clients over QUIC, TCP, TLS, WebSockets and Unix sockets.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! `CustomServer`: the public server handle, a typed shell around [`ServerHandle`].
+//! `CustomServer`: the public API to open and shut down a server, list its clients and broadcast to them.
 
 mod certificates;
 #[cfg(feature = "cluster")]

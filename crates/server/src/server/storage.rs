@@ -1,4 +1,5 @@
-//! The server as a storage handle, which forwards to the storage that it serves.
+//! The server's methods for managing databases and users and for logging in, which forward to the embedded storage that
+//! it serves.
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;

@@ -1,4 +1,5 @@
-//! The incremental update of a reduce tree's segments from the keys of dirty entries.
+//! The incremental update of a reduce tree (a view's stored partial aggregates), which recomputes the nodes over
+//! changed index entries.
 //!
 //! The entries are current already. Each node over a dirty item is recomputed once, bottom-up.
 //!

@@ -1,4 +1,4 @@
-//! Typed reads of view entries and reduce tree nodes, from a snapshot or a plan.
+//! Typed reads of a view's index entries and stored partial aggregates, from a snapshot or an uncommitted transaction.
 
 use std::ops::ControlFlow;
 
