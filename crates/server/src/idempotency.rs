@@ -83,12 +83,12 @@ impl IdempotencyCache {
                 };
                 run_to_completion(work)
                     .await
-                    .unwrap_or_else(|| Err(unknown()))
+                    .unwrap_or_else(|| Err(panicked()))
             }
             Err(Some(mut outcome)) => {
                 let outcome = outcome.wait_for(Option::is_some).await;
                 let outcome = outcome.ok().and_then(|outcome| outcome.clone());
-                outcome.unwrap_or_else(|| Err(unknown()))
+                outcome.unwrap_or_else(|| Err(panicked()))
             }
             Err(None) => Err(fault(
                 "a later write of this client has superseded this one",
@@ -207,7 +207,7 @@ fn fault(text: &str) -> Fault {
     Fault::from(&Error::internal(text))
 }
 
-fn unknown() -> Fault {
+pub(crate) fn panicked() -> Fault {
     fault("the operation has panicked")
 }
 

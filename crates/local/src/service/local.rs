@@ -22,7 +22,7 @@ use crate::{Database, Error, Storage};
 
 /// The most operations, ids or topics in a request that is checked and planned in the calling task.
 const INLINE_ITEMS_MAX: usize = 16;
-/// The most bytes of documents in such a request.
+/// Such a request has fewer bytes of documents. The validation of a longer document calls `map` functions.
 const INLINE_BYTES_MAX: usize = 64 << 10;
 
 /// The bottom async layer: a database handle, and the runtime whose blocking pool does its slow work.
@@ -277,7 +277,7 @@ fn is_small(operations: &[Operation]) -> bool {
         | Command::Overwrite { contents, .. } => contents.len(),
         Command::Delete { .. } | Command::Check { .. } => 0,
     });
-    operations.len() <= INLINE_ITEMS_MAX && contents.sum::<usize>() <= INLINE_BYTES_MAX
+    operations.len() <= INLINE_ITEMS_MAX && contents.sum::<usize>() < INLINE_BYTES_MAX
 }
 
 #[cfg(test)]
@@ -291,7 +291,7 @@ mod tests {
     fn transactions_with_large_documents_are_not_small() {
         let insert = |bytes| Operation::insert(CollectionName::private("a"), None, vec![0; bytes]);
         assert!(is_small(&[insert(10), insert(1_000)]));
-        assert!(!is_small(&[insert(10), insert(INLINE_BYTES_MAX)]));
+        assert!(!is_small(&[insert(INLINE_BYTES_MAX)]));
         assert!(!is_small(&vec![insert(0); INLINE_ITEMS_MAX + 1]));
     }
 }

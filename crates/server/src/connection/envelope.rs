@@ -23,8 +23,18 @@ pub(super) struct Incoming {
 }
 
 pub(super) enum Operation {
-    Database(Request),
+    /// The name of a request, and the request unless it is to be decoded again once it has a worker.
+    Database(&'static str, Option<Request>),
     Control(Control),
+}
+
+impl Operation {
+    /// Drops a long request that may have to queue: quotas count its encoded `length`, and it can decode to 32 times that.
+    fn database(request: Request, length: usize) -> Self {
+        let is_retained = length <= limits::SHORT_BYTES
+            || matches!(request, Request::Transaction(_) | Request::KeyOperation(_));
+        Self::Database(request.name(), is_retained.then_some(request))
+    }
 }
 
 impl Connection {
@@ -42,7 +52,7 @@ impl Connection {
                     .check(storage.session(), name)
                     .and(Err(error))
             })?;
-            (request.effect(), Operation::Database(request))
+            (request.effect(), Operation::database(request, body.len()))
         } else {
             let control = decode::<Control>(envelope.operation)?;
             (control.effect(), Operation::Control(control))
@@ -98,5 +108,25 @@ impl Connection {
         storage
             .bookmark(database.unwrap_or(ADMIN_DATABASE_NAME))
             .unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::document::DocumentId;
+    use bonsaidb_core::schema::{CollectionName, Qualified};
+
+    use super::*;
+
+    #[test]
+    fn a_long_request_queues_in_its_encoded_form() {
+        let operation = |count| {
+            let ids = vec![DocumentId::default(); count];
+            let request = Request::GetMultiple(CollectionName::private("a"), ids);
+            let length = bonsaidb_wire::encode(&request).unwrap().len();
+            Operation::database(request, length)
+        };
+        assert!(matches!(operation(10), Operation::Database(_, Some(_))));
+        assert!(matches!(operation(10_000), Operation::Database(_, None)));
     }
 }

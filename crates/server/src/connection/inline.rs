@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 
 use futures_util::StreamExt;
 use futures_util::future::{AbortHandle, Abortable};
@@ -22,11 +22,12 @@ pub(super) struct InlineRequests<'a> {
 }
 
 impl<'a> InlineRequests<'a> {
-    /// Adds a request, which the next [`poll`](Self::poll) starts.
-    pub fn push(&mut self, id: u32, work: Work<'a>) {
+    /// Starts a request at once, so that no later one overtakes it. The task must call [`poll`](Self::poll) before it sleeps.
+    pub fn start(&mut self, id: u32, work: Work<'a>) {
         let (handle, registration) = AbortHandle::new_pair();
         self.running.push(Abortable::new(work, registration));
         self.handles.insert(id, handle);
+        self.poll(&mut Context::from_waker(Waker::noop()));
     }
 
     /// Whether another request fits. Cancelled ones count until the next poll.
@@ -45,5 +46,29 @@ impl<'a> InlineRequests<'a> {
                 self.handles.remove(&id);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    #[test]
+    fn a_request_starts_at_once_and_is_dropped_when_cancelled() {
+        let ((started, mut has_started), (commit, committed)) =
+            (oneshot::channel(), oneshot::channel());
+        let work = async {
+            started.send(()).unwrap();
+            committed.await.unwrap()
+        };
+        let mut requests = InlineRequests::default();
+        requests.start(1, Box::pin(work));
+        has_started.try_recv().unwrap();
+        assert!(!commit.is_closed());
+        requests.cancel(1);
+        requests.poll(&mut Context::from_waker(Waker::noop()));
+        assert!(commit.is_closed());
     }
 }

@@ -15,6 +15,8 @@ use super::channel::UNPROVEN_PENDING_BYTES;
 
 /// The maximum size of a read request's arguments.
 pub(super) const READ_BYTES_MAX: usize = 8 << 20;
+/// The maximum size of a short request.
+pub(super) const SHORT_BYTES: usize = 4 << 10;
 /// The maximum number of sessions, and of subscribers, per connection.
 const HANDLES_MAX: usize = 4_096;
 
@@ -82,9 +84,9 @@ enum LongRequest {
     Publish,
 }
 
-/// Whether an encoded request is a transaction of up to 4 KiB.
+/// Whether an encoded request is a short transaction.
 pub(super) fn is_short_transaction(body: &[u8]) -> bool {
-    body.len() <= 4 << 10
+    body.len() <= SHORT_BYTES
         && decode_prefix(body).is_ok_and(|envelope: bonsaidb_wire::Envelope<'_>| {
             envelope.database.is_some()
                 && matches!(

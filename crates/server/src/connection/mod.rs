@@ -143,8 +143,8 @@ impl Connection {
             .with(|connection| connection.bye(SHUTTING_DOWN, "the server is shutting down"));
         let goodbye = tokio::time::sleep(GOODBYE_TIMEOUT);
         tokio::select! {
-                    end = driven => end,
-                    _ = async { tokio::join!(shutdown.closed(), goodbye) } => "the server has shut down".to_owned(),
+            end = driven => end,
+            _ = async { tokio::join!(shutdown.closed(), goodbye) } => "the server has shut down".to_owned(),
         }
     }
 
@@ -179,12 +179,7 @@ impl Connection {
                     && inline.has_capacity()
                     && limits::is_short_transaction(&body)
                 {
-                    let work = async move {
-                        let reply = self.reply(id, body).await;
-                        self.channel.respond(id, reply).await;
-                        id
-                    };
-                    return inline.push(id, Box::pin(work));
+                    return inline.start(id, Box::pin(self.serve(id, body)));
                 }
                 self.begin(id, body);
             }
@@ -218,10 +213,7 @@ impl Connection {
     /// Starts a request.
     fn begin(self: &Arc<Self>, id: u32, body: Vec<u8>) {
         let connection = Arc::clone(self);
-        self.run(id, async move {
-            let reply = connection.reply(id, body).await;
-            connection.channel.respond(id, reply).await;
-        });
+        self.run(id, async move { _ = connection.serve(id, body).await });
     }
 
     /// Polls `work` once, and spawns a task only if it is pending. This saves two wake-ups for short requests.

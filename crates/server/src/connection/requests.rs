@@ -2,6 +2,7 @@
 //!
 //! Every request runs through a handle of its session, so the storage authorizes it.
 
+use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -12,6 +13,7 @@ use bonsaidb_core::connection::{HasSession, Selection, Session};
 use bonsaidb_core::request::{AsyncService, PAGE_BYTES, Request, RequestContext, Response};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::{Control, Envelope, Fault, decode, encode};
+use futures_util::FutureExt;
 
 use super::channel::{Reply, STALL_TIMEOUT};
 use super::envelope::{Incoming, Operation};
@@ -21,8 +23,16 @@ use crate::quota::Meter;
 use crate::sync::lock;
 
 impl Connection {
+    /// Executes a request, sends its response, and returns its id. A panic fails this request alone.
+    pub(super) async fn serve(self: &Arc<Self>, id: u32, body: Vec<u8>) -> u32 {
+        let reply = AssertUnwindSafe(self.reply(id, body)).catch_unwind().await;
+        let reply = reply.unwrap_or_else(|_| Err(crate::idempotency::panicked()));
+        self.channel.respond(id, reply).await;
+        id
+    }
+
     /// Decodes and executes a request, unless it is the retry of a write whose result the server has.
-    pub(super) async fn reply(self: &Arc<Self>, id: u32, body: Vec<u8>) -> Result<Reply, Fault> {
+    async fn reply(self: &Arc<Self>, id: u32, body: Vec<u8>) -> Result<Reply, Fault> {
         let memory = lock(&self.channel.buffers).long.remove(&id);
         let (state, meter) = (&self.server.state, self.quota.meter());
         let incoming = match meter.run(pin!(self.decode(&body))).await {
@@ -73,7 +83,7 @@ impl Connection {
             ..
         } = incoming;
         let name = match &operation {
-            Operation::Database(request) => request.name(),
+            Operation::Database(name, _) => *name,
             Operation::Control(control) => control.name(),
         };
         let is_ordinary = !matches!(
@@ -83,12 +93,12 @@ impl Connection {
         // The duration of these says nothing about the server.
         let may_wait = matches!(
             operation,
-            Operation::Database(Request::FollowTransactions { .. })
+            Operation::Database(_, Some(Request::FollowTransactions { .. }))
                 | Operation::Control(Control::HttpStream(_) | Control::CallApi(..))
         );
         let (timer, running) = (state.metrics.begin(self.protocol(), name), meter.begin());
         let reply = match operation {
-            Operation::Database(request) => {
+            Operation::Database(_, request) => {
                 let served = self.serve_database(id, &envelope, &storage, context, request);
                 let served = meter.run(pin!(served)).await;
                 served.map(Reply::Whole).or_else(|error| {
@@ -135,15 +145,16 @@ impl Connection {
         envelope: &Envelope<'_>,
         storage: &AsyncStorage,
         context: RequestContext,
-        mut request: Request,
+        request: Option<Request>,
     ) -> Result<Vec<u8>, Error> {
         let name = envelope.database.unwrap_or_default();
         limits::check_name(name)?;
         let database = storage.database_by_name(name).await?.with_context(context);
+        let on_worker = |request| Box::pin(self.serve_on_worker(id, envelope, &database, request));
+        let Some(mut request) = request else {
+            return on_worker(None).await;
+        };
         let response = match request {
-            Request::Select(selection) => {
-                return Box::pin(self.send_pages(id, &database, selection)).await;
-            }
             // These hold no thread.
             Request::Transaction(_) | Request::KeyOperation(_) | Request::Publish(..) => {
                 database.call(request).await
@@ -167,34 +178,35 @@ impl Connection {
                 self.quota.current().await_capacity().await;
                 database.call(request).await
             }
-            _ => {
-                let _permit = self.quota.acquire_worker_for(envelope).await?;
-                database.call(request).await
-            }
+            _ => return on_worker(Some(request)).await,
         };
         encode(&response?)
     }
 
-    /// Pushes the pages of a selection as the client takes them, and returns the last. Between two pages it holds no worker.
-    async fn send_pages(
+    /// Executes a request that needs a blocking thread. The pages of a selection are pushed as the client takes them, and the last
+    /// is returned. Between two pages it holds no worker.
+    async fn serve_on_worker(
         &self,
         id: u32,
+        envelope: &Envelope<'_>,
         database: &AsyncDatabase,
-        selection: Selection,
+        request: Option<Request>,
     ) -> Result<Vec<u8>, Error> {
-        let mut permit = self.quota.acquire_worker().await;
-        let mut pages = database.scan(selection, PAGE_BYTES).await?;
-        loop {
-            let page = pages.next_page().await?.unwrap_or_default();
-            drop(permit);
-            let (has_more, page) = (page.has_more, encode(&Response::Page(page))?);
-            if !has_more {
-                return Ok(page);
-            }
-            self.channel.push(id, page).await?;
+        let permit = self.quota.acquire_worker_for(envelope).await?;
+        let mut pages = match request.map_or_else(|| decode(envelope.operation), Ok)? {
+            Request::Select(selection) => database.scan(selection, PAGE_BYTES).await?,
+            request => return encode(&database.call(request).await?),
+        };
+        let mut page = pages.next_page().await?.unwrap_or_default();
+        drop(permit);
+        while page.has_more {
+            let encoded = encode(&Response::Page(page))?;
+            self.channel.push(id, encoded).await?;
             self.channel.await_credit(id, STALL_TIMEOUT).await?;
-            permit = self.quota.acquire_worker().await;
+            let _permit = self.quota.acquire_worker().await;
+            page = pages.next_page().await?.unwrap_or_default();
         }
+        encode(&Response::Page(page))
     }
 
     fn protocol(&self) -> Protocol {

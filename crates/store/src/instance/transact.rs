@@ -5,7 +5,7 @@
 //!
 //! Invariants:
 //! 1. No result is returned that depends on a write which is not durable yet.
-//! 2. A panic in the caller's closure propagates and leaves no state after.
+//! 2. A panic in the caller's closure propagates and leaves no state behind.
 
 use std::cell::RefCell;
 use std::sync::Arc;

@@ -221,7 +221,10 @@ impl Queue {
             return;
         }
         assert!(self.durable <= self.taken, "1: durable before it was taken");
-        assert!(self.taken <= self.enqueued, "1: a part of the future");
+        assert!(
+            self.taken <= self.enqueued,
+            "1: taken before it was enqueued"
+        );
         assert!(
             self.is_writing || self.durable == self.taken || self.failure.is_some(),
             "1: a group without a leader"
@@ -230,7 +233,7 @@ impl Queue {
         let mut bytes = 0;
         let mut records = HashMap::new();
         for queued in &self.records {
-            assert!(before < queued.lsn, "1: parts out of order");
+            assert!(before < queued.lsn, "1: records out of order");
             before = queued.lsn;
             bytes += queued.content.len();
             if let Some(earlier) = records.insert(queued.stream, queued.record) {
