@@ -82,7 +82,7 @@ impl S3BackupLocation {
         let mut found = Vec::new();
         for file in bucket.files(&folder)? {
             let Some(name) = decoded(&file) else { continue };
-            let read = |apart: &str| bucket.load(&format!("{folder}/{apart}"));
+            let read = |sidecar: &str| bucket.load(&format!("{folder}/{sidecar}"));
             if let Some(name) = FileName::object(&name, read)? {
                 found.push((name, file));
             }
@@ -105,9 +105,9 @@ impl BackupLocation for S3BackupLocation {
     ) -> Result<(), Error> {
         let bucket = self.connection()?;
         let folder = [&schema.encoded(), database_name, container];
-        if let Some(apart) = FileName::of(name).apart {
-            let apart = format!("{}/{apart}", self.object(&folder));
-            bucket.write_later(&apart, Bytes::copy_from_slice(name.as_bytes()))?;
+        if let Some(sidecar) = FileName::of(name).sidecar {
+            let sidecar = format!("{}/{sidecar}", self.object(&folder));
+            bucket.write_later(&sidecar, Bytes::copy_from_slice(name.as_bytes()))?;
         }
         let [schema, database, container] = folder;
         let path = self.object(&[schema, database, container, name]);
@@ -182,7 +182,7 @@ impl BackupLocation for S3BackupLocation {
         for (name, file) in self.files(&container)? {
             if !is_kept(&name) {
                 gone.push(file);
-                gone.extend(FileName::of(&name).apart);
+                gone.extend(FileName::of(&name).sidecar);
             }
         }
         self.connection()?.remove(&folder, gone)
