@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use tokio::runtime::Runtime;
 use bonsaidb::http::HttpExt;
+use tokio::runtime::Runtime;
 
 use crate::cells::{Cell, Contender, Outcome};
 use crate::client;
