@@ -28,13 +28,11 @@ impl AsyncDatabase {
 impl AsyncService for AsyncDatabase {
     async fn call(&self, request: Request) -> Result<Response, Error> {
         let (name, service) = (request.name(), self.service());
-        let called = std::pin::pin!(async {
-            match request {
-                Request::FollowTransactions { .. } => Stack(&service).call(request).await,
-                _ => Stack(&service).call_once(request).await, // Saves a boxed future.
-            }
-        });
-        crate::span::instrument(name, &self.database.state.name, called).await
+        let (stack, database) = (Stack(&service), &self.database.state.name);
+        if matches!(request, Request::FollowTransactions { .. }) {
+            return crate::span::instrument(name, database, stack.call(request)).await;
+        }
+        crate::span::instrument(name, database, stack.call_once(request)).await // Saves a boxed future.
     }
 
     async fn scan(

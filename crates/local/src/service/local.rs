@@ -2,6 +2,8 @@
 //!
 //! Point reads and the planning of small writes run in the calling task while they are fast. Other work is offloaded to Tokio's
 //! blocking pool. A commit is awaited, so no thread waits for its sync or its quorum.
+//!
+//! The offloading branches are boxed. That keeps the future of an inline request small, and cheap to allocate and move.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -81,7 +83,7 @@ impl LocalService {
         if let Some(_timer) = self.state.scheduler.try_inline() {
             return work(self);
         }
-        self.run(work).await
+        Box::pin(self.run(work)).await
     }
 
     /// Whether planning these operations is short, and calls no `map` function.
@@ -111,7 +113,7 @@ impl LocalService {
                 let _permit = permit;
                 submit(database.access())
             };
-            self.run(plan).await?
+            Box::pin(self.run(plan)).await?
         };
         pending.await
     }
@@ -155,8 +157,7 @@ impl LocalService {
         if request.needs().count() <= INLINE_ITEMS_MAX && is_small(request.operations()) {
             return check(self, &request).map(|()| request);
         }
-        self.run(move |database| check(database, &request).map(|()| request))
-            .await
+        Box::pin(self.run(move |database| check(database, &request).map(|()| request))).await
     }
 }
 
@@ -175,7 +176,7 @@ impl AsyncService for LocalService {
         if is_short {
             self.run_short(execute).await
         } else {
-            self.run(execute).await
+            Box::pin(self.run(execute)).await
         }
     }
 
