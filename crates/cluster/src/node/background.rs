@@ -1,4 +1,5 @@
-//! The background tasks of a node. They run independently, so that a stalled one blocks no other.
+//! The background tasks of a node, such as replica maintenance, heartbeats and the forwarding of published messages. They run
+//! independently, so that a stalled one blocks no other.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

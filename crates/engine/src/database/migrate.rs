@@ -1,4 +1,4 @@
-//! The migration of a database's tables to its schema, at opening.
+//! The creation and removal of a database's tables at opening, to match its schema.
 
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::{self as store, Scope};

@@ -1,5 +1,4 @@
-//! The maintenance hooks that the engine calls on an open view: background builds, log truncation, statistics and
-//! closing.
+//! The `Index` implementation of map/reduce views: background builds, change-log retention, statistics and closing.
 
 use std::any::Any;
 use std::sync::atomic::Ordering;

@@ -1,4 +1,4 @@
-//! The write path of a restore, shared by full and incremental backups.
+//! The restore of full and incremental backups into databases, which `RestoreOptions` selects and renames.
 //!
 //! 1. A missing database is created atomically, with all of its data.
 //! 2. An existing database is restored in one transaction. A sharded one takes many, so a failure can leave part of the

@@ -1,5 +1,4 @@
-//! The lifecycle guard of a database file (open, closed or deleted), which fails reads after a close, and the
-//! constructors of the I/O and corruption errors that name the file.
+//! The name, path and state (open, closed or deleted) of a database file, which label its errors and reject reads after closing.
 
 use std::io;
 use std::path::PathBuf;
