@@ -1,1 +1,2 @@
-//! The example programs are this package's binaries. The library is empty: it lets the tests turn on the feature `network`.
+//! An empty library target, which lets the tests of the examples enable the feature `network`. The examples are this
+//! package's binaries.

@@ -1,11 +1,11 @@
-//! Failover in a three-node cluster: the leader is killed or paused every few seconds. The writer, the reader and the
-//! subscriber are written as for one server, and continue.
+//! An example of failover in a three-node cluster: the leader is killed or paused every few seconds. The writer, the
+//! reader and the subscriber use the same code as for one server, and keep working.
 //!
 //! ```text
 //! cargo run --features network --bin cluster [SECONDS]
 //! ```
 //!
-//! Each server is a process of its own: this program, with the commands that every program with a server has.
+//! Each server is a child process that runs this program's standard command line.
 
 use std::collections::BTreeSet;
 use std::net::TcpListener;

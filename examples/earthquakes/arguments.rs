@@ -1,4 +1,4 @@
-//! The command-line arguments.
+//! The command-line arguments of the earthquakes example.
 
 use std::error::Error;
 use std::ffi::OsString;

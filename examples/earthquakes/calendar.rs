@@ -1,4 +1,4 @@
-//! Days of the UTC calendar, counted from 1 January 1970.
+//! Date helpers of the earthquakes example: UTC days since 1 January 1970.
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 

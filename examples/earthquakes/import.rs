@@ -1,4 +1,4 @@
-//! The atomic import of reports.
+//! The import of earthquake reports into the database, in one transaction.
 
 use std::fmt::{self, Display};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A week of the world's earthquakes: imports a file of reports, then queries views.
+//! An example that imports a week of earthquake reports, and queries them with map/reduce views.
 //!
 //! ```text
 //! cargo run --bin earthquakes [-- [FILE] [--data DIR]]
@@ -6,11 +6,11 @@
 //!
 //! It shows:
 //!
-//! - a collection whose documents have ids of their own, and four views: `schema.rs`
-//! - comparing what is new with what is stored, and writing all of it in one transaction: `import.rs`
-//! - counting, summing and ranking through views: `report.rs`
+//! - a collection with natural ids, and four views: `schema.rs`
+//! - an upsert of many documents in one transaction: `import.rs`
+//! - counts, sums and rankings from views: `report.rs`
 //!
-//! The rest is everyday Rust: `arguments.rs`, `feed.rs` for reading the file, `calendar.rs` for naming days.
+//! `arguments.rs`, `feed.rs` and `calendar.rs` do not use the database.
 
 mod arguments;
 mod calendar;

@@ -1,4 +1,4 @@
-//! The summary report, made of view queries.
+//! The printed summary of the earthquakes example, computed by view queries.
 
 use std::error::Error;
 use std::io::Write;

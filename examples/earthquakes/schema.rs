@@ -1,7 +1,7 @@
 //! The schema: one collection of earthquakes, and its views.
 //!
-//! A view's `map` turns a document into keys and values, kept in order of the keys; its `reduce` makes one value of
-//! many. Counting is emitting 1 and summing up.
+//! A view's `map` turns a document into index entries, sorted by key. Its `reduce` aggregates their values. To count,
+//! emit 1 and sum.
 
 use bonsaidb::core::document::{CollectionDocument, Emit};
 use bonsaidb::core::key::Key;

@@ -1,4 +1,4 @@
-//! Notes on the command line: a program of one line, which can also be a server.
+//! An example of the built-in command line and server: a note-taking program whose `main` is one line.
 //!
 //! ```text
 //! notes add notes '{"text": "Water the tree", "color": "green"}'

@@ -1,4 +1,4 @@
-//! Notes over HTTP with axum: a streamed list, and cursor-based pagination.
+//! An example of an axum web service over a database: a streamed list, and cursor-based pagination.
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 

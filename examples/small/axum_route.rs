@@ -1,4 +1,5 @@
-//! A database inside of a web server: clients reach it by the same port as the pages, and so do programs in any language, with JSON.
+//! An example that mounts the database server in an axum router. Web pages, Rust clients and the JSON API share one
+//! port.
 use axum::Router;
 use axum::routing::get;
 use bonsaidb::client::AsyncClient;

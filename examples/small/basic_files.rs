@@ -1,4 +1,4 @@
-//! A file from its creation to its deletion: written, read from any place, appended to through a buffer.
+//! An example of file (blob) storage: create, seek, read, append and delete.
 
 use std::io::{Read, Seek, SeekFrom, Write};
 

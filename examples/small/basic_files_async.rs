@@ -1,4 +1,4 @@
-//! A file from its creation to its deletion, through the traits of Tokio.
+//! An example of file (blob) storage with Tokio's async I/O traits.
 
 use std::io::SeekFrom;
 

@@ -1,5 +1,5 @@
-//! A server and three clients in one process: by QUIC, by WebSocket, and one that is not async. The function `greet` does not
-//! know which of them it works for.
+//! An example of a server and three clients in one process: QUIC, WebSocket and blocking. The function `greet` is
+//! generic over the connection.
 use std::time::Duration;
 
 use bonsaidb::client::url::Url;

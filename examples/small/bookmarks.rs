@@ -1,4 +1,4 @@
-//! A store of bookmarks: addresses are unique, and tags are counted.
+//! An example of a unique index and a multi-valued index: bookmarks with unique URLs and counted tags.
 
 use bonsaidb::core::schema::{Collection, SerializedCollection};
 use bonsaidb::local::Database;

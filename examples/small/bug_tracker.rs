@@ -1,4 +1,4 @@
-//! A bug tracker: indexes over one field, over two, and over each element of a list.
+//! An example of single-field, compound and multi-valued indexes: a bug tracker.
 
 use bonsaidb::core::connection::Connection;
 use bonsaidb::core::key::Key;

@@ -1,4 +1,5 @@
-//! Two custom APIs: `Ping`, which every client may call, and `IncrementCounter`, which needs a custom permission.
+//! An example of custom RPC handlers: `Ping`, which every client may call, and `IncrementCounter`, which needs a custom
+//! permission.
 use std::time::Duration;
 
 use bonsaidb::client::url::Url;

@@ -1,4 +1,4 @@
-//! Encryption at rest and key rotation, for a diary.
+//! An example of encryption at rest and key rotation.
 //!
 //! `cargo run -p small-examples --bin encryption`
 

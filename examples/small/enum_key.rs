@@ -1,4 +1,4 @@
-//! An enum as the key of a view: blog posts by category.
+//! An example of an enum as a view key: blog posts by category.
 
 use bonsaidb::core::connection::Connection;
 use bonsaidb::core::document::{CollectionDocument, Emit};

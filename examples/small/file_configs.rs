@@ -1,4 +1,5 @@
-//! Two kinds of files in one database, in a schema that is written by hand: photos with captions, and the ordinary ones.
+//! An example of two file (blob) stores in one database, with a hand-written schema: photos with captions, and plain
+//! files.
 
 use bonsaidb::core::Error;
 use bonsaidb::core::schema::{CollectionName, Qualified, Schema, SchemaName, Schematic};

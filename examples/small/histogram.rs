@@ -1,4 +1,4 @@
-//! A view with a custom key type and a histogram as its value: times by day.
+//! An example of a map/reduce view with a custom key type and a histogram as its value.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! An inbox: the newest messages of a folder, and how many are not read, in an async program.
+//! An example of async index queries: the newest messages of a mail folder, and its unread count.
 
 use bonsaidb::core::schema::{Collection, SerializedCollection};
 use bonsaidb::local::AsyncDatabase;

@@ -1,4 +1,4 @@
-//! The key-value store: values and numbers under text keys, beside the documents.
+//! An example of the key-value store: values and counters under string keys.
 
 use std::time::Duration;
 

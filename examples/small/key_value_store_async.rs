@@ -1,4 +1,4 @@
-//! The key-value store, from async code.
+//! An example of the key-value store with the async API.
 
 use std::time::Duration;
 

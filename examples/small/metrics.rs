@@ -1,4 +1,4 @@
-//! A table of measurements: extremes and averages of any time, in logarithmic time.
+//! An example of time-series aggregates: minimum, maximum and average over any time range, in logarithmic time.
 
 use bonsaidb::core::schema::{Collection, SerializedCollection};
 use bonsaidb::local::Database;

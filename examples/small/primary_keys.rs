@@ -1,4 +1,4 @@
-//! Primary keys: generated, natural and composite.
+//! An example of generated, natural and composite primary keys.
 
 use bonsaidb::core::Error;
 use bonsaidb::core::key::{Key, NextValueError};

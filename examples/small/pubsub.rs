@@ -1,4 +1,4 @@
-//! `PubSub`: two threads play ping-pong with messages, a third one listens.
+//! An example of pub/sub: two threads exchange messages, and a third one listens.
 
 use std::thread;
 

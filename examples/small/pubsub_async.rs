@@ -1,4 +1,4 @@
-//! `PubSub` from async code: a task publishes, another one waits for messages without a thread.
+//! An example of pub/sub with the async API: one task publishes, and another awaits the messages.
 
 use bonsaidb::core::pubsub::{AsyncPubSub, AsyncSubscriber};
 use bonsaidb::local::AsyncDatabase;

@@ -1,4 +1,4 @@
-//! Recovery of a damaged database. `docs/operations/damage.md` explains the output.
+//! An example of salvaging a corrupt database. `docs/operations/damage.md` explains the output.
 //!
 //! `cargo run -p small-examples --bin recovery [FOLDER]`
 

@@ -1,5 +1,4 @@
-//! One storage with several databases, of one schema and of different ones; and a function that
-//! works on any connection.
+//! An example of several databases and schemas in one storage, and of a function that is generic over the connection.
 
 use bonsaidb::core::connection::{Connection, StorageConnection};
 use bonsaidb::core::schema::{Collection, SerializedCollection};

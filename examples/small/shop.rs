@@ -1,4 +1,4 @@
-//! A shop: what customers have ordered, in numbers. Indexes count, sum up and average.
+//! An example of aggregating indexes: counts, sums and averages of a shop's orders.
 
 use bonsaidb::core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb::local::Database;

@@ -1,7 +1,7 @@
-//! A static website served from the database, with HTTP range requests and entity tags.
+//! An example of a static website served from the database, with HTTP range requests and entity tags.
 //!
-//! `cargo run -p small-examples --features network --bin static-files -- FOLDER [ADDRESS]` copies a folder into a database and serves it until it is stopped. Without a
-//! folder there are two pages, three requests and an end.
+//! `cargo run -p small-examples --features network --bin static-files -- FOLDER [ADDRESS]` imports a folder and serves
+//! it until it is stopped. Without a folder, it serves two sample pages, sends three requests, and exits.
 use std::io::{self, Read, SeekFrom, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;

@@ -1,5 +1,4 @@
-//! Transactions: money moves from one account to another as a whole or not at all, while readers
-//! always see the same total.
+//! An example of transactions: atomic transfers between accounts, while readers always see the same total.
 
 use std::thread;
 

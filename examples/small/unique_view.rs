@@ -1,4 +1,4 @@
-//! A unique view: no two users may have the same name, however many try at once.
+//! An example of a unique constraint: user names stay unique under concurrent inserts.
 
 use std::thread;
 

@@ -1,4 +1,4 @@
-//! Users, groups, roles and their permissions. It can be run again on the same folder.
+//! An example of access control with users, groups and roles. It can be run again on the same folder.
 
 use std::path::PathBuf;
 

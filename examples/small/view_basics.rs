@@ -1,5 +1,4 @@
-//! A view counts shapes by their number of sides: query it, with documents and without, by key, by
-//! keys and by range, and reduce it.
+//! An example of a map/reduce view that counts shapes by their number of sides, with queries by key, keys and range.
 
 use bonsaidb::core::connection::Connection;
 use bonsaidb::core::document::{CollectionDocument, Emit};

@@ -1,5 +1,4 @@
-//! The program `view_basics`, for async programs: the same calls, with `_async` where a function
-//! takes a connection, and `.await`.
+//! The async version of the map/reduce example `view_basics`. Functions that take a connection end in `_async`.
 
 use bonsaidb::core::connection::AsyncConnection;
 use bonsaidb::core::document::{CollectionDocument, Emit};

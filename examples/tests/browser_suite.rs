@@ -1,4 +1,5 @@
-//! The conformance suite on the browser client. `BONSAIDB_ONLY=documents` runs a part.
+//! A test that runs the conformance suite on the WebAssembly client in Chromium. `BONSAIDB_ONLY=documents` selects a
+//! part.
 
 use std::time::Duration;
 

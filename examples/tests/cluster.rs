@@ -1,4 +1,4 @@
-//! The cluster example: no acknowledged write is lost or duplicated during failovers.
+//! A test of the cluster example: no acknowledged write is lost or duplicated during failovers.
 
 use std::process::Command;
 

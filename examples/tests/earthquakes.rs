@@ -1,4 +1,4 @@
-//! The earthquakes example as its user sees it: what it prints, what it refuses, and what it leaves behind.
+//! End-to-end tests of the earthquakes example: its output, its errors and its files.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! A test of the guide's shell commands against their documented output.
 //!
-//! Each page has a folder and a shell of its own. In what is expected, `..` stands for anything.
+//! Each page gets its own folder and shell. In expected output, `..` is a wildcard.
 
 use std::fs;
 use std::net::TcpListener;

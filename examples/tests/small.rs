@@ -1,4 +1,4 @@
-//! The small examples. Each has a test that runs it.
+//! Smoke tests that run each program in `examples/small`.
 
 #[path = "../small/axum_notes.rs"]
 mod axum_notes;

@@ -1,7 +1,7 @@
-//! A shared to-do list: every open page shows what is changed in any other, at once.
+//! An example web application: a shared to-do list with live updates in every open tab.
 //!
-//! This program is both halves of it. Compiled for browsers, it is the page, which has a client; compiled for this machine,
-//! it is the server. What they have in common is the type of a task.
+//! Compiled to WebAssembly, this program is the browser client. Compiled natively, it is the server. Both share the
+//! `Task` type.
 
 #[cfg(target_family = "wasm")]
 mod page;

@@ -1,4 +1,4 @@
-//! The server: one port for the page and for the database.
+//! The server of the to-do example. It serves the web page and the database on one port.
 
 use std::error::Error;
 use std::ffi::OsString;

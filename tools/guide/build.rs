@@ -1,4 +1,4 @@
-//! Test copies of the pages whose programs have no hidden lines.
+//! A build script that prepares documentation pages for doctests, where their programs have no hidden setup lines.
 //!
 //! Readers copy these programs from the Markdown source. In the test copy, each `main` first enters a temporary folder, so that
 //! it leaves no database behind.

@@ -1,4 +1,4 @@
-//! A request after the server has shut down fails with the reason, and does not wait for the request timeout.
+//! Tests that a client request after server shutdown fails at once with the cause, instead of timing out.
 
 use std::net::TcpListener;
 use std::time::Duration;

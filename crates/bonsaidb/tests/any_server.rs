@@ -1,4 +1,4 @@
-//! `AnyServerConnection`: the same code runs on an in-process and a remote server.
+//! Tests of `AnyServerConnection`, which runs the same code against an in-process or a remote server.
 
 use bonsaidb::client::AsyncClient;
 use bonsaidb::client::url::Url;

@@ -1,4 +1,4 @@
-//! The command line: the `bonsaidb` binary, and a `CommandLine` with custom commands.
+//! Tests of the `bonsaidb` binary, and of a `CommandLine` with custom commands.
 
 use std::io::Write;
 use std::net::TcpListener;

@@ -1,4 +1,5 @@
-//! Ids, revisions and cursors after a restore or a re-creation, and the lineage check of backups.
+//! Tests of ids, revisions and cursors after a database is restored or re-created, and of the check that a backup
+//! location belongs to the storage.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,4 @@
-//! Index correctness: duplicate keys, rebuilds, unreadable documents, and constraints on the final state of a
-//! transaction.
+//! Tests of index edge cases: duplicate keys, rebuilds, undecodable documents, and deferred unique constraints.
 
 use bonsaidb::core::Error;
 use bonsaidb::core::connection::{Connection, LowLevelConnection, StorageConnection};

@@ -1,4 +1,4 @@
-//! Indexes over fields: the views that `#[index(..)]` makes.
+//! Tests of the secondary indexes that `#[index(..)]` declares.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Builders of queries, lists and entries, called in every form that inference allows.
+//! API compatibility tests of the query, list and entry builders, with every argument form that must compile.
 
 use std::ops::RangeToInclusive;
 

@@ -1,4 +1,4 @@
-//! Public data types: texts, conversions and serialized forms that programs rely on.
+//! API compatibility tests of public data types: their `Display` output, conversions and serialized forms.
 
 use std::borrow::Cow;
 use std::collections::HashSet;

@@ -1,4 +1,4 @@
-//! Every form of the derives' attributes, on types as programs write them.
+//! API compatibility tests of the derive macros, with every form of their attributes.
 #![allow(dead_code, missing_docs)]
 
 use std::borrow::Cow;

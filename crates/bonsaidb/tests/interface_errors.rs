@@ -1,4 +1,4 @@
-//! Error conversions by `?` between all crates.
+//! API compatibility tests of the `From` conversions between the error types of all crates.
 
 use std::error::Error as StdError;
 use std::io;

@@ -1,4 +1,4 @@
-//! Functions over any connection, with no more bounds than the traits promise.
+//! API compatibility tests of user functions that are generic over the connection traits, with minimal bounds.
 
 use std::borrow::Borrow;
 use std::cell::Cell;

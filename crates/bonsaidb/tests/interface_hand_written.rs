@@ -1,4 +1,4 @@
-//! Collections, views, schemas, keys and formats written by hand, without a derive.
+//! API compatibility tests of manual trait implementations for collections, views, schemas, keys and formats.
 
 use std::borrow::Cow;
 use std::io::{self, Read, Write};

@@ -1,4 +1,4 @@
-//! The key-value API against a scripted mock: generic functions, builders and namespaces.
+//! API compatibility tests of the key-value traits, builders and namespaces, against a scripted mock.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;

@@ -1,4 +1,4 @@
-//! API misuse and edge cases, and the errors that they give.
+//! Tests of the errors for API misuse and edge cases.
 
 use std::borrow::Cow;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Storages in the working directory. It belongs to the whole process, so this test has its own.
+//! A test of storage paths relative to the working directory. It changes that directory, so it runs in a child process.
 
 use bonsaidb::core::connection::StorageConnection;
 use bonsaidb::local::config::{Builder, StorageConfiguration};

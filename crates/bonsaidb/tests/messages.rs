@@ -1,7 +1,6 @@
-//! Error messages: this test generates `docs/reference/errors.md` from errors that it provokes.
+//! A snapshot test of error messages: it provokes each error, and generates `docs/reference/errors.md` from them.
 //!
-//! After a change: `WRITE_ERRORS=1 cargo test -p bonsaidb messages::`, then read the page as a reader would who
-//! does not know this code.
+//! After a change, run `WRITE_ERRORS=1 cargo test -p bonsaidb error_messages::`, and review the page.
 
 use std::collections::BTreeSet;
 use std::error::Error as StdError;

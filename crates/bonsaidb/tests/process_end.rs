@@ -1,4 +1,4 @@
-//! Key-value durability at process exit, storages after a fork, and in-memory storages.
+//! Tests of key-value durability at process exit, of storages after a fork, and of in-memory storages.
 
 use std::time::Duration;
 use std::{env, process, thread};

@@ -1,4 +1,5 @@
-//! A program written against 0.5: concurrent transfers, while readers check the total balance.
+//! A compatibility test with a sample program for BonsaiDb 0.5: concurrent bank transfers, while readers check the
+//! total.
 
 use std::borrow::Cow;
 

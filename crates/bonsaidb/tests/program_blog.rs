@@ -1,4 +1,5 @@
-//! A program written against 0.5: blog posts, found and counted by category, as text and as an enum.
+//! A compatibility test with a sample program for BonsaiDb 0.5: blog posts, queried and counted by a text or enum
+//! category.
 
 use bonsaidb::core::connection::{AccessPolicy, Connection};
 use bonsaidb::core::document::{CollectionDocument, Emit};

@@ -1,4 +1,4 @@
-//! A program written against 0.5: all kinds of primary key, and helpers that are generic over the connection.
+//! A compatibility test with a sample program for BonsaiDb 0.5: all kinds of primary key, and generic helper functions.
 
 use bonsaidb::core::Error;
 use bonsaidb::core::connection::{Connection, StorageConnection};

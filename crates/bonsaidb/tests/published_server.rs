@@ -1,4 +1,5 @@
-//! The backup of a server of the published BonsaiDb 0.5, which `tools/published-backup` has made, and programs written for it.
+//! Tests of upgrading a BonsaiDb 0.5 server: restoring its backup, and running code written for it.
+//! `tools/published-backup` generates the backup.
 
 use std::fs;
 use std::rc::Rc;

@@ -1,4 +1,4 @@
-//! Clients of a cluster: consistent responses from all nodes, and failover to the next one.
+//! Tests of a client with several cluster nodes: consistent responses from all nodes, and failover between them.
 
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::time::Duration;

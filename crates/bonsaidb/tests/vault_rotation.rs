@@ -1,4 +1,4 @@
-//! A rotation of the vault key that fails at any step leaves a storage that opens.
+//! Tests that an encrypted storage still opens after a key rotation fails at any step.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,5 @@
-//! A blocking client inside a Tokio task. It never yields, so it must not depend on the task's cooperative budget.
+//! A regression test of a blocking client inside a Tokio task. It never yields, so it must not depend on the task's
+//! cooperative budget.
 
 use std::sync::mpsc;
 use std::time::Duration;

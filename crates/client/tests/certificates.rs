@@ -1,4 +1,4 @@
-//! The verification of server certificates by clients.
+//! Tests of the client's verification of TLS server certificates.
 
 use std::net::Ipv4Addr;
 

@@ -1,4 +1,4 @@
-//! The conformance suite over each transport.
+//! The conformance suite, run through a client over each network transport.
 
 use std::sync::LazyLock;
 

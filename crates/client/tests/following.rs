@@ -1,4 +1,4 @@
-//! The change feed of an idle database. It once failed with the request timeout.
+//! A regression test: the change feed of an idle database must outlast the client's request timeout.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Large requests and results.
+//! Tests of large requests and responses between client and server.
 
 use crate::remote::{TestTransport, open_to_all, reach};
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};

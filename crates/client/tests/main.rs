@@ -1,4 +1,4 @@
-//! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
+//! The client's integration tests, in one executable to save build time.
 
 mod blocking_in_task;
 mod certificates;

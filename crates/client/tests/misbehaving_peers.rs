@@ -1,4 +1,4 @@
-//! Misbehaving peers and failing clients, beside which other clients are still served.
+//! Tests that protocol violations and client failures do not affect other connections.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Short messages leave at once, also by the WebSockets of a web server that does not ask the system for it. Each was held
-//! back until the client had confirmed the one before, which takes 40 ms.
+//! A regression test of WebSocket latency on a host web server that does not set `TCP_NODELAY`. Nagle's algorithm and
+//! delayed ACKs held each short message back for 40 ms.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Retries after a lost connection: reads complete, writes apply once, and sessions resume.
+//! Tests of client retries after a lost connection: reads complete, writes apply once, and sessions resume.
 
 use std::io;
 use std::net::Ipv4Addr;

@@ -1,4 +1,4 @@
-//! A server's hooks for its clients: custom APIs, callbacks, and graceful shutdown.
+//! Tests of custom APIs, connection callbacks and graceful server shutdown, through a client.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Flow control and cancellation of streams over a network.
+//! Tests of flow control and cancellation of streamed query results over a network.
 
 use std::io;
 use std::net::Ipv4Addr;

@@ -1,4 +1,5 @@
-//! Golden descriptions of key types. They are stored, so they must not change.
+//! Golden tests of `KeyDescription`, the run-time description of a key type. Descriptions are stored, so they must not
+//! change.
 
 use std::borrow::Cow;
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! Tests of decoding and encoding keys by their layouts, without their types.
+//! Tests of dynamic key encoding and decoding, from a run-time layout instead of a Rust type.
 
 use std::fmt::Debug;
 use std::time::{Duration, SystemTime};

@@ -1,5 +1,5 @@
-//! Tests of limited-resolution times: rounding, formatting, arithmetic and overflow. `key_vectors.rs` has their bytes,
-//! and `key_order.rs` their order.
+//! Tests of the timestamp and duration key types: rounding, formatting, arithmetic and overflow. `key_vectors.rs` tests
+//! their bytes, and `key_order.rs` their order.
 
 #![allow(clippy::needless_pass_by_value)] // assertions read better
 

@@ -1,4 +1,4 @@
-//! The requests and results of the key-value builders, blocking and async.
+//! Tests of the requests that the key-value builders send, and of their results, blocking and async.
 
 use std::collections::VecDeque;
 use std::pin::pin;

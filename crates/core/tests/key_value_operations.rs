@@ -1,4 +1,4 @@
-//! Key operations as data: their serialized forms, and the table that guards and backends are made from.
+//! Tests of key-value operations as request values, and of their serialized forms.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Session;

@@ -1,4 +1,4 @@
-//! Keys as values: automatic assignment, the integer wrapper, the serialization format, secrets.
+//! Tests of helpers for primary and index keys: auto-increment, `VarInt`, `KeyFormat`, and redacted secrets.
 
 #![allow(deprecated)]
 #![allow(clippy::needless_pass_by_value)] // assertions read better

@@ -1,7 +1,7 @@
-//! Self-description of Pot values: they can be read without their Rust types.
+//! Tests that serialized documents (in the Pot format) are self-describing: they decode without their Rust types.
 //!
-//! Pot's default mode writes a variant without fields like one with fields. A reader that does not know
-//! the type took what followed for the field: the name of the next field, or the next element.
+//! Pot's default mode writes a unit variant like one with fields. An untyped reader once took the next field name or
+//! element for its payload.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyValue, Output, Value};

@@ -1,4 +1,4 @@
-//! Files after crashes and failures, and the errors that programs get.
+//! Tests of file (blob) storage after crashes and failed writes, and of its errors.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;

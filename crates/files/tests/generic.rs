@@ -1,4 +1,4 @@
-//! Source compatibility of code that is generic over `FileConfig`, although handles are bounded by a private trait.
+//! A compile test of user code that is generic over `FileConfig`, although file handles have a private trait bound.
 
 use bonsaidb_core::connection::{AsyncConnection, Connection};
 use bonsaidb_files::direct::{Async, Blocking, File};

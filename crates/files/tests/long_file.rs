@@ -1,4 +1,5 @@
-//! A file that is much longer than the memory it takes. `tools/bench/examples/files.rs` does the same with longer ones.
+//! A test that a large stored file is written and read in bounded memory. `tools/bench/examples/files.rs` measures
+//! larger ones.
 
 use std::io::{Read, Seek, SeekFrom, Write};
 

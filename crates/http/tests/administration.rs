@@ -1,4 +1,4 @@
-//! The routes for users, groups, roles, tokens and permission checks.
+//! Tests of the HTTP routes for users, groups, roles, tokens and permission checks.
 
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};

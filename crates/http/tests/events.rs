@@ -1,4 +1,4 @@
-//! The change feed and pub/sub stream, including resumption after a reconnect.
+//! Tests of the HTTP event stream for the change feed and pub/sub, including resumption after a reconnect.
 
 use std::collections::BTreeSet;
 

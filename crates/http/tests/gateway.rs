@@ -1,4 +1,4 @@
-//! The document, view, key-value and maintenance routes of the JSON API.
+//! Tests of the document, view, key-value and maintenance routes of the JSON API.
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, Schema};

@@ -1,4 +1,4 @@
-//! Live queries: invalidation, permissions and shared evaluation.
+//! Tests of live queries, which push a new result after each change: invalidation, permissions and shared evaluation.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A check that every documented metric changes under load.
+//! A test that every documented Prometheus metric changes under load.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The operator endpoints: metrics, health checks and status.
+//! Tests of the monitoring endpoints: metrics, health checks and status.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Authorization of every route, for a client without permissions.
+//! A test of the authorization of every HTTP route, with a client that has no permissions.
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::permissions::Permissions;

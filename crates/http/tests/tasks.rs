@@ -1,4 +1,4 @@
-//! The routes for background tasks.
+//! Tests of the HTTP routes that start and monitor background maintenance tasks.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The JSON API tunneled through the wire protocol: folder restrictions and custom APIs.
+//! Tests of the JSON API tunneled through the binary RPC protocol: restrictions on server paths, and custom APIs.
 
 use std::fmt::{self, Display};
 use std::net::SocketAddr;

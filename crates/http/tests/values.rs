@@ -1,4 +1,4 @@
-//! JSON round trips of values and ids, and the rejection of unused parameters and preconditions.
+//! Tests of JSON round trips of values and ids, and of the rejection of unsupported parameters and preconditions.
 
 use std::collections::BTreeMap;
 

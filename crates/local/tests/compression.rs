@@ -1,4 +1,4 @@
-//! Compression: it follows the configuration, and data reads the same under any later one.
+//! Tests of document compression: it follows the configuration, and data stays readable after that changes.
 #![cfg(feature = "compression")]
 
 use std::fs;

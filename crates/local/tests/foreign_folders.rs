@@ -1,4 +1,4 @@
-//! Tests that foreign folders and files are neither opened as databases nor deleted.
+//! Tests that unrelated folders and files in a storage's path are neither opened as databases nor deleted.
 
 use std::collections::BTreeMap;
 use std::fs;

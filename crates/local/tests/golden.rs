@@ -1,8 +1,7 @@
 //! Golden-file tests: storages of earlier formats open, keep their data, and accept writes.
 //!
-//! Each file in `tests/golden` is the folder of a storage as one version of the format left it: once
-//! closed, once not, with records in the log that no database's own file has. This command makes
-//! those of this build, named for the version in `BONSAIDB_GOLDEN`:
+//! Each file in `tests/golden` is an archive of a storage folder in one format version: either closed cleanly, or with
+//! WAL records to replay. This command writes the fixtures of the current build, named by `BONSAIDB_GOLDEN`:
 //!
 //! ```sh
 //! BONSAIDB_GOLDEN=vN cargo test -p bonsaidb-local golden::what_this_build_writes

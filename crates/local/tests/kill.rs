@@ -1,8 +1,7 @@
 //! Crash tests that kill a process with four writers, and check durability, atomicity and views.
 //!
-//! The test starts its own binary as the process to kill. Half of the rounds have limits so small
-//! that memtables are written, and files of the log begun and removed, all the time.
-//! `KILL_ROUNDS=n` runs that many rounds.
+//! The test runs its own binary as the child process. Half of the rounds use tiny limits, so that checkpoints and WAL
+//! rotations happen constantly. `KILL_ROUNDS=n` sets the number of rounds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};

@@ -1,7 +1,7 @@
 //! Crash tests of the key-value store under each persistence policy. The recovered state is a consistent point in time,
 //! not before the last flush, and agrees with the documents.
 //!
-//! The test starts its own binary as the process to kill. `KILL_ROUNDS=n` runs that many rounds of each way.
+//! The test runs its own binary as the child process. `KILL_ROUNDS=n` sets the number of rounds for each policy.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;

@@ -1,7 +1,6 @@
-//! Tests of id assignment after the greatest possible id is taken.
+//! Tests of auto-increment ids after the maximum id is taken.
 //!
-//! New documents got the id after the greatest there ever was, and nothing else. A user who might insert could store one
-//! under the last possible id, and no other could be added any more, not even after that one was deleted.
+//! Regression: a user who inserted a document with the maximum id blocked all further pushes, even after its deletion.
 
 use std::collections::BTreeSet;
 use std::sync::Barrier;

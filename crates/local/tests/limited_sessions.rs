@@ -1,4 +1,4 @@
-//! Sessions with few permissions: redacted errors, and limits on their requests.
+//! Tests of sessions with restricted permissions: redacted errors, and request limits.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::LowLevelConnection;

@@ -1,4 +1,4 @@
-//! Tests of documents with overflow rows.
+//! Tests of large documents, which are split into overflow rows.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
+//! The integration tests of the embedded database, in one executable to save build time.
 
 // These run in a build without features as well.
 mod limited_sessions;

@@ -1,4 +1,4 @@
-//! A storage with many more databases than are in use at once.
+//! Tests of a storage with many idle databases.
 
 use std::sync::Arc;
 

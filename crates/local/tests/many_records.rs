@@ -1,5 +1,4 @@
-//! Many records with two views, compared with a plain computation over all of them: after they
-//! are inserted, after a third is changed, after a quarter is deleted, and after reopening.
+//! A large-data test of two views against a full recomputation: after inserts, updates, deletes and a reopen.
 //!
 //! The records are a week's reports of earthquakes, repeated with deterministic variation.
 

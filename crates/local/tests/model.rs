@@ -1,7 +1,7 @@
-//! Random transactions, queries and reopenings, each compared with a model that recomputes everything.
+//! A model-based test: random transactions, queries and reopens, compared with an in-memory reference model.
 //!
-//! The model is a sorted map of documents, and the documented rules of each command. What a view must answer is found by
-//! mapping every document anew. A failure names its seed; the same seed does the same steps.
+//! The model is a sorted map of documents. It computes each view result by mapping all documents again. A failure
+//! prints its seed, which reproduces it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;

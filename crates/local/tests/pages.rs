@@ -1,4 +1,4 @@
-//! Tests that all pages of a scan come from one snapshot.
+//! Tests of paginated scans: all result pages come from one MVCC snapshot.
 
 use std::fmt::Debug;
 

@@ -1,7 +1,7 @@
-//! A backup made by the published BonsaiDb 0.5 restores, with the keys that it encodes otherwise.
+//! Tests of restoring a backup made by BonsaiDb 0.5, including the translation of its key encodings.
 //!
-//! `tests/published/backup.txt` has the files of one, each with its bytes in hexadecimal. The program that made it stored under each id
-//! a document with the same id as text, where no other text is expected below.
+//! `tests/published/backup.txt` lists the backup's files in hexadecimal. Unless a test expects otherwise, each document
+//! contains its own id as text.
 
 use std::fs;
 use std::path::Path;

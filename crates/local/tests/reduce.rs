@@ -1,5 +1,5 @@
-//! Reduces of lazy, eager and unique views against plain computation over the documents, under
-//! random changes, with functions that fail, and counting how often functions are called.
+//! Tests of map/reduce results against a full recomputation: under random changes, with failing functions, and with
+//! bounds on the number of calls.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

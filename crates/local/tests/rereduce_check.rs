@@ -1,5 +1,5 @@
-//! Tests of the rereduce check, which rejects reduce functions that depend on grouping. BonsaiDb 0.5 tolerated them,
-//! because it called them once.
+//! Tests of the run-time check that rejects non-associative reduce functions. BonsaiDb 0.5 tolerated them, because it
+//! called them once.
 
 use std::collections::{HashMap, HashSet};
 

@@ -1,4 +1,4 @@
-//! Tests of the statistics of a storage.
+//! Tests of the monitoring counters that `Storage::statistics` reports.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Connection, StorageConnection};

@@ -1,4 +1,4 @@
-//! Streams hold one page of their documents, and nothing of the database once they are dropped.
+//! Tests that a result stream buffers only one page, and releases its database resources when it is dropped.
 
 use bonsaidb_core::connection::{Connection, LowLevelConnection, Range, Selection, Sort};
 use bonsaidb_core::schema::{Collection, SerializedCollection};

@@ -1,4 +1,4 @@
-//! Tests of the number of syncs at open and close, which dominate the time of short-lived storages.
+//! Tests of the number of fsync calls at open and close, which dominate the time of short-lived storages.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,6 +1,8 @@
-//! Values read back equal as documents, values of views and of keys, topics and messages. `crates/pot/tests` has more types.
+//! Serialization round-trip tests for documents, view values, key-value entries and pub/sub messages.
+//! `crates/pot/tests` has more types.
 //!
-//! Inside a tagged enum, addresses, characters and ids that are UTF-8 were acknowledged and could never be read.
+//! Regression: inside a tagged enum, IP addresses, characters and UUIDs with valid UTF-8 bytes were stored but could
+//! not be read.
 
 use std::net::IpAddr;
 

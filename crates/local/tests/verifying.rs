@@ -1,4 +1,4 @@
-//! Tests of the cross-checks of `verify` between documents, views and logs.
+//! Tests of the integrity check `verify`: consistency between documents, views and the transaction log.
 
 use std::ops::Bound;
 use std::path::Path;

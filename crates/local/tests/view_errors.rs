@@ -1,4 +1,4 @@
-//! Errors of views name the view and the document they are about.
+//! Tests that a view error names its view and its document.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Connection;

@@ -1,4 +1,4 @@
-//! A build without the feature `shards` refuses a sharded database. It would otherwise answer from the first part, which is empty.
+//! A test that a build without the feature `shards` refuses to open a sharded database, instead of showing it as empty.
 
 use bonsaidb_core::admin;
 use bonsaidb_core::connection::StorageConnection;

@@ -1,4 +1,4 @@
-//! Incremental backups of a damaged storage: only the damaged data is lost, and it is reported.
+//! Tests of incremental backups of a corrupt storage: only the corrupt data is lost, and it is reported.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Stored schema metadata: inspection without types, and detection of changed key types.
+//! Tests of stored schema metadata: reading a database without its Rust types, and detecting changed key types.
 
 use std::ops::Bound;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Recovery from each kind of file damage: the database opens, verifies, and has no wrong data.
+//! Tests of salvaging a corrupt database file: the result opens, verifies, and has no wrong data.
 
 use std::collections::BTreeMap;
 use std::fs;

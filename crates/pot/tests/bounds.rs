@@ -1,4 +1,4 @@
-//! Tests of the limits on stack, memory and time, for hostile input and for the writer.
+//! Tests of the serializer's limits on stack, memory and time, for hostile input and for the writer.
 
 use bonsaidb_pot::{Value, from_slice, to_vec};
 use proptest::collection::vec;

@@ -1,4 +1,4 @@
-//! The dictionary of names: restoring gives the bytes that were stripped.
+//! Round-trip tests of the dictionary compression of field names in serialized documents.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! All tests of the crate, as one program.
+//! The integration tests of the Pot serialization format, in one executable to save build time.
 
 mod bounds;
 mod changed_types;

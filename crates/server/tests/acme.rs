@@ -1,4 +1,5 @@
-//! ACME against `pebble`, the test CA of Let's Encrypt, with real TLS-ALPN-01 validation. `.ci/run` installs it.
+//! Tests of ACME certificate orders against `pebble`, the test CA of Let's Encrypt, with real TLS-ALPN-01 validation.
+//! `.ci/run` installs it.
 
 #![cfg(feature = "acme")]
 

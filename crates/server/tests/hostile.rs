@@ -1,4 +1,4 @@
-//! Hostile and slow clients: the server survives them, and keeps serving others.
+//! Denial-of-service tests: the server survives hostile and slow clients, and keeps serving others.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,5 @@
-//! The test kit's child processes. Its tests are here, since a test program of its own would compile the whole suite again.
+//! A test of the test kit's helper that runs a test in a child process. It is here because a test executable in the
+//! test kit would compile the conformance suite again.
 
 use bonsaidb_testkit::process::{is_child, isolated};
 

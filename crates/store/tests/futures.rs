@@ -1,4 +1,4 @@
-//! Pending commits as futures: every outcome wakes the task, and polling does no I/O.
+//! Tests of awaiting a commit as a future: every outcome wakes the task, and polling does no I/O.
 
 use std::pin::Pin;
 use std::sync::{Arc, mpsc};

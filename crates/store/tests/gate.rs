@@ -1,4 +1,4 @@
-//! A folder in memory whose syncs can be counted, held back and made to fail or panic.
+//! A test fixture: an in-memory file system whose fsync calls can be counted, blocked, or made to fail or panic.
 
 use std::io;
 use std::path::PathBuf;

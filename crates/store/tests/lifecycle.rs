@@ -1,4 +1,4 @@
-//! Tests of opening, closing, locking and deleting.
+//! Tests of opening, closing, locking and deleting stores and their databases.
 
 use std::sync::Arc;
 use std::thread;

@@ -1,4 +1,4 @@
-//! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
+//! The integration tests of the storage engine, in one executable to save build time.
 
 mod child_process;
 mod damage;

@@ -1,8 +1,8 @@
-//! Random operations against a `BTreeMap`, with snapshots kept and the store reopened meanwhile.
+//! A model-based test: random operations, snapshots and reopens, compared with a `BTreeMap`.
 //!
-//! Invariants checked all along:
-//! 1. Every read of a plan, a snapshot or a reopened database answers as the model does.
-//! 2. A snapshot answers as the model did when it was taken, whatever was written since.
+//! Invariants:
+//! 1. Every read in a transaction, a snapshot or a reopened database matches the model.
+//! 2. A snapshot matches the model at the time it was taken, regardless of later writes.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

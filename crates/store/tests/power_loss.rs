@@ -1,17 +1,15 @@
-//! Recovery after a loss of power.
+//! Randomized tests of crash recovery after a simulated power loss.
 //!
-//! Strategy: a random workload runs on a disk that loses power at a chosen sync or call. It keeps
-//! a model of the content after each transaction and knows which ones were acknowledged. The disk
-//! is restarted with an arbitrary part of what was pending, and opened again, the power failing
-//! once more during some of these openings.
+//! Strategy: a random workload runs on a disk that loses power at a chosen sync or call. A model records the contents
+//! after each transaction, and which ones were acknowledged. The disk restarts with an arbitrary subset of its unsynced
+//! writes. Some recoveries lose power again.
 //!
-//! Invariants checked after each restart:
-//! 1. Every acknowledged transaction is there.
-//! 2. What is there is the content after some number of transactions: none is half there.
-//! 3. Everything `verify` looks at is sound, and writing goes on.
-//! 4. Derived rows are those of one batch, not older than the last settled one, and not made from
-//!    transactions that are lost.
-//! 5. Every import that returned is there, and each import is there whole or not at all.
+//! Invariants after each restart:
+//! 1. Every acknowledged transaction is present.
+//! 2. The contents equal a prefix of the transactions: none is partial.
+//! 3. `verify` finds no problem, and writes succeed.
+//! 4. Derived rows come from one batch, no older than the last flushed one, and not from lost transactions.
+//! 5. Every acknowledged import is present, and each import is atomic.
 
 use std::sync::{Arc, Mutex};
 use std::thread;

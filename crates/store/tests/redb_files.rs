@@ -1,4 +1,5 @@
-//! Files that redb wrote, up to format 3, are read as they are, and converted by their first commit.
+//! Tests that legacy database files (formats 1 to 3, written by redb) are readable, and that their first commit
+//! converts them.
 
 use std::fs;
 use std::path::Path;

@@ -1,16 +1,16 @@
-//! A deterministic simulation of three replicas of a database, in one thread.
+//! A deterministic, single-threaded simulation of three Raft replicas of a database.
 //!
-//! Strategy: the test is the network and the protocol. It hands entries on when it likes, refuses proposals, puts other entries between
-//! them, takes the lead away, and turns the power off. A transaction reads a number, adds one, and leaves a mark, so whatever rests on a
-//! write that is not there is found. The rules by which a node may lead and an entry counts are those of Raft.
+//! Strategy: the test plays the network and the consensus protocol, by Raft's election and commit rules. It delays
+//! entries, rejects proposals, interleaves other entries, deposes leaders, and cuts the power. Each transaction
+//! increments a counter and inserts a marker row, which exposes any write that depends on a lost one.
 //!
-//! Invariants checked, on each node after each step that changes it:
-//! 1. There are as many marks as the number says.
-//! 2. The node has noted in a table of its own each mark once.
+//! Invariants on each node, after each step that changes it:
+//! 1. The number of markers equals the counter.
+//! 2. A node-local table records each marker exactly once.
 //!
-//! And in the end:
-//! 3. Every transaction that was acknowledged is there, on all nodes, and none that was refused.
-//! 4. All nodes have the same marks.
+//! Invariants at the end:
+//! 3. All nodes have every acknowledged transaction, and no rejected one.
+//! 4. All nodes have the same markers.
 
 mod snapshots;
 

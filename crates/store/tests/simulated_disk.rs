@@ -1,4 +1,4 @@
-//! The test kit's simulated disk: the writes that survive a loss of power.
+//! Tests of the test kit's simulated disk: which writes survive a power loss.
 
 use std::collections::BTreeSet;
 

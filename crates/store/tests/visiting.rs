@@ -1,4 +1,4 @@
-//! Tests of zero-copy visitors, which must yield the same entries as the iterator.
+//! Tests of zero-copy range scans with a callback, which must yield the same entries as the iterator.
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The bytes of `docs/internals/protocol.md`. Clients in other languages are written by them, so they do not change within a version.
+//! Golden tests of the protocol bytes in `docs/internals/protocol.md`. Third-party clients rely on them, so they must
+//! not change within a version.
 
 use std::time::Duration;
 

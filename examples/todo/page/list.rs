@@ -1,4 +1,4 @@
-//! The page's user interface: the task list, a form and a status line. It does not use the database.
+//! The DOM rendering of the to-do example: the task list, a form and a status line. It does not use the database.
 
 use std::fmt::Display;
 

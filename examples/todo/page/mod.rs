@@ -1,4 +1,4 @@
-//! The page: shows the tasks as they are now, and changes them.
+//! The browser client of the to-do example. It follows the change feed, and writes the user's edits.
 
 mod list;
 

@@ -1,4 +1,4 @@
-//! Keys for databases that know bytes only: an index beside the documents, kept by the program itself.
+//! The encoding of secondary index keys for the benchmark adapters of raw key-value stores.
 
 /// Returns the key of a document.
 pub(crate) fn document(id: u64) -> [u8; 8] {

@@ -1,8 +1,8 @@
-//! Measures BonsaiDb of this repository beside other databases. The harness, and what each workload is, are in
-//! `tools/bench`; here is one file for each database.
+//! The benchmark of BonsaiDb against other embedded databases. `tools/bench` has the harness and the workloads; this
+//! package has one adapter per database.
 //!
-//! All are held to the same: a write has returned when it is on the disk (`fdatasync` or `fsync`), and each may cache
-//! 1 GiB where that can be set. What differs, foremost what a document is to each, every report says.
+//! All databases sync each write before they acknowledge it, and get a 1 GiB cache where that is configurable. Each
+//! report lists the remaining differences.
 
 #[path = "../../bench/src/bonsai.rs"]
 mod bonsai;

@@ -1,4 +1,4 @@
-//! `native_db`: typed rows. It has no index that could be made later, so nothing is asked of views.
+//! The benchmark adapter for `native_db`. It cannot add an index to existing data, so it skips the view workloads.
 
 use std::ops::Range;
 use std::path::Path;

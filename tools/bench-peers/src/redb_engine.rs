@@ -1,4 +1,4 @@
-//! redb: bare puts, with an index that the program keeps itself.
+//! The benchmark adapter for the key-value store redb: raw puts, with a manually maintained secondary index.
 
 use std::ops::Range;
 use std::path::Path;

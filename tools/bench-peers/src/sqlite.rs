@@ -1,4 +1,4 @@
-//! SQLite with a bare table. What is common to this and to `sqlite_same_rows` is here.
+//! The benchmark adapter for SQLite with one plain table, and the code that it shares with `sqlite_same_rows`.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,5 @@
-//! SQLite storing what BonsaiDb stores: the document with a revision, a change row, and a row for the transaction.
+//! The benchmark adapter for SQLite with the same rows per write as BonsaiDb: a document with a revision, a change row,
+//! and a transaction row.
 
 use std::ops::Range;
 use std::path::PathBuf;

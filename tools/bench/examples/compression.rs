@@ -1,5 +1,5 @@
-//! Measures what compression saves and costs, with real documents: earthquakes as the example stores them, the same reports
-//! as they are published, and what Cargo says of the packages that this repository is built with.
+//! A benchmark of document compression: size and speed for parsed earthquake reports, raw GeoJSON reports, and Cargo
+//! package metadata.
 //!
 //! `cargo run --release -p bonsaidb-bench --features examples --example compression [ROUNDS]`, in the folder of the repository. Each document is
 //! compressed by itself, so every set is stored many times over, under other ids. `docs/reference/benchmarks.md` has the figures.

@@ -1,6 +1,6 @@
-//! Measures what encryption costs: the same work with and without, by turns.
+//! A benchmark of the overhead of encryption at rest. It alternates encrypted and plain runs of the same workload.
 //!
-//! `cargo run --release -p bonsaidb-bench --features examples --example encryption [ROUNDS]`, 5 unless said otherwise.
+//! `cargo run --release -p bonsaidb-bench --features examples --example encryption [ROUNDS]`; the default is 5 rounds.
 
 use std::error::Error;
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! Measures one long file: how fast it is written and read, what any place in it costs, and the memory that all of it takes.
+//! A benchmark of one large stored file: write and read throughput, seek latency, and peak memory.
 //!
 //! `cargo run --release -p bonsaidb-bench --features examples --example files [GIGABYTES] [FOLDER]`, 1 GB in the temporary folder unless said
 //! otherwise. `docs/reference/sizes-and-memory.md` has the figures of 10 GB.

@@ -1,7 +1,7 @@
-//! Measures the key-value store and PubSub, and Redis beside them if `redis-server` is installed.
+//! A benchmark of the key-value store and pub/sub, compared with Redis if `redis-server` is installed.
 //!
-//! `cargo run --release -p bonsaidb-bench --features examples --example keys [NAME] [OPERATIONS]` measures everything, or the one
-//! with this name. Each measurement takes a second, five times over; with OPERATIONS it does so many once, which is for profilers.
+//! `cargo run --release -p bonsaidb-bench --features examples --example key_value [NAME] [OPERATIONS]` runs all
+//! measurements, or the named one, five times for a second. OPERATIONS runs a fixed count once, for profiling.
 //! `docs/reference/benchmarks.md` has the figures.
 
 use std::error::Error;

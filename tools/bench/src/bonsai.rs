@@ -1,7 +1,7 @@
-//! BonsaiDb in the benchmarks, through its public API.
+//! The benchmark adapter for BonsaiDb, through its public API.
 //!
-//! This text measures more than one BonsaiDb: the crate that compiles it says by `crate::db` which, and by
-//! `crate::with_large_cache` how it is given memory. The rest keeps to what the interface of 0.5 has.
+//! It uses only the API of 0.5, so it compiles against either version. The including crate selects one with
+//! `crate::db`, and configures its cache with `crate::with_large_cache`.
 
 use std::ops::Range;
 use std::path::Path;

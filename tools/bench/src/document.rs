@@ -1,4 +1,4 @@
-//! The documents that every database stores: 300 bytes, the same bytes for the same id and version.
+//! The generator of benchmark documents: 300 bytes, deterministic for an id and a version.
 //!
 //! Bytes 0..8 are the key of the view, big-endian and without any order among documents; bytes 8..16 its value; the rest
 //! is text that compresses to about a half.

@@ -1,4 +1,4 @@
-//! Latencies, counted in buckets of less than 2 % width, so that their number does not show in the memory measured.
+//! A latency histogram with buckets under 2 % wide. Its fixed size keeps samples out of the memory measurement.
 
 use serde::{Deserialize, Serialize};
 

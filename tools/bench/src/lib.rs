@@ -1,11 +1,10 @@
-//! Benchmarks: a harness that knows no database, and BonsaiDb's place in it.
+//! A database-independent benchmark harness, and its adapter for BonsaiDb.
 //!
-//! [`Contender`] is what a database has to be able to do to be measured; [`Workload`] is what is measured. [`main`] is the
-//! whole program: it takes the contenders, measures each in processes of their own, interleaved and several times, and
-//! writes what came out. `tools/bench-peers` calls it with other databases beside ours.
+//! A database implements [`Contender`]. [`main`] runs each [`Workload`] on each contender, in interleaved rounds, and
+//! writes the reports. `tools/bench-peers` calls it with other databases.
 //!
-//! 1. A measurement has a process to itself, so that its peak memory and its written bytes are its own.
-//! 2. Every measurement is between two of the bare disk, and is reported as a ratio to them too.
+//! 1. Each measurement runs in its own process, which isolates its peak memory and written bytes.
+//! 2. A raw disk baseline runs before and after each measurement, which is also reported as a ratio to it.
 //! 3. Results are checked during the measurement: a wrong one fails the database.
 //!
 //! Memory and written bytes come from `/proc` and are missing elsewhere than on Linux.

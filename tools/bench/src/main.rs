@@ -1,4 +1,4 @@
-//! Measures BonsaiDb of this repository against the bare disk. For other databases see `tools/bench-peers`.
+//! The benchmark executable for BonsaiDb alone, with a raw disk baseline. `tools/bench-peers` compares other databases.
 
 use std::process::ExitCode;
 

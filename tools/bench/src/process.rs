@@ -1,4 +1,4 @@
-//! Child processes that run one measurement, or write until they are killed.
+//! The benchmark's child processes, which run one measurement or write until they are killed.
 
 use std::ffi::OsString;
 use std::io::Read;

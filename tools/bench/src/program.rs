@@ -1,4 +1,4 @@
-//! The program: measures, or reads what was measured, and reports.
+//! The benchmark's entry point: it runs the measurements or loads saved results, and writes the reports.
 
 use std::ffi::OsString;
 use std::fs;

@@ -1,4 +1,5 @@
-//! The bare disk: 512 bytes appended to a file and synced, over and over. Durable writes are reported as ratios to it.
+//! The raw disk baseline: repeated 512-byte appends, each with an fsync. Durable write rates are reported as ratios to
+//! it.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;

@@ -1,9 +1,8 @@
-//! The scheduling of measurements in rounds.
+//! The scheduling of benchmark measurements in interleaved rounds.
 //!
-//! A round does every workload with every database: all databases do a workload before the next one begins,
-//! and each round begins with another database, so that a disturbance meets all of them alike. In a round, a database
-//! loads its documents once, and the later workloads find what the earlier ones left. If only later ones were asked for,
-//! those that are needed for them are done and not reported.
+//! In a round, all databases run a workload before the next one starts. Each round starts with another database, so
+//! noise affects all equally. A database loads its documents once per round, and later workloads reuse them.
+//! Prerequisites of the selected workloads run without being reported.
 
 use std::fs;
 use std::path::{Path, PathBuf};

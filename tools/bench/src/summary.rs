@@ -1,4 +1,4 @@
-//! The aggregated results of all rounds, stored as JSON.
+//! The aggregated benchmark results of all rounds, stored as JSON.
 
 use std::collections::BTreeMap;
 

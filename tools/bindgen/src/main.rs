@@ -1,5 +1,5 @@
-//! Makes a module that a page can load from each program that was compiled for browsers: `NAME.js` and `NAME_bg.wasm` in a
-//! folder, from `NAME.wasm`. Called by `tools/browser/build`.
+//! A wrapper around wasm-bindgen, which generates `NAME.js` and `NAME_bg.wasm` from each `NAME.wasm`.
+//! `tools/browser/build` calls it.
 
 use std::path::PathBuf;
 

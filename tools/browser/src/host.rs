@@ -1,4 +1,5 @@
-//! The server behind the page of the suites: it has the page, opens a server for each behaviour, and is told what came out.
+//! The native host of the browser conformance tests. It serves the test page, starts a database server for each test,
+//! and collects the results.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::{Ipv4Addr, SocketAddr};

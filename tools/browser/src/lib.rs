@@ -1,6 +1,6 @@
-//! Chromium, driven by tests, and a server for the page that runs the conformance suites.
+//! The browser test harness: a Chromium driver, and a host server for the conformance suite.
 //!
-//! The page is this package's program, compiled for browsers. Each behaviour gets a server of its own there.
+//! The test page is this package's binary, compiled to WebAssembly.
 
 #[cfg(not(target_family = "wasm"))]
 mod chromium;

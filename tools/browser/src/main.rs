@@ -1,5 +1,7 @@
-//! The suites for a browser of one's own choice: `cargo run --package bonsaidb-browser -- FOLDER` serves the page that
-//! `tools/browser/build FOLDER bonsaidb-browser` has made. Compiled for browsers, this is the page.
+//! The entry point of the browser conformance tests: the test page in WebAssembly, and its host server natively.
+//!
+//! To use any browser, run `tools/browser/build FOLDER bonsaidb-browser`, then `cargo run --package bonsaidb-browser --
+//! FOLDER`.
 
 #[cfg(target_family = "wasm")]
 mod page;

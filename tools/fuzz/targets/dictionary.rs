@@ -1,4 +1,5 @@
-//! Any bytes that are stripped of their names are restored as they were. A damaged document or dictionary causes no panic.
+//! A fuzz target for the dictionary compression of field names: any input round-trips, and a corrupt document or
+//! dictionary causes no panic.
 //!
 //! `.ci/campaign fuzz`
 #![no_main]

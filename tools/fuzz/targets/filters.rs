@@ -1,4 +1,5 @@
-//! Any text as a filter, on any JSON. Neither may panic, or take longer than its length allows.
+//! A fuzz target for parsing filter expressions and evaluating them on JSON: no panic, and time bounded by the input
+//! length.
 
 #![no_main]
 

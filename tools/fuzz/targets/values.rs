@@ -1,5 +1,4 @@
-//! Reading any bytes as a value ends soon, in little memory, and without a panic.
-//! What is read without a type is written and read again as the same value.
+//! A fuzz target for the document deserializer: bounded time and memory, no panic, and untyped values round-trip.
 //!
 //! `.ci/campaign fuzz`
 #![no_main]

@@ -1,4 +1,4 @@
-//! The programs of the guide, each of which is a test: `docs/guide` has the text.
+//! A doctest harness that compiles and runs the code blocks of the Markdown documentation.
 //!
 //! Rustdoc compiles all of them into one program, and runs each in a process of its own.
 

@@ -1,4 +1,4 @@
-//! Vault keys and backups on a server that speaks S3.
+//! Integration tests of encryption key storage and backups against an S3 server.
 
 mod backups;
 mod server;

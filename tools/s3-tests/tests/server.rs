@@ -1,4 +1,4 @@
-//! A server that speaks S3 and keeps objects as files, in the process of a test.
+//! A test fixture: an in-process S3 server that stores objects as files.
 
 use std::fs;
 use std::path::PathBuf;

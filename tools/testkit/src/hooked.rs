@@ -1,4 +1,4 @@
-//! A delegating `Folder` with hooks, so that a test overrides only what it needs.
+//! A file system wrapper (`Folder`) with hooks, through which a test intercepts single operations.
 
 use std::fmt::Debug;
 use std::io;

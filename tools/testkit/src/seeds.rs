@@ -1,4 +1,4 @@
-//! Seeds, fault points and data sizes of tests: few in `cargo test`, many in a campaign.
+//! The random seeds, fault points and data sizes of tests: few in `cargo test`, many in a long run of `.ci/campaign`.
 //!
 //! `BONSAIDB_SEED` replays one seed. Otherwise a test takes its usual count, times `BONSAIDB_SEEDS`, from `BONSAIDB_FIRST_SEED` on.
 //! With either of the first two set, a test also tries all its fault points, and its large data.

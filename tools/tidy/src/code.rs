@@ -1,4 +1,4 @@
-//! Rust text with everything blanked that is not code, so that rules can look for words without being fooled.
+//! A minimal Rust lexer that blanks comments and literals, so that lints match only code.
 
 /// Returns `text` with comments and the contents of literals replaced by spaces.
 ///

@@ -1,4 +1,4 @@
-//! Rules for the web console's files: a size limit, no external resources, and no markup built from data.
+//! Lints for the web console's files: a size limit, no external resources, and no markup built from data.
 
 use std::collections::BTreeMap;
 use std::fs;

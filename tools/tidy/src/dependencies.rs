@@ -1,8 +1,8 @@
-//! The allowed dependencies between packages.
+//! The lint for dependencies between workspace packages.
 //!
-//! 1. A package depends on packages of a lower rank only. Dependencies for development are free.
-//! 2. What a package must not know at all, it does not depend on, whatever the ranks say.
-//! 3. Tools, and packages that tests consist of, are for development: no package depends on one otherwise.
+//! 1. A package depends only on packages of a lower rank. Dev-dependencies are exempt.
+//! 2. Some dependencies are forbidden regardless of rank.
+//! 3. Tools and test packages may only be dev-dependencies.
 //! 4. Every package has a rank.
 
 use crate::Finding;

@@ -1,8 +1,8 @@
 //! Repository lints: dependencies between crates, layers within them, vocabulary, links, and rules for each file.
 //!
-//! Each rule is a function from what it judges to a list of [`Finding`]s, so that its tests can hand it something
-//! made up. `tests/repository.rs` applies all of them to this repository; `cargo run -p bonsaidb-tidy` prints them,
-//! and the longest files, which are nothing but a list to discuss.
+//! Each rule is a pure function that returns [`Finding`]s, so its tests can use synthetic input. `tests/repository.rs`
+//! applies all rules to this repository. `cargo run -p bonsaidb-tidy` prints the findings, and the longest files for
+//! information.
 
 mod code;
 mod console;

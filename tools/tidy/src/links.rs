@@ -1,9 +1,9 @@
-//! Links of the documentation: to files, to headings in them, and to pages of the guide.
+//! The lint for broken links in the Markdown documentation.
 //!
-//! 1. A link to a file of the repository leads to one that is there.
-//! 2. Behind `#` is a heading of that page.
-//! 3. Every page that `docs/SUMMARY.md` lists is there. What a page of the book links to within `docs` is listed, or the book lacks it.
-//! 4. Links of the book to files outside of `docs` are not to Markdown, whose names the book changes.
+//! 1. A link to a repository file points to an existing file.
+//! 2. A fragment names a heading of its page.
+//! 3. Every page in `docs/SUMMARY.md` exists, and every page within `docs` that the book links to is listed there.
+//! 4. The book links to no Markdown file outside `docs`, because mdBook rewrites such links.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Dead files: every Rust file is a target of Cargo's or a module of a file that is alive.
+//! The lint for dead files: every Rust file must be reachable from a Cargo target through `mod` declarations.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Source files that the documentation names in backticks, such as `store/src/log/{queue,writer}.rs`, exist.
+//! The lint for stale source paths in the documentation: a name such as `store/src/wal/{queue,writer}.rs` must exist.
 
 use std::path::PathBuf;
 

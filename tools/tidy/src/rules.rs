@@ -1,4 +1,4 @@
-//! The rules for every source file and every manifest.
+//! The lints that apply to each Rust source file and each Cargo manifest.
 
 use std::fs;
 use std::io;

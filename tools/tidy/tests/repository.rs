@@ -1,4 +1,4 @@
-//! This repository keeps its rules.
+//! A test that runs all `tidy` lints on this repository.
 
 use bonsaidb_tidy::Workspace;
 

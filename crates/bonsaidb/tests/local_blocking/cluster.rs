@@ -1,4 +1,4 @@
-//! A cluster in one process, in which the storage under test has a given role.
+//! A test fixture: an in-process cluster, in which the storage under test has a chosen Raft role.
 
 use std::collections::BTreeMap;
 use std::net::UdpSocket;

@@ -1,4 +1,4 @@
-//! Tests of lost files, full disks and invalid invitations.
+//! Tests of cluster nodes with lost files, full disks and invalid join invitations.
 
 use std::fs;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Tests of switchovers, mode changes and membership changes under load.
+//! Tests of leader transfers, replication mode changes and membership changes under load.
 
 use bonsaidb_cluster::{Error, Mode};
 

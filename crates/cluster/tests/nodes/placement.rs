@@ -1,4 +1,4 @@
-//! Tests of placement, moves and balancing.
+//! Tests of replica placement, of moving databases between nodes, and of rebalancing.
 
 #![allow(clippy::many_single_char_names)] // those of machines
 

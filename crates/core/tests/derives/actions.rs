@@ -1,4 +1,4 @@
-//! The names of derived actions.
+//! Tests of the permission action names that `#[derive(Action)]` generates.
 
 use std::fmt::Debug;
 

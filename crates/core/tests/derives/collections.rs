@@ -1,4 +1,4 @@
-//! The behaviour of derived collections.
+//! Tests of `#[derive(Collection)]` and its attributes.
 
 #![allow(deprecated)] // collections without serde are all that is needed here
 

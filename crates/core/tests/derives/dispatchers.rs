@@ -1,4 +1,5 @@
-//! Tests of derived dispatchers and handlers, with each kind of protection.
+//! Tests of `#[derive(Actionable)]` and `#[derive(Dispatcher)]`, which generate request handlers with permission
+//! checks.
 
 use std::pin::pin;
 use std::sync::Mutex;

@@ -1,4 +1,4 @@
-//! Macro hygiene: generated code relies on no name in the caller's scope.
+//! Tests of macro hygiene: generated code relies on no name in the caller's scope.
 
 mod hostile {
     #![no_implicit_prelude]

@@ -1,4 +1,4 @@
-//! The encoding, decoding and description of derived keys.
+//! Tests of `#[derive(Key)]`: encoding, decoding and type descriptions.
 
 use std::borrow::Cow;
 use std::error::Error;

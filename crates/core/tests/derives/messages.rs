@@ -1,7 +1,7 @@
-//! The compiler's messages for misuse of the derives. They are part of the interface.
+//! The runner of the compile-fail tests in `tests/ui`, which pin the diagnostics of the derive macros.
 //!
-//! The expected texts are those of one compiler, since rustc lays out the messages. After a change:
-//! `TRYBUILD=overwrite cargo test -p bonsaidb-core derives::messages -- --ignored`, then read the difference.
+//! The expected output depends on the compiler version. After a change, run this and review the diff:
+//! `TRYBUILD=overwrite cargo test -p bonsaidb-core derives::compile_fail -- --ignored`
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! The derives, as programs use them.
+//! Integration tests of the derive macros.
 
 mod actions;
 mod collections;

@@ -1,4 +1,4 @@
-//! The derives find the core crate under the name that a program gives it.
+//! A test that the derive macros work when a user's manifest renames `bonsaidb-core`.
 
 #[test]
 fn derives_survive_a_renamed_dependency() {

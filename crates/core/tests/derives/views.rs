@@ -1,4 +1,4 @@
-//! The behaviour of derived views and schemas.
+//! Tests of the derive macros for views and schemas.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Misuse of `#[derive(Action)]`.
+//! Compile-fail cases for `#[derive(Action)]`.
 
 use bonsaidb_macros::Action;
 

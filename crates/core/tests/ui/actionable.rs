@@ -1,4 +1,4 @@
-//! Misuse of `#[derive(Actionable)]` and `#[derive(Dispatcher)]`.
+//! Compile-fail cases for `#[derive(Actionable)]` and `#[derive(Dispatcher)]`.
 
 use bonsaidb_core::permissions::{Actionable, Dispatcher};
 

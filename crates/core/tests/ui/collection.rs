@@ -1,4 +1,4 @@
-//! Misuse of `#[derive(Collection)]`.
+//! Compile-fail cases for `#[derive(Collection)]`.
 #![allow(deprecated)] // what was forgotten besides
 
 use bonsaidb_macros::Collection;

@@ -1,4 +1,4 @@
-//! Mistakes that all attributes report, and their spans.
+//! Compile-fail cases for the attribute syntax that all derive macros share.
 #![allow(deprecated)] // what was forgotten besides
 
 use bonsaidb_macros::{Collection, Key, Schema, View, ViewSchema};

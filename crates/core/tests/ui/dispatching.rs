@@ -1,4 +1,4 @@
-//! Handlers that are missing or check no permission.
+//! Compile-fail cases for request dispatchers: a missing handler, or a missing permission check.
 
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::permissions::{Actionable, Dispatcher, PermissionDenied, Permissions};

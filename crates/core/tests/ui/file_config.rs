@@ -1,4 +1,4 @@
-//! Misuse of `#[file_config(..)]`.
+//! Compile-fail cases for `#[derive(FileConfig)]`.
 
 use bonsaidb_files::FileConfig;
 

@@ -1,4 +1,4 @@
-//! Misuse of `#[index(..)]`. The collection and its other indexes are still generated.
+//! Compile-fail cases for `#[index(..)]`. The collection and its other indexes must still be generated.
 
 use bonsaidb_macros::Collection;
 use serde::{Deserialize, Serialize};

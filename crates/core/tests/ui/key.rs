@@ -1,4 +1,4 @@
-//! Misuse of `#[derive(Key)]`.
+//! Compile-fail cases for `#[derive(Key)]`.
 
 use bonsaidb_macros::Key;
 

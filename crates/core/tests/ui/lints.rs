@@ -1,4 +1,4 @@
-//! The derives' warnings for missing serde traits and unlisted views.
+//! Compile-fail cases for the derives' lints: missing serde traits, and views that no collection lists.
 #![deny(deprecated)]
 
 use bonsaidb_core::document::{CollectionDocument, Emit};

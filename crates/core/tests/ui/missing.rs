@@ -1,4 +1,4 @@
-//! The hints for a trait that was not derived.
+//! Compile-fail cases for a missing derive: the diagnostic must suggest it.
 #![allow(deprecated)] // what was forgotten besides
 
 use bonsaidb_core::connection::Connection;

@@ -1,4 +1,4 @@
-//! One wrong argument is one error, however often the type is used.
+//! A compile-fail case: one invalid derive argument gives one error, without cascading errors at each use.
 
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::document::{CollectionDocument, Emit};

@@ -1,4 +1,4 @@
-//! Type errors in derive arguments, which must point at the user's code.
+//! Compile-fail cases for type errors in derive arguments, which must point at the user's code.
 #![allow(deprecated)] // what was forgotten besides
 
 use bonsaidb_core::schema::{Collection, View};

@@ -1,4 +1,4 @@
-//! Previous versions that cannot be converted.
+//! Compile-fail cases for versioned collections that lack a conversion from a previous version.
 
 use bonsaidb_core::schema::Collection;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Bounds on the size of files and of memtables.
+//! Tests that automatic compaction and checkpoints bound the size of files and memtables.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Entries without revisions, counts, and builds in the background.
+//! Tests of `#[index]` indexes: entries without stored revisions, counts, and background builds.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Structs with one-line indexes: their field names, index entries and housekeeping.
+//! Storage-level tests of typed documents with `#[index]` indexes, and their shared schema.
 
 mod housekeeping;
 mod indexes;

@@ -1,4 +1,4 @@
-//! The dictionary of field names.
+//! Tests of the field-name dictionary, which stores each field name once per collection instead of in every document.
 
 use std::sync::Barrier;
 use std::{fs, thread};

@@ -1,4 +1,4 @@
-//! The schema of these tests.
+//! The schema and fixtures of the sharding tests.
 
 use std::fmt::{Debug, Display};
 use std::path::Path;

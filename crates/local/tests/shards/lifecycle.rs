@@ -1,4 +1,4 @@
-//! A sharded database is created, opened, recovered and deleted as a whole.
+//! Tests that a sharded database is created, opened, recovered and deleted atomically across its shards.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! One database over several shards.
+//! Tests of hash-sharded databases in one embedded storage.
 
 mod answers;
 mod backups;

@@ -1,4 +1,4 @@
-//! Reads all that a database or a storage holds, to compare what was restored with its original.
+//! Test helpers that dump the contents of a database or storage, to compare a restore with its original.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Damaged backups: they are reported, and later backups still succeed.
+//! Tests that corrupt incremental backups are reported, and that later backups still succeed.
 
 use std::collections::BTreeSet;
 use std::{fs, io, slice};

@@ -1,4 +1,4 @@
-//! Backups of an encrypted storage are encrypted, and need its vault key.
+//! Tests that incremental backups of an encrypted storage are encrypted, and need its vault key.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Point-in-time restore: with history, the state after any transaction can be restored.
+//! Tests of point-in-time restore to the state after any transaction.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The size of increments: a backup stores exactly the changes since the last one.
+//! Tests that an incremental backup stores exactly the changes since the previous one.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Interrupted backups: earlier ones are unharmed, and the next one is complete.
+//! Tests that an interrupted backup leaves earlier ones intact, and that the next one is complete.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,4 +1,4 @@
-//! Backup locations: independent locks, and private file modes.
+//! Tests of backup destinations: independent locks, and owner-only file permissions.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Restores from incremental backups, and the cases that are refused.
+//! Tests of restoring from incremental backups, and of the restores that are rejected.
 
 use bonsaidb_core::admin::{PermissionGroup, User};
 use bonsaidb_core::connection::StorageConnection;

@@ -1,4 +1,4 @@
-//! Warnings about data that a backup or a restore leaves out.
+//! Tests of the warnings about data that a backup or a restore omits.
 
 use std::sync::{Arc, Mutex};
 

@@ -1,4 +1,5 @@
-//! The ways to misbehave. Each connection repeats one, as fast as the server lets it, and connects again when it is closed.
+//! The attacks of the denial-of-service benchmark. Each connection repeats one at full speed, and reconnects when it is
+//! closed.
 
 use std::future::pending;
 use std::net::Ipv4Addr;

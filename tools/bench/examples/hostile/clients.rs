@@ -1,4 +1,5 @@
-//! Minimal clients that choose their source address, and send whatever they are given.
+//! Raw network clients for the denial-of-service benchmark. They bind a chosen source address, and send arbitrary
+//! bytes.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The rate of one user while 200 connections without a login and one read-only user misbehave, and the memory of the server.
+//! The denial-of-service benchmark: one user's throughput and the server's memory, while 200 anonymous connections and
+//! one read-only user attack.
 //!
 //! ```sh
 //! cargo build --release -p bonsaidb-bench --features examples --example hostile

@@ -1,4 +1,5 @@
-//! The server under attack: the default permissions of `serve`, a user, a reader, and some data.
+//! The target server of the denial-of-service benchmark: the default permissions of `serve`, two users, and sample
+//! data.
 
 use std::net::TcpListener;
 

@@ -1,5 +1,5 @@
-//! A server and its clients. The same text is compiled for the database of this repository and for the published one: it
-//! takes the `bonsaidb` of the module around it.
+//! The BonsaiDb server and clients of the network benchmark. The parent module supplies `bonsaidb`, so this file
+//! compiles against both the current version and 0.5.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Servers that send back what they get: what each transport costs by itself.
+//! Echo servers for the network benchmark, which measure the overhead of each transport alone.
 
 use std::net::SocketAddr;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The database of this repository.
+//! The network benchmark's adapter, compiled against the current BonsaiDb.
 
 pub use bonsaidb;
 

@@ -1,4 +1,4 @@
-//! The document workloads.
+//! The benchmark workloads that write and read documents.
 
 use std::ops::Range;
 use std::sync::atomic::Ordering;

@@ -1,7 +1,6 @@
 //! The crash recovery workload: opens a database whose writer was killed.
 //!
-//! The writing process says which documents are durable, a line for each, after the database has said so. Whatever it
-//! said before it was killed has to be there afterwards.
+//! The writer prints a line for each acknowledged document. All of those must be present after recovery.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};

@@ -1,4 +1,4 @@
-//! One measurement: a workload on a database, in this process.
+//! The runner of one benchmark measurement: one workload on one database, in this process.
 
 mod documents;
 mod kill;

@@ -1,4 +1,4 @@
-//! The view workloads.
+//! The benchmark workloads that build, query and reduce views (secondary indexes).
 
 use std::ops::Range;
 use std::time::Instant;

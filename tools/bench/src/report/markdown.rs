@@ -1,4 +1,4 @@
-//! Tables in Markdown.
+//! The rendering of benchmark results as Markdown tables.
 
 use std::fmt::Write;
 

@@ -1,7 +1,7 @@
 //! A bar chart of throughput by workload and database.
 //!
-//! An SVG without scripts, fonts or background, whose colors can be read on white and on black; where the viewer tells
-//! which of the two it is, they suit it better.
+//! The SVG has no scripts, fonts or background. Its colors suit light and dark themes, and adapt if the viewer reports
+//! its theme.
 
 use std::fmt::Write;
 

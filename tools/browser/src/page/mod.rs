@@ -1,6 +1,7 @@
 //! The page that runs the conformance suite in a browser, and reports the results to the host.
 //!
-//! A behaviour that fails panics, which ends the program. Then the page is loaded again, and the host says what is left.
+//! A failing test panics, which aborts the WebAssembly program. The page then reloads, and fetches the remaining tests
+//! from the host.
 
 mod world;
 

@@ -1,4 +1,4 @@
-//! A world whose storages are opened by the host, and reached by WebSockets.
+//! The conformance suite's fixture for browsers: the host opens each storage, and the page connects by WebSocket.
 
 use bonsaidb_client::url::Url;
 use bonsaidb_client::{AsyncClient, AsyncRemoteDatabase};

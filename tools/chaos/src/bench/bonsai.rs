@@ -1,4 +1,4 @@
-//! `BonsaiDb` in the benchmark: clients over `WebSockets`, and writers inside a server.
+//! The `BonsaiDb` adapter of the cluster benchmark: `WebSocket` clients, and writers inside a server.
 
 use std::time::Duration;
 

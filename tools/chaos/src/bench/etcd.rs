@@ -1,4 +1,4 @@
-//! Three members of etcd, with its default settings.
+//! The baseline of the cluster benchmark: a three-member etcd cluster with default settings.
 
 use std::fs::File;
 use std::io::{self, Write};

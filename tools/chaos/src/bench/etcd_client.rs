@@ -1,4 +1,5 @@
-//! `Put` and `Range` of the gRPC API of etcd. The two messages are encoded by hand, so the build needs no `protoc`.
+//! A minimal gRPC client for etcd's `Put` and `Range`. The messages are encoded by hand, so the build needs no
+//! `protoc`.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! The samples of all rounds, printed as Markdown.
+//! The result table of the cluster benchmark: the samples of all rounds, printed as Markdown.
 
 use std::collections::HashMap;
 

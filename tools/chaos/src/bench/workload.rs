@@ -1,4 +1,4 @@
-//! The workloads of the benchmark: the rows of its table.
+//! The workload definitions of the cluster benchmark.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, clap::ValueEnum)]
 pub enum Workload {

@@ -1,4 +1,4 @@
-//! A cluster of processes, operated by the commands that a user has.
+//! The cluster under test: server processes, controlled through the public command line.
 
 mod command;
 mod network;

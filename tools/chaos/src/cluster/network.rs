@@ -1,4 +1,5 @@
-//! A network namespace for each node, all on one bridge. Cuts drop packets between nodes; clients always reach every node.
+//! Network partitions for fault tests: a Linux network namespace per node, on one bridge. A partition drops packets
+//! between nodes; clients always reach every node.
 
 use std::net::Ipv4Addr;
 use std::process::{self, Command};

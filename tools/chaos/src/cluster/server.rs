@@ -1,4 +1,5 @@
-//! One server process. Its log and its control files lie beside its folder.
+//! A handle to one server process of the cluster under test. Its log and fault control files are next to its data
+//! folder.
 
 use std::fs::{self, File};
 use std::net::SocketAddr;

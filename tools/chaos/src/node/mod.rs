@@ -1,4 +1,5 @@
-//! The server program. A rolling upgrade starts other builds of it, so its arguments must stay compatible.
+//! The database server that each node of the cluster under test runs. A rolling upgrade starts other builds of it, so
+//! its arguments must stay compatible.
 
 mod slow_disk;
 

@@ -1,4 +1,4 @@
-//! A disk that delays every sync by the milliseconds that a control file names.
+//! Slow-disk fault injection: a file system wrapper that delays every fsync by the milliseconds in a control file.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

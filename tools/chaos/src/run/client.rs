@@ -1,4 +1,4 @@
-//! A real client that records each of its requests in the history.
+//! A database client that records each request and response for the linearizability check.
 
 use std::sync::Arc;
 

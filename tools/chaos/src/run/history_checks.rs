@@ -1,4 +1,4 @@
-//! Checks of the recorded history. Each returns a line for the summary.
+//! Consistency checks of the recorded request history of a fault test. Each returns a line for the summary.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The load: one client pinned to each node, and two with all addresses.
+//! The load generator of the fault tests: one client pinned to each node, and two with all addresses.
 //!
 //! 1. Clients send new requests while earlier ones wait. A leader whose lease has lapsed therefore meets new writes.
 //! 2. Reads do not wait for writes, so a partitioned node still receives reads.

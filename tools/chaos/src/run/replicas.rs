@@ -1,4 +1,4 @@
-//! Read-only checks of the files of stopped nodes. Each returns a line for the summary.
+//! Offline consistency checks of the replicas' files after a fault test. Each returns a line for the summary.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Models of protocols, checked exhaustively within small bounds.
+//! Model checking of the failover and sharding protocols, exhaustive within small bounds.
 
 mod forced_failover;
 mod shards;

@@ -1,4 +1,4 @@
-//! Conformance tests of the list of executed transactions.
+//! Conformance tests of the transaction log, which lists committed transactions and their changes.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::DocumentId;

@@ -1,12 +1,12 @@
-//! The conformance suite: the behaviours of every kind of connection, written once.
+//! The conformance suite: tests that every kind of connection (embedded, client, cluster) must pass.
 //!
-//! A behaviour is an async function over an [`AsyncWorld`]; its blocking twin is the same text over a [`World`]. Each topic
-//! is a file with a module of behaviours and, below it, the list of their names. A behaviour missing from the list is dead
-//! code, so the compiler tells.
+//! A test, or *behaviour*, is an async function over the fixture [`AsyncWorld`]. `#[twin]` generates its blocking form
+//! over [`World`]. Each topic is a file with a module of behaviours and a list of their names. The compiler reports an
+//! unlisted behaviour as dead code.
 //!
-//! A kind of connection implements one of the two worlds and calls [`conformance!`](crate::conformance) for one test per
-//! behaviour, and [`durability!`](crate::durability) if what it stores outlives it. A kind that differs from another only
-//! in its carrier calls [`sample!`](crate::sample) instead:
+//! A kind of connection implements one of the two fixtures, and calls [`conformance!`](crate::conformance) to generate
+//! the tests. A persistent one also calls [`durability!`](crate::durability). One that differs from another only in its
+//! transport or medium calls [`sample!`](crate::sample) instead:
 //!
 //! ```text
 //! mod memory { bonsaidb_testkit::sample!(blocking, crate::Local::in_memory()); }

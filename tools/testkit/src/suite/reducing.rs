@@ -1,4 +1,4 @@
-//! Conformance tests of plain and grouped reductions.
+//! Conformance tests of map/reduce aggregation, in total and grouped by key.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::schema::SerializedCollection;

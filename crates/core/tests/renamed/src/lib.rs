@@ -1,4 +1,4 @@
-//! One of each derive, in a crate where `bonsaidb-core` is called `db`. That it compiles is the test.
+//! A compile test of each derive macro, in a crate that renames `bonsaidb-core` to `db`.
 
 use db::document::{CollectionDocument, Emit};
 use db::permissions::Action;

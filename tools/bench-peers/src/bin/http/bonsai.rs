@@ -1,4 +1,4 @@
-//! The API of the server.
+//! The BonsaiDb server of the HTTP benchmark, which serves the JSON API.
 
 use std::path::Path;
 

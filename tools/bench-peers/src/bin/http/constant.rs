@@ -1,4 +1,4 @@
-//! An axum service with a constant response.
+//! The upper bound of the HTTP benchmark: an axum service with a constant response.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! The measurement of servers, with the published BonsaiDb beside the one of this repository.
+//! The client-server benchmark of this BonsaiDb against the published version 0.5.
 //!
 //! `cargo run --release --manifest-path tools/bench-peers/Cargo.toml --bin network [WORD]..`
 

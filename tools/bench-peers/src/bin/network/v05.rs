@@ -1,4 +1,4 @@
-//! The published BonsaiDb.
+//! The network benchmark's adapter, compiled against the published BonsaiDb 0.5.
 
 pub use bonsaidb_published as bonsaidb;
 

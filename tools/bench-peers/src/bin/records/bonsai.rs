@@ -1,4 +1,4 @@
-//! BonsaiDb with its default settings.
+//! The BonsaiDb adapter of the typed-records benchmark, with default settings.
 
 use std::ops::Range;
 use std::path::Path;

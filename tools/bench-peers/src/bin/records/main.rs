@@ -1,4 +1,4 @@
-//! Typed records with three indexes, beside SQLite and `native_db`: the work that is closest to what a program does.
+//! The typed-records benchmark: structs with three indexes in BonsaiDb, SQLite and `native_db`.
 //!
 //! ```sh
 //! cargo run --release --manifest-path tools/bench-peers/Cargo.toml --bin records -- [--records N] [--rounds N] [--seconds S] [--memory MIB] [--only WORDS]

@@ -1,4 +1,5 @@
-//! `native_db`, with a cache of 128 MiB. Its keys are single values, so those of several fields are packed into an integer.
+//! The `native_db` adapter of the typed-records benchmark, with a 128 MiB cache. It has no compound keys, so those are
+//! packed into an integer.
 
 use std::ops::Range;
 use std::path::Path;

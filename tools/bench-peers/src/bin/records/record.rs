@@ -1,4 +1,4 @@
-//! The records of the benchmark, and the operations that each database has for them.
+//! The traits of the typed-records benchmark: a record type, and the operations of a database adapter.
 
 use std::ops::Range;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! SQLite through rusqlite: a column for each field, WAL, `synchronous=full`, a cache of 128 MiB, prepared statements.
+//! The SQLite adapter of the typed-records benchmark: a column per field, WAL, `synchronous=full`, a 128 MiB cache, and
+//! prepared statements.
 
 use std::ops::Range;
 use std::path::Path;

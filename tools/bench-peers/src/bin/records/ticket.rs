@@ -1,4 +1,4 @@
-//! Tickets: 12 flat fields, with about 215 bytes of values.
+//! The benchmark's flat record type: tickets with 12 fields and about 215 bytes of values.
 
 use bonsaidb::core::schema::Collection;
 use native_db::{ToKey, native_db};

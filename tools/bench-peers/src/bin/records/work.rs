@@ -1,4 +1,5 @@
-//! The workloads, generic over record and database. Each result is checked against a model.
+//! The workloads of the typed-records benchmark, generic over record type and database. Each result is checked against
+//! a model.
 
 use std::collections::BTreeMap;
 use std::fs;

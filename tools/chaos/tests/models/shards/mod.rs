@@ -1,4 +1,4 @@
-//! Models of one database over two shards. Each rule and each refusal must be necessary.
+//! Model checking of a database with two shards. Removing any protocol rule must produce a counterexample.
 //!
 //! A shard is an ordinary database, so a transaction or a read on one shard is one step.
 

@@ -1,4 +1,4 @@
-//! Accounts with two unique views.
+//! A test collection of accounts, with two unique views.
 
 use bonsaidb_core::document::{CollectionDocument, Emit};
 use bonsaidb_core::schema::view::map::Mappings;

@@ -1,4 +1,4 @@
-//! One schema in two versions: a view that changes, an eager view that changes, and a view that is new.
+//! A test schema in two versions, for upgrades: a changed lazy view, a changed eager view, and a new view.
 
 use bonsaidb_core::document::{CollectionDocument, Emit};
 use bonsaidb_core::schema::{

@@ -1,4 +1,4 @@
-//! A collection and a view for every type of key.
+//! A test schema with a collection and a view for every key type.
 
 use std::fmt::Debug;
 use std::marker::PhantomData;

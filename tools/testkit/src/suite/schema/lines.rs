@@ -1,4 +1,4 @@
-//! Plain bytes, and a view whose keys borrow from them.
+//! A test collection of raw bytes, with a view whose keys borrow from the document.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! A collection in its third version, and the types that earlier programs have for it.
+//! A test collection for migrations: its third version, and the types of its two earlier ones.
 
 use bonsaidb_core::document::{CollectionDocument, Emit};
 use bonsaidb_core::schema::{

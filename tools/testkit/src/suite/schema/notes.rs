@@ -1,4 +1,4 @@
-//! Notes with tags and a rating: views of every policy but unique, with and without reduce.
+//! The main test collection: notes with tags and a rating, and lazy and eager views with and without reduce.
 
 use bonsaidb_core::document::{CollectionDocument, Emit};
 use bonsaidb_core::schema::{

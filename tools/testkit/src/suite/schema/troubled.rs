@@ -1,4 +1,4 @@
-//! Views whose functions fail or panic, beside healthy ones.
+//! A test schema with views whose map or reduce functions fail or panic, and with healthy ones.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::{CollectionDocument, Emit};
