@@ -11,10 +11,10 @@ use bonsaidb_core::api::{Api, ApiName};
 use bonsaidb_core::serialization;
 use bonsaidb_wire::{ApiMessage, Control};
 
-use crate::Error;
+use crate::Result;
 
 /// Encodes a call of a custom API.
-pub(crate) fn call<A: Api>(request: &A) -> Result<Control, Error> {
+pub(crate) fn call<A: Api>(request: &A) -> Result<Control> {
     let request = serialization::to_vec(request)?;
     Ok(Control::CallApi(A::name(), request.into()))
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::api::Api;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
@@ -53,7 +53,7 @@ pub struct BlockingRemoteSubscriber(AsyncRemoteSubscriber);
 struct BlockingPages(Box<dyn connection::AsyncPages>);
 
 impl Pages for BlockingPages {
-    fn next_page(&mut self) -> Result<Option<Page>, Error> {
+    fn next_page(&mut self) -> Result<Option<Page>> {
         wait(self.0.next_page())
     }
 }
@@ -143,11 +143,11 @@ impl HasSchema for BlockingRemoteDatabase {
 }
 
 impl Service for BlockingRemoteDatabase {
-    fn call(&self, request: Request) -> Result<Response, Error> {
+    fn call(&self, request: Request) -> Result<Response> {
         wait(self.0.call(request))
     }
 
-    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
         let pages = wait(self.0.scan(selection, page_bytes))?;
         Ok(Box::new(BlockingPages(pages)))
     }
@@ -164,17 +164,17 @@ impl DatabaseHandle for BlockingRemoteDatabase {
 impl PubSubHandle for BlockingRemoteDatabase {
     type Subscription = BlockingRemoteSubscriber;
 
-    fn subscription(&self) -> Result<Self::Subscription, Error> {
+    fn subscription(&self) -> Result<Self::Subscription> {
         wait(self.0.subscription()).map(BlockingRemoteSubscriber)
     }
 }
 
 impl Subscriber for BlockingRemoteSubscriber {
-    fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<(), Error> {
+    fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<()> {
         wait(self.0.subscribe_to_bytes(topic))
     }
 
-    fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<(), Error> {
+    fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<()> {
         wait(self.0.unsubscribe_from_bytes(topic))
     }
 
@@ -186,7 +186,7 @@ impl Subscriber for BlockingRemoteSubscriber {
 impl StorageHandle for BlockingClient {
     type Child = BlockingRemoteDatabase;
 
-    fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
+    fn execute(&self, request: StorageRequest) -> Result<Response> {
         wait(self.0.execute(request))
     }
 
@@ -194,15 +194,15 @@ impl StorageHandle for BlockingClient {
         BlockingRemoteDatabase(self.0.admin_handle())
     }
 
-    fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child, Error> {
+    fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child> {
         wait(self.0.database_handle::<DB>(name)).map(BlockingRemoteDatabase)
     }
 
-    fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
+    fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self> {
         wait(self.0.assumed(identity)).map(Self)
     }
 
-    fn authenticated(&self, authentication: Authentication) -> Result<Self, Error> {
+    fn authenticated(&self, authentication: Authentication) -> Result<Self> {
         wait(self.0.authenticated(authentication)).map(Self)
     }
 }

@@ -19,7 +19,7 @@ use url::Url;
 use crate::api::{ApiCallback, Callbacks};
 use crate::connect::{self, Connect, PinnedCertificate};
 use crate::link::{Link, Options};
-use crate::{AsyncClient, Error};
+use crate::{AsyncClient, Result};
 
 /// The default timeout of requests and of connecting.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -105,7 +105,7 @@ impl<Mode> Builder<Mode> {
         self
     }
 
-    fn finish(self, runtime: Handle) -> Result<AsyncClient, Error> {
+    fn finish(self, runtime: Handle) -> Result<AsyncClient> {
         let pinned = self.pinned.as_ref();
         let connectors = self.urls.iter().map(|url| connect::connector(url, pinned));
         let mut connectors = connectors.collect::<Result<Vec<_>, _>>()?;
@@ -126,8 +126,8 @@ impl Builder<Async> {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidUrl`].
-    pub fn build(self) -> Result<AsyncClient, Error> {
+    /// [`Error::InvalidUrl`](crate::Error::InvalidUrl).
+    pub fn build(self) -> Result<AsyncClient> {
         let runtime = self.runtime()?;
         self.finish(runtime)
     }
@@ -155,8 +155,8 @@ impl AsyncClient {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidUrl`].
-    pub fn new(url: Url) -> Result<Self, Error> {
+    /// [`Error::InvalidUrl`](crate::Error::InvalidUrl).
+    pub fn new(url: Url) -> Result<Self> {
         Self::build(url).build()
     }
 }

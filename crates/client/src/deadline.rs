@@ -7,7 +7,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::networking;
 use bonsaidb_wire::runtime::{Handle, sleep};
 
-use crate::Error;
+use crate::Result;
 
 /// Waits on the clock of `runtime`.
 pub(crate) fn pause(runtime: &Handle, time: Duration) -> impl Future<Output = ()> + use<> {
@@ -19,8 +19,8 @@ pub(crate) fn pause(runtime: &Handle, time: Duration) -> impl Future<Output = ()
 pub(crate) async fn within<T>(
     runtime: &Handle,
     time: Duration,
-    response: impl Future<Output = Result<T, Error>>,
-) -> Result<T, Error> {
+    response: impl Future<Output = Result<T>>,
+) -> Result<T> {
     let is_closed = pause(runtime, time);
     tokio::select! {
         biased;

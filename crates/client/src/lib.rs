@@ -46,3 +46,5 @@ pub use error::{ApiError, Error};
 pub use handle::GatewayBody;
 pub use handle::{AsyncClient, AsyncRemoteDatabase, AsyncRemoteSubscriber};
 pub use url;
+
+type Result<T, E = Error> = std::result::Result<T, E>;

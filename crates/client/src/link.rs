@@ -15,7 +15,6 @@ use bonsaidb_wire::{
 };
 use tokio::sync::{mpsc, watch};
 
-use crate::Error;
 use crate::api::Callbacks;
 use crate::bookmarks::Bookmarks;
 use crate::connect::{Connect, race};
@@ -26,6 +25,7 @@ use crate::connection::{
 use crate::deadline::{pause, within};
 use crate::session::RemoteSession;
 use crate::write_slots::{WriteSlot, WriteSlots};
+use crate::{Error, Result};
 
 /// The time for which a request is retried after its connection was lost.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -63,7 +63,7 @@ pub(crate) struct Options {
     pub callbacks: Arc<Callbacks>,
 }
 
-type Connected = Result<Arc<ConnectionGuard>, Error>;
+type Connected = Result<Arc<ConnectionGuard>>;
 
 enum State {
     None,
@@ -85,7 +85,7 @@ pub(crate) struct PreparedCall<'a> {
 }
 
 impl Link {
-    pub fn new(options: Options, runtime: Handle) -> Result<Arc<Self>, Error> {
+    pub fn new(options: Options, runtime: Handle) -> Result<Arc<Self>> {
         let mut identity = Identity::default();
         let filled = getrandom::fill(&mut identity);
         filled.map_err(core::Error::no_entropy)?;
@@ -177,9 +177,7 @@ impl Link {
     }
 
     /// Connects to the first server that responds, and returns its index.
-    fn connect(
-        &self,
-    ) -> impl Future<Output = Result<(usize, ConnectionGuard), Error>> + Send + use<> {
+    fn connect(&self) -> impl Future<Output = Result<(usize, ConnectionGuard)>> + Send + use<> {
         let Options {
             connectors,
             connect_timeout,
@@ -220,10 +218,7 @@ impl Link {
     }
 
     /// Sends a request within its timeout. After a lost connection it is retried, unless it could be executed twice.
-    pub async fn call(
-        self: &Arc<Self>,
-        prepared: &PreparedCall<'_>,
-    ) -> Result<EncodedResponse, Error> {
+    pub async fn call(self: &Arc<Self>, prepared: &PreparedCall<'_>) -> Result<EncodedResponse> {
         let call = |connection: Arc<ConnectionGuard>, request| async move {
             connection.call(request).await
         };
@@ -240,7 +235,7 @@ impl Link {
     pub async fn read(
         self: &Arc<Self>,
         prepared: &PreparedCall<'_>,
-    ) -> Result<(Option<Vec<u8>>, ResponseStream), Error> {
+    ) -> Result<(Option<Vec<u8>>, ResponseStream)> {
         self.call_with(prepared, ResponseStream::begin).await
     }
 
@@ -249,7 +244,7 @@ impl Link {
         self: &Arc<Self>,
         prepared: &PreparedCall<'_>,
         call: impl Fn(Arc<ConnectionGuard>, Vec<u8>) -> F,
-    ) -> Result<A, Error>
+    ) -> Result<A>
     where
         F: Future<Output = Result<A, Failure>>,
     {
@@ -279,7 +274,7 @@ impl Link {
         prepared: &PreparedCall<'_>,
         deadline: Instant,
         call: impl Fn(Arc<ConnectionGuard>, Vec<u8>) -> F,
-    ) -> Result<A, Error>
+    ) -> Result<A>
     where
         F: Future<Output = Result<A, Failure>>,
     {
@@ -444,7 +439,7 @@ async fn handshake(
     identity: Identity,
     limits: Limits,
     runtime: &Handle,
-) -> Result<ConnectionGuard, Error> {
+) -> Result<ConnectionGuard> {
     let mut pause = BACKOFF.0;
     loop {
         let connection = Connection::start(connector.connect().await?, identity, limits, runtime);
@@ -500,7 +495,7 @@ async fn listen_to_apis(
     connection: &Connection,
     callbacks: Arc<Callbacks>,
     runtime: &Handle,
-) -> Result<(), Error> {
+) -> Result<()> {
     if callbacks.is_empty() {
         return Ok(());
     }

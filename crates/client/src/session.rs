@@ -9,8 +9,8 @@ use bonsaidb_core::connection::Session;
 use bonsaidb_wire::{Control, Login, NewSession, Secret, decode};
 use tokio::sync::Mutex;
 
-use crate::Error;
 use crate::connection::{Connection, Failure, on_connection};
+use crate::{Error, Result};
 
 /// A session of a client. It ends when the last handle is dropped.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ impl RemoteSession {
 
     /// Returns the number of the session on `connection`, and resumes it there if needed. An expired session has the
     /// number 0, which makes its requests anonymous.
-    pub async fn number_on(&self, connection: &Arc<Connection>) -> Result<u64, Error> {
+    pub async fn number_on(&self, connection: &Arc<Connection>) -> Result<u64> {
         let mut binding = self.binding.lock().await;
         if binding.connection.as_ptr() == Arc::as_ptr(connection) {
             return Ok(binding.number);

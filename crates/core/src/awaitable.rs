@@ -3,11 +3,10 @@
 use std::future::Future;
 use std::pin::Pin;
 
-use crate::Error;
+use crate::Result;
 
 /// The future of a builder once it has been polled.
-pub(crate) type Running<'a, T> =
-    Option<Pin<Box<dyn Future<Output = Result<T, Error>> + Send + 'a>>>;
+pub(crate) type Running<'a, T> = Option<Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>>;
 
 /// Implements [`Future`] for a builder with a field `running` by its async method; `take` moves
 /// what the method needs out of the builder.

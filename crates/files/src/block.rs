@@ -1,8 +1,8 @@
 //! The stored format of a block (a chunk of a file): its bytes, then a 16-byte trailer with its offset and generation
 //! (truncation count).
 
-use bonsaidb_core::Error;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::{Error, Result};
 
 /// The position between two blocks of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,7 @@ impl Block {
     }
 
     /// Reads a block.
-    pub fn from_document(document: OwnedDocument) -> Result<Self, Error> {
+    pub fn from_document(document: OwnedDocument) -> Result<Self> {
         let (_, number) = from_id(&document.header.id)?;
         let mut bytes = document.contents.0;
         let trailer = bytes
@@ -69,7 +69,7 @@ pub(crate) fn id(file: u32, number: u32) -> DocumentId {
 }
 
 /// Returns the file and the number.
-pub(crate) fn from_id(id: &DocumentId) -> Result<(u32, u32), Error> {
+pub(crate) fn from_id(id: &DocumentId) -> Result<(u32, u32)> {
     let id = id.deserialize::<u64>()?;
     #[allow(clippy::cast_possible_truncation)] // the two halves
     Ok(((id >> 32) as u32, id as u32))

@@ -3,7 +3,7 @@
 #[cfg(feature = "async")]
 use std::sync::Arc;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::transaction::Transaction;
@@ -14,7 +14,7 @@ use crate::host::Placement;
 #[cfg(feature = "async")]
 use crate::service::LocalService;
 
-/// A cluster node, as its storage sees it. Methods that wait for other nodes time out as [unavailable](Error::is_unavailable).
+/// A cluster node, as its storage sees it. Methods that wait for other nodes time out as [unavailable](bonsaidb_core::Error::is_unavailable).
 #[allow(clippy::missing_errors_doc)] // said above
 #[cfg_attr(feature = "async", async_trait::async_trait)]
 pub trait Cluster: Placement {
@@ -27,17 +27,17 @@ pub trait Cluster: Placement {
     fn has_lease(&self) -> bool;
 
     /// Blocks until it does. A node that reaches no leader continues without, unless the level is current.
-    fn await_lease(&self, level: Option<ReadLevel>) -> Result<(), Error>;
+    fn await_lease(&self, level: Option<ReadLevel>) -> Result<()>;
 
     /// The async form of [`await_lease`](Self::await_lease).
     #[cfg(feature = "async")]
-    async fn await_lease_async(&self, level: Option<ReadLevel>) -> Result<(), Error>;
+    async fn await_lease_async(&self, level: Option<ReadLevel>) -> Result<()>;
 
     /// Blocks until a quorum has confirmed a leader of the database.
-    fn await_leader(&self, database: &Database) -> Result<(), Error>;
+    fn await_leader(&self, database: &Database) -> Result<()>;
 
     /// Returns this node's replica for a backup. It may lack the last writes if the database is moving or has lost its quorum.
-    fn local_replica(&self, database: &Database) -> Result<Database, Error>;
+    fn local_replica(&self, database: &Database) -> Result<Database>;
 
     /// Commits a batch of a restore on the leader.
     fn restore(
@@ -46,7 +46,7 @@ pub trait Cluster: Placement {
         documents: Transaction,
         keys: KeyTransaction,
         restored: Restored,
-    ) -> Result<(), Error>;
+    ) -> Result<()>;
 
     /// Returns the position that another node must reach to show the writes through this one.
     fn bookmark(&self, database: &str) -> Bookmark;

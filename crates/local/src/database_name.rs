@@ -1,7 +1,7 @@
 //! The rules for database names, which are also folder names and permission resources.
 
-use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::{Error, Result};
 
 /// The file that lists the databases without a replica on this node. It lets a stopped node distinguish them from lost
 /// files.
@@ -41,7 +41,7 @@ pub(crate) fn is_database_name(name: &str) -> bool {
 }
 
 /// Fails unless `caller` may give a database this name.
-pub(crate) fn check_database_name(caller: &impl HasSession, name: &str) -> Result<(), Error> {
+pub(crate) fn check_database_name(caller: &impl HasSession, name: &str) -> Result<()> {
     if is_database_name(name) && !(caller.session().is_some() && RESOURCES.contains(&name)) {
         return Ok(());
     }

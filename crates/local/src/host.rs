@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::Connection;
 
 /// Whether this build can be a node of a cluster. Unoptimized builds generate no code for a branch that tests this constant first.
@@ -21,11 +21,11 @@ pub trait Host {
     fn placement(&self) -> Option<Arc<dyn Placement>>;
 }
 
-/// The assignment of databases to the nodes of a cluster. Methods that wait for other nodes time out as [unavailable](Error::is_unavailable).
+/// The assignment of databases to the nodes of a cluster. Methods that wait for other nodes time out as [unavailable](bonsaidb_core::Error::is_unavailable).
 #[allow(clippy::missing_errors_doc)] // said above
 pub trait Placement: Send + Sync {
     /// Creates the files that handles need. They stay empty if the database is on other nodes.
-    fn provide(&self, database: &str) -> Result<(), Error>;
+    fn provide(&self, database: &str) -> Result<()>;
 
     /// Whether other nodes have a database instead of this one.
     fn is_elsewhere(&self, database: &str) -> bool;
@@ -37,5 +37,5 @@ pub trait Placement: Send + Sync {
         parts: usize,
         is_filled: bool,
         is_encrypted: bool,
-    ) -> Result<Vec<Vec<u8>>, Error>;
+    ) -> Result<Vec<Vec<u8>>>;
 }

@@ -6,7 +6,7 @@ use bonsaidb_core::document::KeyId;
 use bonsaidb_core::permissions::bonsai::{EncryptionKeyAction, encryption_key_resource_name};
 
 use crate::vault::{self, Vault};
-use crate::{Error, Storage};
+use crate::{Error, Result, Storage};
 
 impl Storage {
     /// Rotates the vault key: stores a new one in the [key storage](vault::VaultKeyStorage), and rewraps the master
@@ -19,7 +19,7 @@ impl Storage {
     ///
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may encrypt and decrypt with the master key;
     /// [`Error::Vault`]. The storage and its backups still open then, even if the failed write has emptied the slot of the key.
-    pub fn change_vault_key(&self) -> Result<(), Error> {
+    pub fn change_vault_key(&self) -> Result<()> {
         Ok(self.vault()?.change_vault_key()?)
     }
 
@@ -33,13 +33,13 @@ impl Storage {
     ///
     /// Those of [`change_vault_key`](Self::change_vault_key), and [`Error::Store`]. Call it again to finish an
     /// interrupted rotation.
-    pub fn change_master_key(&self) -> Result<(), Error> {
+    pub fn change_master_key(&self) -> Result<()> {
         self.vault()?
             .change_master_key(self.store(), || self.commit_journals())
     }
 
     /// Flushes and removes all key-value journals, whose records may need an old master key.
-    fn commit_journals(&self) -> Result<(), Error> {
+    fn commit_journals(&self) -> Result<()> {
         for name in self.store().journaled() {
             let open = match self.unrestricted().open_by_name(&name) {
                 Err(Error::Core(core::Error::DatabaseNotFound(_))) => continue,
@@ -51,7 +51,7 @@ impl Storage {
         Ok(())
     }
 
-    fn vault(&self) -> Result<&Vault, Error> {
+    fn vault(&self) -> Result<&Vault> {
         for action in [EncryptionKeyAction::Encrypt, EncryptionKeyAction::Decrypt] {
             self.check_permission(encryption_key_resource_name(&KeyId::Master), &action)?;
         }

@@ -114,3 +114,6 @@ use bonsaidb_engine::{
     changeset, description, documents, jobs, kv, sort, sync, transactions, user_code, views,
 };
 use bonsaidb_store::varint;
+
+/// A result whose error is an [`Error`] by default.
+pub type Result<T, E = Error> = std::result::Result<T, E>;

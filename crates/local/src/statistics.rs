@@ -14,7 +14,7 @@ pub use bonsaidb_store::{Durations, Health, Histogram, Writing};
 
 pub use crate::auth::Logins;
 use crate::sync::lock;
-use crate::{Error, Storage};
+use crate::{Result, Storage};
 
 /// The counters of a storage since it was opened, and its current sizes.
 #[derive(Clone, Debug)]
@@ -63,8 +63,8 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// [`Error::Store`] if the storage is closed.
-    pub fn health(&self) -> Result<Health, Error> {
+    /// [`Error::Store`](crate::Error::Store) if the storage is closed.
+    pub fn health(&self) -> Result<Health> {
         Ok(self.store().health()?)
     }
 
@@ -85,9 +85,9 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// [`Error::Store`] if the storage is closed or its folder cannot be read, and
+    /// [`Error::Store`](crate::Error::Store) if the storage is closed or its folder cannot be read, and
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list databases.
-    pub fn statistics(&self) -> Result<Statistics, Error> {
+    pub fn statistics(&self) -> Result<Statistics> {
         self.accounts().check_needs(Needs::storage(
             ServerAction::ListDatabases,
             Resource::Storage,

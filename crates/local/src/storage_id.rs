@@ -6,7 +6,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// The id of a storage.
 #[derive(Clone, Copy, Eq, PartialEq, Hash)]
@@ -40,11 +40,7 @@ impl StorageId {
     }
 
     /// Reads the id from `file`, which is locked; writes a new one if there is none.
-    pub(crate) fn read_or_create(
-        file: &Path,
-        given: Option<u64>,
-        read_only: bool,
-    ) -> Result<Self, Error> {
+    pub(crate) fn read_or_create(file: &Path, given: Option<u64>, read_only: bool) -> Result<Self> {
         let at = |error: io::Error| Error::io_at(file, &error);
         let text = match fs::read_to_string(file) {
             Ok(text) => text,

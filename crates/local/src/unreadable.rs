@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::description::Description;
 use crate::views::stored_views;
-use crate::{Database, DatabaseNonBlocking, Error, Storage};
+use crate::{Database, DatabaseNonBlocking, Error, Result, Storage};
 
 /// A document that a view leaves out, because it is damaged, or cannot be read as the type of its collection.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,7 +44,7 @@ pub fn unreadable_documents(
     storage: &Storage,
     database: &str,
     snapshots: &[Snapshot],
-) -> Result<Vec<UnreadableDocument>, Error> {
+) -> Result<Vec<UnreadableDocument>> {
     let mut documents = Vec::new();
     for snapshot in snapshots {
         for view in stored_views(snapshot)? {
@@ -83,7 +83,7 @@ impl Database {
     ///
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list the documents of the
     /// collections that have any; [`Error::Store`] if the database is closed or deleted.
-    pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>, Error> {
+    pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>> {
         let snapshot = |part: &Self| {
             self.storage.catalog().check_local(&part.state.name)?;
             Ok::<_, Error>(part.here()?.state.store.snapshot()?)

@@ -20,8 +20,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use zeroize::Zeroizing;
 
-use crate::Error;
 use crate::sync::lock;
+use crate::{Error, Result};
 
 /// The certificate of a host. It is not `Debug`, since it has a private key.
 #[derive(Serialize, Deserialize, Collection)]
@@ -122,11 +122,7 @@ pub struct Certificates {
 
 impl Certificates {
     #[boxed]
-    pub async fn open(
-        database: AsyncDatabase,
-        storage: &AsyncStorage,
-        host: &str,
-    ) -> Result<Self, Error> {
+    pub async fn open(database: AsyncDatabase, storage: &AsyncStorage, host: &str) -> Result<Self> {
         let certificates = Self {
             database,
             configured_host: host.to_owned(),
@@ -143,7 +139,7 @@ impl Certificates {
 
     /// Loads the stored certificate, and exports it for clients if that file is missing.
     #[boxed]
-    pub async fn load_and_pin(&self) -> Result<(), Error> {
+    pub async fn load_and_pin(&self) -> Result<()> {
         self.load().await?;
         if !self.pinned.exists() {
             self.pin_stored().await?;
@@ -158,7 +154,7 @@ impl Certificates {
 
     /// Switches to the certificate of `host`, if there is one. Fails if an earlier call named a different host.
     #[boxed]
-    pub async fn set_host(&self, host: &str) -> Result<(), Error> {
+    pub async fn set_host(&self, host: &str) -> Result<()> {
         if self.host_override.get_or_init(|| host.to_owned()) != host {
             let text = format!("this server is `{}` already", self.host());
             return Err(Error::configuration(text));
@@ -169,7 +165,7 @@ impl Certificates {
 
     /// Loads the stored certificate.
     #[boxed]
-    pub async fn load(&self) -> Result<(), Error> {
+    pub async fn load(&self) -> Result<()> {
         let certified = self
             .stored()
             .await?
@@ -181,14 +177,14 @@ impl Certificates {
     }
 
     #[boxed]
-    pub async fn stored(&self) -> Result<Option<TlsCertificate>, Error> {
+    pub async fn stored(&self) -> Result<Option<TlsCertificate>> {
         let found = TlsCertificate::get_async(&self.host().to_owned(), &self.database).await?;
         Ok(found.map(|found| found.contents))
     }
 
     /// Returns the stored certificate chain.
     #[boxed]
-    pub async fn chain(&self) -> Result<CertificateChain, Error> {
+    pub async fn chain(&self) -> Result<CertificateChain> {
         let stored = self.stored().await?;
         let stored = stored.ok_or_else(|| {
             Error::configuration(format!(
@@ -201,7 +197,7 @@ impl Certificates {
 
     /// Returns a secret of this server, which stays the same when its certificate is replaced.
     #[boxed]
-    pub async fn secret(&self) -> Result<Zeroizing<[u8; 32]>, Error> {
+    pub async fn secret(&self) -> Result<Zeroizing<[u8; 32]>> {
         let stored = self.stored().await?;
         let mut secret = Zeroizing::new(stored.map_or([0; 32], |stored| stored.secret));
         if *secret == [0; 32] {
@@ -214,7 +210,7 @@ impl Certificates {
     /// Returns the validity and issuer of the stored certificate.
     #[cfg(feature = "acme")]
     #[boxed]
-    pub async fn info(&self) -> Result<Option<CertificateInfo>, Error> {
+    pub async fn info(&self) -> Result<Option<CertificateInfo>> {
         let stored = self.stored().await?;
         // No CA certifies a name that is not in the public DNS.
         let can_order = self.host_override.get().is_some() || self.host().contains('.');
@@ -240,7 +236,7 @@ impl Certificates {
 
     /// Stores and activates a certificate from the application.
     #[boxed]
-    pub async fn install(&self, pair: KeyPair) -> Result<(), Error> {
+    pub async fn install(&self, pair: KeyPair) -> Result<()> {
         self.replace(pair, Origin::Installed).await?;
         self.installed.notify_one();
         Ok(())
@@ -248,7 +244,7 @@ impl Certificates {
 
     /// Deletes the certificate. Handshakes fail until there is another one.
     #[boxed]
-    pub async fn remove(&self) -> Result<(), Error> {
+    pub async fn remove(&self) -> Result<()> {
         let certificates = self.database.collection::<TlsCertificate>();
         if let Some(stored) = certificates.get(&self.host().to_owned()).await? {
             certificates.delete(&stored).await?;
@@ -259,7 +255,7 @@ impl Certificates {
         Ok(())
     }
 
-    async fn remove_pinned(&self) -> Result<(), Error> {
+    async fn remove_pinned(&self) -> Result<()> {
         if self.is_memory_only {
             return Ok(());
         }
@@ -272,7 +268,7 @@ impl Certificates {
 
     /// Stores and activates a certificate.
     #[boxed]
-    pub async fn replace(&self, pair: KeyPair, origin: Origin<'_>) -> Result<(), Error> {
+    pub async fn replace(&self, pair: KeyPair, origin: Origin<'_>) -> Result<()> {
         let certified = pair.certified().map_err(|_| Error::TlsSigningError)?;
         let certificate = TlsCertificate {
             host: self.host().to_owned(),
@@ -294,11 +290,7 @@ impl Certificates {
 
     /// Generates a self-signed certificate, and exports it for local clients.
     #[boxed]
-    pub async fn install_self_signed(
-        &self,
-        overwrite: bool,
-        origin: Origin<'_>,
-    ) -> Result<(), Error> {
+    pub async fn install_self_signed(&self, overwrite: bool, origin: Origin<'_>) -> Result<()> {
         if !overwrite && self.stored().await?.is_some() {
             let text = format!("there is a certificate for `{}` already", self.host());
             return Err(Error::configuration(text));
@@ -312,7 +304,7 @@ impl Certificates {
 
     /// Writes the stored certificate for clients, if it is self-signed: a backup has the certificate, but not the file.
     #[boxed]
-    async fn pin_stored(&self) -> Result<(), Error> {
+    async fn pin_stored(&self) -> Result<()> {
         let Some(stored) = self.stored().await? else {
             return Ok(());
         };
@@ -327,7 +319,7 @@ impl Certificates {
         Ok(())
     }
 
-    async fn pin(&self, certificate: &Certificate) -> Result<(), Error> {
+    async fn pin(&self, certificate: &Certificate) -> Result<()> {
         if self.is_memory_only {
             return Ok(());
         }
@@ -340,7 +332,7 @@ impl Certificates {
 
 /// Parses a certificate chain in PEM format.
 #[cfg(feature = "pem")]
-pub(crate) fn chain_from_pem(text: &[u8]) -> Result<CertificateChain, Error> {
+pub(crate) fn chain_from_pem(text: &[u8]) -> Result<CertificateChain> {
     let certificates = CertificateDer::pem_slice_iter(text);
     let certificates = certificates.map(|one| Ok(Certificate::unchecked_from_der(&one?[..])));
     let certificates = certificates.collect::<Result<Vec<_>, pem::Error>>();
@@ -356,7 +348,7 @@ pub(crate) fn chain_from_pem(text: &[u8]) -> Result<CertificateChain, Error> {
 pub(crate) fn tls_configuration(
     resolver: Arc<CertificateSlot>,
     alpn_names: &[&[u8]],
-) -> Result<Arc<ServerConfig>, Error> {
+) -> Result<Arc<ServerConfig>> {
     let mut tls = ServerConfig::builder_with_provider(Arc::new(default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(Error::configuration)?

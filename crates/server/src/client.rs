@@ -12,9 +12,9 @@ use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::Secret;
 use tokio::sync::mpsc;
 
-use crate::Error;
 use crate::login_limiter::{counted_address, for_address};
 use crate::sync::lock;
+use crate::{Error, Result};
 
 /// The capacity of a client's queue of API responses.
 const MESSAGES_MAX: usize = 1_024;
@@ -85,7 +85,7 @@ impl Client {
         self.is_connected.load(Ordering::Acquire)
     }
 
-    pub(crate) fn send_message(&self, message: Vec<u8>) -> Result<(), Error> {
+    pub(crate) fn send_message(&self, message: Vec<u8>) -> Result<()> {
         let is_sent = self.connected() && self.sender.try_send(message).is_ok();
         is_sent.then_some(()).ok_or(Error::InternalCommunication)
     }

@@ -7,7 +7,7 @@ use bonsaidb_core::pubsub::{PubSub, Subscriber as _};
 use bonsaidb_local::Subscriber;
 use tokio::time::sleep;
 
-use crate::Error;
+use crate::Result;
 use crate::cluster::Node;
 use crate::state::ServerState;
 
@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const POLLS_PER_SWEEP: usize = 30;
 
 /// Starts the tasks. They are idle until the server is part of a cluster, and do not keep it open.
-pub(crate) fn start(state: &Arc<ServerState>) -> Result<(), Error> {
+pub(crate) fn start(state: &Arc<ServerState>) -> Result<()> {
     let subscriber = state.hosted.as_blocking().create_subscriber()?;
     subscriber.subscribe_to_bytes(BROADCASTS.to_vec())?;
     let state = Arc::downgrade(state);

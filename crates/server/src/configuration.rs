@@ -9,7 +9,7 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 #[cfg(feature = "acme")]
 use crate::AcmeConfiguration;
 use crate::api::{Handler, Handlers, dispatch};
-use crate::{Backend, Error, NoBackend};
+use crate::{Backend, NoBackend, Result};
 
 /// The configuration of a server and of its storage.
 ///
@@ -135,7 +135,7 @@ impl<B: Backend> ServerConfiguration<B> {
     /// None at present.
     pub fn register_custom_api<Dispatcher: Handler<Request, B> + 'static, Request: Api>(
         &mut self,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.handlers
             .insert(Request::name(), dispatch::<Dispatcher, Request, B>);
         Ok(())
@@ -148,7 +148,7 @@ impl<B: Backend> ServerConfiguration<B> {
     /// None at present.
     pub fn with_api<Dispatcher: Handler<Request, B> + 'static, Request: Api>(
         mut self,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         self.register_custom_api::<Dispatcher, Request>()?;
         Ok(self)
     }

@@ -11,7 +11,7 @@ use bonsaidb_core::serialization;
 use bonsaidb_wire::{ApiMessage, encode};
 
 use crate::client::Client;
-use crate::{Backend, Error, NoBackend, Transport};
+use crate::{Backend, NoBackend, Result, Transport};
 
 pub(crate) type ClientData<B> = tokio::sync::Mutex<Option<<B as Backend>::ClientData>>;
 
@@ -54,12 +54,8 @@ impl<B: Backend> ConnectedClient<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::InternalCommunication`] if the client has disconnected, or 1,024 responses are queued for it.
-    pub fn send<A: Api>(
-        &self,
-        _session: Option<&Session>,
-        response: &A::Response,
-    ) -> Result<(), Error> {
+    /// [`Error::InternalCommunication`](crate::Error::InternalCommunication) if the client has disconnected, or 1,024 responses are queued for it.
+    pub fn send<A: Api>(&self, _session: Option<&Session>, response: &A::Response) -> Result<()> {
         self.client.send_message(encode_message::<A>(response)?)
     }
 
@@ -94,7 +90,7 @@ impl<B: Backend> Clone for ConnectedClient<B> {
 }
 
 /// Encodes an unsolicited response of a custom API.
-pub(crate) fn encode_message<A: Api>(response: &A::Response) -> Result<Vec<u8>, Error> {
+pub(crate) fn encode_message<A: Api>(response: &A::Response) -> Result<Vec<u8>> {
     let (name, response) = (A::name(), serialization::to_vec(response)?.into());
     Ok(encode(&ApiMessage { name, response })?)
 }

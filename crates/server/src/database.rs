@@ -3,7 +3,7 @@
 use std::ops::Deref;
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{
     self, AsyncConnection, AsyncPages, HasSchema, HasSession, Selection, Session,
 };
@@ -72,15 +72,11 @@ impl<B: Backend> HasSchema for ServerDatabase<B> {
 
 #[async_trait]
 impl<B: Backend> AsyncService for ServerDatabase<B> {
-    async fn call(&self, request: Request) -> Result<Response, Error> {
+    async fn call(&self, request: Request) -> Result<Response> {
         self.database.call(request).await
     }
 
-    async fn scan(
-        &self,
-        selection: Selection,
-        page_bytes: usize,
-    ) -> Result<Box<dyn AsyncPages>, Error> {
+    async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         self.database.scan(selection, page_bytes).await
     }
 }
@@ -97,7 +93,7 @@ impl<B: Backend> AsyncDatabaseHandle for ServerDatabase<B> {
 impl<B: Backend> AsyncPubSubHandle for ServerDatabase<B> {
     type Subscription = Subscriber;
 
-    async fn subscription(&self) -> Result<Subscriber, Error> {
+    async fn subscription(&self) -> Result<Subscriber> {
         self.database.subscription().await
     }
 }

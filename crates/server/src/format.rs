@@ -1,7 +1,7 @@
 //! The encodings of custom API requests and responses.
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::{Error, serialization};
+use bonsaidb_core::{Error, Result, serialization};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -16,7 +16,7 @@ pub enum Format {
 }
 
 impl Format {
-    pub(crate) fn read<T: Serialize + DeserializeOwned>(self, bytes: &[u8]) -> Result<T, Error> {
+    pub(crate) fn read<T: Serialize + DeserializeOwned>(self, bytes: &[u8]) -> Result<T> {
         match self {
             Self::Pot => serialization::from_slice(bytes).map_err(Error::from),
             #[cfg(feature = "json")]
@@ -24,7 +24,7 @@ impl Format {
         }
     }
 
-    pub(crate) fn write<T: Serialize + DeserializeOwned>(self, value: &T) -> Result<Bytes, Error> {
+    pub(crate) fn write<T: Serialize + DeserializeOwned>(self, value: &T) -> Result<Bytes> {
         let bytes = match self {
             Self::Pot => serialization::to_vec(value).map_err(Error::from),
             #[cfg(feature = "json")]

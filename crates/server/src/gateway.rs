@@ -5,7 +5,7 @@ use std::fmt::{self, Debug};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::HttpResponse;
 
@@ -17,19 +17,10 @@ use crate::handle::ServerHandle;
 #[doc(hidden)]
 pub trait Gateway: Any + Send + Sync {
     /// Authorizes a request from its head alone. If it was sent as a read, which clients retry, it must not write.
-    fn admit(
-        &self,
-        storage: &AsyncStorage,
-        request: &[u8],
-        is_read: bool,
-    ) -> Result<Admission, Error>;
+    fn admit(&self, storage: &AsyncStorage, request: &[u8], is_read: bool) -> Result<Admission>;
 
     /// Handles an admitted request, and returns the head and the body of its response.
-    async fn respond(
-        &self,
-        caller: Caller<'_>,
-        request: &[u8],
-    ) -> Result<(HttpResponse, Body), Error>;
+    async fn respond(&self, caller: Caller<'_>, request: &[u8]) -> Result<(HttpResponse, Body)>;
 }
 
 /// A client, with the storage handle of its session.
@@ -70,7 +61,7 @@ pub trait BodyStream: Send {
     /// # Errors
     ///
     /// An error of the source, which ends the stream.
-    async fn next(&mut self) -> Result<Option<Vec<u8>>, Error>;
+    async fn next(&mut self) -> Result<Option<Vec<u8>>>;
 
     /// Returns whether the next chunk can take indefinitely long, as in a feed.
     fn is_endless(&self) -> bool {

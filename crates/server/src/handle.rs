@@ -25,7 +25,7 @@ use crate::login_limiter::counted_address;
 use crate::quota::{Meter, Principal};
 use crate::shutdown::Shutdown;
 use crate::state::{Options, ServerState};
-use crate::{Error, Transport};
+use crate::{Result, Transport};
 
 /// A `Backend` and its API handlers, without their types.
 #[async_trait]
@@ -91,7 +91,7 @@ impl Drop for Owner {
 
 impl ServerHandle {
     #[boxed]
-    pub(crate) async fn open(options: Options, hooks: Arc<dyn Hooks>) -> Result<Self, Error> {
+    pub(crate) async fn open(options: Options, hooks: Arc<dyn Hooks>) -> Result<Self> {
         let state = ServerState::open(options).await?;
         #[cfg(feature = "cluster")]
         crate::cluster_sync::start(&state)?;
@@ -105,7 +105,7 @@ impl ServerHandle {
     }
 
     #[boxed]
-    pub(crate) async fn close(self) -> Result<(), Error> {
+    pub(crate) async fn close(self) -> Result<()> {
         self.state.shutdown.end(None).await;
         #[cfg(feature = "cluster")]
         self.state.cluster.stop().await;

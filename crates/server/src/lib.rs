@@ -102,3 +102,5 @@ pub mod internal {
     #[cfg(all(feature = "cli", unix))]
     pub use crate::{control::admits_clients, unix_socket::CONTROL_SOCKET};
 }
+
+type Result<T, E = Error> = std::result::Result<T, E>;

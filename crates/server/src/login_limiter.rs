@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, Mutex, Weak};
 
-use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_local::{AsyncStorage, Storage};
 use tokio::sync::Semaphore;
 
@@ -26,7 +26,7 @@ impl LoginLimiter {
         address: Option<IpAddr>,
         storage: &AsyncStorage,
         authentication: Authentication,
-    ) -> Result<AsyncStorage, Error> {
+    ) -> Result<AsyncStorage> {
         let storage = &for_address(storage, address);
         let is_hashed = matches!(
             &authentication,

@@ -8,7 +8,6 @@ use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_wire::Identity;
 
-use crate::Error;
 #[cfg(feature = "acme")]
 use crate::acme::{Acme, AcmeConfiguration};
 use crate::certificates::Certificates;
@@ -23,6 +22,7 @@ use crate::registry::{Clients, UnprovenConnections};
 use crate::sessions::SessionStore;
 use crate::shutdown::Shutdown;
 use crate::write_alarm::WriteAlarm;
+use crate::{Error, Result};
 
 /// The part of a `ServerConfiguration` that does not depend on the backend.
 pub(crate) struct Options {
@@ -69,7 +69,7 @@ pub struct ServerState {
 }
 
 impl ServerState {
-    pub(crate) async fn open(mut options: Options) -> Result<Arc<Self>, Error> {
+    pub(crate) async fn open(mut options: Options) -> Result<Arc<Self>> {
         options.storage.register_schema::<Hosted>()?;
         let mut identity = Identity::default();
         let filled = getrandom::fill(&mut identity);
@@ -181,9 +181,9 @@ impl ServerState {
     }
 
     /// Runs a startup step. A cluster node retries it until it reaches a leader.
-    pub async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T, Error>
+    pub async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T>
     where
-        F: Future<Output = Result<T, Error>>,
+        F: Future<Output = Result<T>>,
     {
         let step = || async {
             self.check_serving()?;
@@ -195,7 +195,7 @@ impl ServerState {
     }
 
     /// Fails if the server was shut down.
-    pub(crate) fn check_serving(&self) -> Result<(), Error> {
+    pub(crate) fn check_serving(&self) -> Result<()> {
         if self.shutdown.has_begun() {
             let text = "the server was shut down, and cannot listen any more";
             return Err(Error::configuration(text));

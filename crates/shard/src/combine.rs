@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
 use bonsaidb_core::schema::{Schematic, ViewName, view};
@@ -25,12 +25,12 @@ pub(crate) struct Reducer {
 }
 
 impl Reducer {
-    pub fn view(&self) -> Result<&dyn view::Serialized, Error> {
+    pub fn view(&self) -> Result<&dyn view::Serialized> {
         self.schematic.view_by_name(&self.name)
     }
 
     /// Combines the results of shards, unless that could be wrong.
-    pub fn total(&self, mut partials: Vec<Partial>) -> Result<Option<Bytes>, Error> {
+    pub fn total(&self, mut partials: Vec<Partial>) -> Result<Option<Bytes>> {
         let empty = self.rereduce([]);
         let may_be_empty = |partial: &Partial| {
             empty
@@ -66,10 +66,7 @@ impl Reducer {
     }
 
     /// Reduces earlier results. One is returned as it is.
-    pub fn rereduce<'p>(
-        &self,
-        partials: impl IntoIterator<Item = &'p Partial>,
-    ) -> Result<Bytes, Error> {
+    pub fn rereduce<'p>(&self, partials: impl IntoIterator<Item = &'p Partial>) -> Result<Bytes> {
         let partials = partials
             .into_iter()
             .map(|one| (&one.key[..], &one.value[..]));
@@ -79,7 +76,7 @@ impl Reducer {
         }
     }
 
-    pub fn call(&self, mappings: &[(&[u8], &[u8])], rereduce: bool) -> Result<Bytes, Error> {
+    pub fn call(&self, mappings: &[(&[u8], &[u8])], rereduce: bool) -> Result<Bytes> {
         let view = self.view()?;
         let what = format_args!("the reduce function of view `{}`", self.name);
         Ok(user_code::call(what, || view.reduce(mappings, rereduce))?.into())

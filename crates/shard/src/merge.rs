@@ -5,7 +5,7 @@ use std::mem;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncPages, DamagedDocument, Page, Selection, Sort};
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_core::request::PAGE_BYTES;
@@ -48,7 +48,7 @@ impl Merge {
         shards: &dyn Shards,
         selection: Selection,
         page_bytes: usize,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let mut inputs = Vec::new();
         for number in 1..=shards.count() {
             let shard = shards.open(number).await?;
@@ -76,7 +76,7 @@ impl Merge {
     async fn front<'a>(
         &mut self,
         inputs: &'a mut [Input],
-    ) -> Result<Option<&'a mut VecDeque<Row>>, Error> {
+    ) -> Result<Option<&'a mut VecDeque<Row>>> {
         for input in &mut *inputs {
             while input.rows.is_empty() && input.has_more {
                 let page = input.pages.next_page().await?.unwrap_or_default();
@@ -97,7 +97,7 @@ impl Merge {
 
 #[async_trait]
 impl AsyncPages for Merge {
-    async fn next_page(&mut self) -> Result<Option<Page>, Error> {
+    async fn next_page(&mut self) -> Result<Option<Page>> {
         let mut inputs = mem::take(&mut self.inputs);
         if inputs.is_empty() {
             // Otherwise the future of an earlier page was dropped with the inputs.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{AsyncPages, Page, Sort, ViewQuery};
 use bonsaidb_core::request::{PAGE_BYTES, Request};
@@ -22,7 +22,7 @@ pub(crate) struct Reduction<'a> {
 
 impl Reduction<'_> {
     /// Reduces all selected mappings to one value.
-    pub async fn total(&self) -> Result<Bytes, Error> {
+    pub async fn total(&self) -> Result<Bytes> {
         let query = &self.query;
         if !query.is_partial() {
             let partials = self.partials().await?;
@@ -41,7 +41,7 @@ impl Reduction<'_> {
     }
 
     /// Reduces the mappings of each key. The first groups of the query are among the first ones of their shards.
-    pub async fn groups(&self) -> Result<Vec<Partial>, Error> {
+    pub async fn groups(&self) -> Result<Vec<Partial>> {
         let mut groups = match self.combined_groups().await? {
             Some(groups) => groups,
             None => self.scanned_groups().await?,
@@ -54,7 +54,7 @@ impl Reduction<'_> {
     }
 
     /// Returns the result of each shard that has mappings.
-    async fn partials(&self) -> Result<Vec<Partial>, Error> {
+    async fn partials(&self) -> Result<Vec<Partial>> {
         let mut partials = Vec::new();
         for number in 1..=self.shards.count() {
             let shard = self.shards.open(number).await?;
@@ -68,7 +68,7 @@ impl Reduction<'_> {
         Ok(partials)
     }
 
-    async fn combined_groups(&self) -> Result<Option<Vec<Partial>>, Error> {
+    async fn combined_groups(&self) -> Result<Option<Vec<Partial>>> {
         let mut totals = BTreeMap::new();
         for number in 1..=self.shards.count() {
             let request = Request::ReduceGrouped(self.query.clone());
@@ -90,7 +90,7 @@ impl Reduction<'_> {
         Ok(Some(totals.into_values().collect()))
     }
 
-    async fn scanned_groups(&self) -> Result<Vec<Partial>, Error> {
+    async fn scanned_groups(&self) -> Result<Vec<Partial>> {
         let mut totals = Vec::<Partial>::new();
         let mut pages = self.mappings(Sort::Ascending, None).await?;
         while let Some(page) = pages.next_page().await? {
@@ -115,15 +115,15 @@ impl Reduction<'_> {
         Ok(totals)
     }
 
-    async fn mappings(&self, order: Sort, limit: Option<u32>) -> Result<Merge, Error> {
+    async fn mappings(&self, order: Sort, limit: Option<u32>) -> Result<Merge> {
         let selection = self.query.clone().select(order, limit, false);
         Merge::begin(self.shards, selection, PAGE_BYTES).await
     }
 
     async fn compute<T: Send + 'static>(
         &self,
-        work: impl FnOnce(Reducer) -> Result<T, Error> + Send + 'static,
-    ) -> Result<T, Error> {
+        work: impl FnOnce(Reducer) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
         let reducer = Reducer {
             schematic: Arc::clone(self.shards.schematic()),
             name: self.query.view.clone(),

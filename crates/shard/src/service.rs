@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncPages, Selection};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::request::{AsyncService, CompactionTarget, Request, Response};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_core::{Error, Result};
 
 use crate::Shards;
 use crate::merge::Merge;
@@ -20,7 +20,7 @@ pub struct Sharded<'a>(pub &'a dyn Shards);
 
 #[async_trait]
 impl AsyncService for Sharded<'_> {
-    async fn call(&self, request: Request) -> Result<Response, Error> {
+    async fn call(&self, request: Request) -> Result<Response> {
         let (shards, name) = (self.0, self.0.name());
         match request {
             Request::Transaction(ref transaction) => {
@@ -74,18 +74,14 @@ impl AsyncService for Sharded<'_> {
         }
     }
 
-    async fn scan(
-        &self,
-        selection: Selection,
-        page_bytes: usize,
-    ) -> Result<Box<dyn AsyncPages>, Error> {
+    async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         Ok(Box::new(Merge::begin(self.0, selection, page_bytes).await?))
     }
 }
 
 impl Sharded<'_> {
     /// Returns the one shard that all documents of a transaction belong to.
-    fn shard_of(&self, transaction: &Transaction) -> Result<u16, Error> {
+    fn shard_of(&self, transaction: &Transaction) -> Result<u16> {
         let operations = transaction.operations.iter();
         let ids = operations.filter_map(Operation::document_id);
         let mut numbers = ids.map(|id| id.shard(self.0.count()));
@@ -100,7 +96,7 @@ impl Sharded<'_> {
     }
 
     /// Only one shard records a token, so every retry has to pick the same one.
-    fn id_for_pushes(&self) -> Result<DocumentId, Error> {
+    fn id_for_pushes(&self) -> Result<DocumentId> {
         let Some(token) = self.0.token() else {
             return Ok(DocumentId::from_u64(RandomState::new().hash_one(())));
         };
@@ -112,7 +108,7 @@ impl Sharded<'_> {
         &self,
         collection: CollectionName,
         ids: Vec<DocumentId>,
-    ) -> Result<Response, Error> {
+    ) -> Result<Response> {
         let mut by_shard = BTreeMap::<_, Vec<_>>::new();
         if ids.is_empty() {
             by_shard.insert(0, Vec::new()); // An unknown collection is still an error.

@@ -4,7 +4,7 @@
 use std::sync::{Arc, mpsc};
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::request::{AsyncService, Request, Response};
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::transaction::WriteToken;
@@ -25,22 +25,22 @@ pub trait Shards: Send + Sync {
     fn token(&self) -> Option<WriteToken>;
 
     /// Opens a shard, from 1 to `count`, or part 0.
-    async fn open(&self, number: u16) -> Result<Box<dyn AsyncService>, Error>;
+    async fn open(&self, number: u16) -> Result<Box<dyn AsyncService>>;
 
     /// Runs `work` on a thread that may block.
-    async fn offload(&self, work: Box<dyn FnOnce() + Send>) -> Result<(), Error>;
+    async fn offload(&self, work: Box<dyn FnOnce() + Send>) -> Result<()>;
 }
 
 impl dyn Shards + '_ {
-    pub(crate) async fn call(&self, number: u16, request: Request) -> Result<Response, Error> {
+    pub(crate) async fn call(&self, number: u16, request: Request) -> Result<Response> {
         self.open(number).await?.call(request).await
     }
 
     /// Offloads work that calls the program's `reduce` function.
     pub(crate) async fn compute<T: Send + 'static>(
         &self,
-        work: impl FnOnce() -> Result<T, Error> + Send + 'static,
-    ) -> Result<T, Error> {
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Result<T> {
         let (sender, result) = mpsc::channel();
         self.offload(Box::new(move || drop(sender.send(work()))))
             .await?;

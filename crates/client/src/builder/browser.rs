@@ -3,11 +3,11 @@
 use bonsaidb_wire::runtime::Handle;
 
 use super::{Async, Builder};
-use crate::Error;
+use crate::Result;
 
 impl Builder<Async> {
     #[allow(clippy::unnecessary_wraps)] // elsewhere, there may be none
-    pub(super) fn runtime(&self) -> Result<Handle, Error> {
+    pub(super) fn runtime(&self) -> Result<Handle> {
         Ok(self.runtime.unwrap_or(Handle))
     }
 }

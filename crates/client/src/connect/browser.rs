@@ -16,7 +16,7 @@ use wasm_bindgen::{JsCast, JsValue};
 use web_sys::{BinaryType, MessageEvent};
 
 use super::{Connect, Stream};
-use crate::Error;
+use crate::{Error, Result};
 
 /// Browsers cannot pin a certificate.
 pub(crate) type PinnedCertificate = Infallible;
@@ -31,10 +31,7 @@ const UNSENT_BYTES: u32 = 1 << 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Returns the connector for a URL.
-pub(crate) fn connector(
-    url: &Url,
-    _: Option<&PinnedCertificate>,
-) -> Result<Arc<dyn Connect>, Error> {
+pub(crate) fn connector(url: &Url, _: Option<&PinnedCertificate>) -> Result<Arc<dyn Connect>> {
     if matches!(url.scheme(), "ws" | "wss") {
         return Ok(Arc::new(WebSocket { url: url.clone() }));
     }
@@ -51,7 +48,7 @@ struct WebSocket {
 
 #[async_trait]
 impl Connect for WebSocket {
-    async fn connect(&self) -> Result<Box<dyn Stream>, Error> {
+    async fn connect(&self) -> Result<Box<dyn Stream>> {
         let (near, far) = tokio::io::duplex(PIPE_BYTES);
         let (mut sender, opened) = oneshot::channel();
         let url = self.url.clone();
@@ -92,7 +89,7 @@ struct Socket {
 }
 
 impl Socket {
-    async fn open(url: &Url) -> Result<Self, Error> {
+    async fn open(url: &Url) -> Result<Self> {
         let failed = |error: JsValue| Error::WebSocket(message_of(&error));
         let socket = web_sys::WebSocket::new_with_str(url.as_str(), CURRENT_PROTOCOL_VERSION);
         let socket = socket.map_err(failed)?;

@@ -15,7 +15,7 @@ pub(crate) use browser::{PinnedCertificate, connector};
 pub(crate) use native::{PinnedCertificate, connector};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::Error;
+use crate::Result;
 
 /// An ordered, bidirectional byte stream.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -26,5 +26,5 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 #[async_trait]
 pub trait Connect: Debug + Send + Sync + 'static {
     /// Opens a stream to the server.
-    async fn connect(&self) -> Result<Box<dyn Stream>, Error>;
+    async fn connect(&self) -> Result<Box<dyn Stream>>;
 }

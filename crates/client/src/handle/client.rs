@@ -16,7 +16,7 @@ use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::request::{Effect, Response, StorageRequest};
 use bonsaidb_core::schema::{Schema, Schematic};
-use bonsaidb_core::{Error, serialization};
+use bonsaidb_core::{Result, serialization};
 use bonsaidb_wire::{Control, Login, decode, encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -115,7 +115,7 @@ impl AsyncClient {
         database: Option<&'a str>,
         operation: &impl Serialize,
         effect: Effect,
-    ) -> Result<PreparedCall<'a>, Error> {
+    ) -> Result<PreparedCall<'a>> {
         Ok(PreparedCall {
             session: self.session.as_deref(),
             database,
@@ -136,7 +136,7 @@ impl AsyncClient {
     }
 
     /// Begins a session, and returns a handle that has it.
-    async fn log_in(&self, login: Login) -> Result<Self, Error> {
+    async fn log_in(&self, login: Login) -> Result<Self> {
         let login = Control::Login(login);
         let call = self.prepare(None, &login, login.effect())?;
         let send = |connection: Arc<ConnectionGuard>, request| async move {
@@ -170,7 +170,7 @@ impl HasSession for AsyncClient {
 impl AsyncStorageHandle for AsyncClient {
     type Child = AsyncRemoteDatabase;
 
-    async fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
+    async fn execute(&self, request: StorageRequest) -> Result<Response> {
         Ok(self.control(Control::Storage(request)).await?)
     }
 
@@ -178,16 +178,16 @@ impl AsyncStorageHandle for AsyncClient {
         AsyncRemoteDatabase::new(self, ADMIN_DATABASE_NAME, Arc::clone(&ADMIN))
     }
 
-    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child, Error> {
+    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child> {
         let schematic = Arc::new(DB::schematic()?);
         Ok(AsyncRemoteDatabase::new(self, name, schematic))
     }
 
-    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
+    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self> {
         self.log_in(Login::AssumeIdentity(identity)).await
     }
 
-    async fn authenticated(&self, authentication: Authentication) -> Result<Self, Error> {
+    async fn authenticated(&self, authentication: Authentication) -> Result<Self> {
         self.log_in(Login::Authenticate(authentication)).await
     }
 }

@@ -4,7 +4,6 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
 use bonsaidb_core::connection::{
     self, AsyncPages, HasSchema, HasSession, Page, Selection, Session,
 };
@@ -12,6 +11,7 @@ use bonsaidb_core::handle::{AsyncDatabaseHandle, AsyncPubSubHandle};
 use bonsaidb_core::networking::Error::RequestTimeout;
 use bonsaidb_core::request::{AsyncService, Request, Response};
 use bonsaidb_core::schema::Schematic;
+use bonsaidb_core::{Error, Result};
 use bonsaidb_wire::decode;
 
 use super::pages::RemotePages;
@@ -72,7 +72,7 @@ impl HasSchema for AsyncRemoteDatabase {
 
 #[async_trait]
 impl AsyncService for AsyncRemoteDatabase {
-    async fn call(&self, request: Request) -> Result<Response, Error> {
+    async fn call(&self, request: Request) -> Result<Response> {
         let is_long_poll = matches!(request, Request::FollowTransactions { wait: true, .. });
         let call = self.prepare(Some(&self.name), &request, request.effect())?;
         drop(request);
@@ -94,7 +94,7 @@ impl AsyncService for AsyncRemoteDatabase {
         Ok(Page::concat(pages).into())
     }
 
-    async fn scan(&self, selection: Selection, _: usize) -> Result<Box<dyn AsyncPages>, Error> {
+    async fn scan(&self, selection: Selection, _: usize) -> Result<Box<dyn AsyncPages>> {
         Ok(Box::new(RemotePages::begin(self, selection).await?))
     }
 }
@@ -111,7 +111,7 @@ impl AsyncDatabaseHandle for AsyncRemoteDatabase {
 impl AsyncPubSubHandle for AsyncRemoteDatabase {
     type Subscription = AsyncRemoteSubscriber;
 
-    async fn subscription(&self) -> Result<Self::Subscription, Error> {
+    async fn subscription(&self) -> Result<Self::Subscription> {
         Ok(AsyncRemoteSubscriber::create(&self.client, &self.name).await?)
     }
 }

@@ -1,7 +1,7 @@
 //! The client's cursor over a remote scan: it receives batches of results under flow control.
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncPages, Page, Selection};
 use bonsaidb_core::request::{Request, Response};
 use bonsaidb_wire::decode;
@@ -42,7 +42,7 @@ impl RemotePages {
 
 #[async_trait]
 impl AsyncPages for RemotePages {
-    async fn next_page(&mut self) -> Result<Option<Page>, Error> {
+    async fn next_page(&mut self) -> Result<Option<Page>> {
         let page = match self.first.take() {
             Some(first) => Some(first),
             None => self.next().await?,

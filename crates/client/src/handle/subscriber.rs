@@ -5,9 +5,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
 use bonsaidb_core::circulate::Queue;
 use bonsaidb_core::pubsub::{AsyncSubscriber, Receiver};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_wire::{Control, Delivery, decode};
 use tokio::sync::{Mutex, oneshot};
 
@@ -216,14 +216,14 @@ impl AsyncRemoteSubscriber {
 
 #[async_trait]
 impl AsyncSubscriber for AsyncRemoteSubscriber {
-    async fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<(), Error> {
+    async fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<()> {
         let mut subscription = self.subscription.lock().await;
         subscription.change(Control::Subscribe, &topic).await?;
         subscription.topics.insert(topic);
         Ok(())
     }
 
-    async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<(), Error> {
+    async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<()> {
         let mut subscription = self.subscription.lock().await;
         subscription.change(Control::Unsubscribe, topic).await?;
         subscription.topics.remove(topic);

@@ -5,12 +5,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use transmog::Format;
 
-use crate::Error;
 use crate::auth::verifier;
 use crate::connection::{IdentityId, SensitiveString};
 use crate::key::time::TimestampAsNanoseconds;
 use crate::schema::{Collection, SerializedCollection};
 use crate::serialization::DefaultFormat;
+use crate::{Error, Result};
 
 /// A credential with which a program authenticates as a user or role.
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -53,7 +53,7 @@ impl SerializedCollection for AuthenticationToken {
     }
 
     /// Replaces the secret with its verifier.
-    fn serialize(token: &Self) -> Result<Vec<u8>, Error> {
+    fn serialize(token: &Self) -> Result<Vec<u8>> {
         let stored = Self {
             token: SensitiveString(token.verifier()),
             ..token.clone()

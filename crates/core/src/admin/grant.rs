@@ -2,7 +2,7 @@
 
 use bonsaidb_macros::twin;
 
-use crate::Error;
+use crate::Result;
 use crate::admin::{PermissionGroup, Role, User};
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
@@ -36,7 +36,7 @@ impl User {
         resource: &ResourceName<'_>,
         action: &ActionName,
         admin: &C,
-    ) -> Result<Vec<Grant>, Error> {
+    ) -> Result<Vec<Grant>> {
         let mut memberships = vec![(None, self.groups.clone())];
         for role in Role::get_multiple_async(&self.roles, admin).await? {
             memberships.push((Some(role.contents.name), role.contents.groups));

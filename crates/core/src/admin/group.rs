@@ -3,7 +3,7 @@
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::Connection;
@@ -45,7 +45,7 @@ pub(crate) async fn merged_permissions_async<C: AsyncConnection>(
     mut ids: Vec<u64>,
     admin: &C,
     inherited: &Permissions,
-) -> Result<Permissions, Error> {
+) -> Result<Permissions> {
     ids.sort_unstable();
     ids.dedup();
     let groups = PermissionGroup::get_multiple_async(&ids, admin).await?;

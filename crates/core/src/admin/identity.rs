@@ -2,7 +2,7 @@
 
 use bonsaidb_macros::twin;
 
-use crate::Error;
+use crate::Result;
 use crate::admin::{Role, User};
 use crate::auth::{IdentityId, IdentityReference};
 #[cfg(feature = "async")]
@@ -16,10 +16,7 @@ impl IdentityReference<'_> {
     /// # Errors
     ///
     /// The errors of a query of the administration database.
-    pub async fn resolve_async<C: AsyncConnection>(
-        &self,
-        admin: &C,
-    ) -> Result<Option<IdentityId>, Error> {
+    pub async fn resolve_async<C: AsyncConnection>(&self, admin: &C) -> Result<Option<IdentityId>> {
         match self {
             Self::User(user) => Ok(user.id_async::<User, C>(admin).await?.map(IdentityId::User)),
             Self::Role(role) => Ok(role.id_async::<Role, C>(admin).await?.map(IdentityId::Role)),

@@ -3,7 +3,7 @@
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::Result;
 use crate::admin::group;
 #[cfg(feature = "async")]
 use crate::connection::{AsyncConnection, AsyncStorageConnection};
@@ -46,12 +46,12 @@ impl Role {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidCredentials`] if there is no such role, [`Error::PermissionDenied`].
+    /// [`Error::InvalidCredentials`](crate::Error::InvalidCredentials) if there is no such role, [`Error::PermissionDenied`](crate::Error::PermissionDenied).
     #[only(async)] // the blocking twin takes what cannot be sent as well
     pub async fn assume_identity_async<'name, Storage: AsyncStorageConnection>(
         name_or_id: impl Nameable<'name, u64> + Send,
         storage: &Storage,
-    ) -> Result<Storage::Authenticated, Error> {
+    ) -> Result<Storage::Authenticated> {
         storage
             .assume_identity(IdentityReference::role(name_or_id)?)
             .await
@@ -61,11 +61,11 @@ impl Role {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidCredentials`] if there is no such role, [`Error::PermissionDenied`].
+    /// [`Error::InvalidCredentials`](crate::Error::InvalidCredentials) if there is no such role, [`Error::PermissionDenied`](crate::Error::PermissionDenied).
     pub fn assume_identity<'name, Storage: StorageConnection>(
         name_or_id: impl Nameable<'name, u64>,
         storage: &Storage,
-    ) -> Result<Storage::Authenticated, Error> {
+    ) -> Result<Storage::Authenticated> {
         storage.assume_identity(IdentityReference::role(name_or_id)?)
     }
 
@@ -78,7 +78,7 @@ impl Role {
         &self,
         admin: &C,
         inherit_permissions: &Permissions,
-    ) -> Result<Permissions, Error> {
+    ) -> Result<Permissions> {
         group::merged_permissions_async(self.groups.clone(), admin, inherit_permissions).await
     }
 }

@@ -3,7 +3,7 @@
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::Result;
 use crate::admin::{Role, group};
 #[cfg(feature = "async")]
 use crate::connection::{AsyncConnection, AsyncStorageConnection};
@@ -45,12 +45,12 @@ impl User {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidCredentials`] if there is no such user, [`Error::PermissionDenied`].
+    /// [`Error::InvalidCredentials`](crate::Error::InvalidCredentials) if there is no such user, [`Error::PermissionDenied`](crate::Error::PermissionDenied).
     #[only(async)] // the blocking twin takes what cannot be sent as well
     pub async fn assume_identity_async<'name, Storage: AsyncStorageConnection>(
         name_or_id: impl Nameable<'name, u64> + Send,
         storage: &Storage,
-    ) -> Result<Storage::Authenticated, Error> {
+    ) -> Result<Storage::Authenticated> {
         storage
             .assume_identity(IdentityReference::user(name_or_id)?)
             .await
@@ -60,11 +60,11 @@ impl User {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidCredentials`] if there is no such user, [`Error::PermissionDenied`].
+    /// [`Error::InvalidCredentials`](crate::Error::InvalidCredentials) if there is no such user, [`Error::PermissionDenied`](crate::Error::PermissionDenied).
     pub fn assume_identity<'name, Storage: StorageConnection>(
         name_or_id: impl Nameable<'name, u64>,
         storage: &Storage,
-    ) -> Result<Storage::Authenticated, Error> {
+    ) -> Result<Storage::Authenticated> {
         storage.assume_identity(IdentityReference::user(name_or_id)?)
     }
 
@@ -77,7 +77,7 @@ impl User {
         &self,
         admin: &C,
         inherit_permissions: &Permissions,
-    ) -> Result<Permissions, Error> {
+    ) -> Result<Permissions> {
         let roles = Role::get_multiple_async(&self.roles, admin).await?;
         let groups = roles
             .into_iter()

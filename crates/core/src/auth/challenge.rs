@@ -1,8 +1,8 @@
 //! The challenge-response protocol of token logins: SCRAM (RFC 5802, section 3), with BLAKE3 as the keyed hash.
 
 use super::{SensitiveString, verifier};
-use crate::Error;
 use crate::key::time::TimestampAsNanoseconds;
+use crate::{Error, Result};
 
 /// Returns the response to a challenge: the masked client key of `secret`.
 pub fn respond(
@@ -20,7 +20,7 @@ pub fn verify(
     nonce: &[u8],
     timestamp: TimestampAsNanoseconds,
     response: &[u8],
-) -> Result<(), Error> {
+) -> Result<()> {
     let response = <[u8; 32]>::try_from(response).map_err(|_| Error::InvalidCredentials)?;
     let stored_key = verifier::stored_key(token);
     let client_key = masked(response, &stored_key, nonce, timestamp);
@@ -35,7 +35,7 @@ pub fn request_hash(now: TimestampAsNanoseconds, token: &SensitiveString) -> bla
 }
 
 /// Compares in constant time.
-pub fn is_equal(expected: blake3::Hash, hash: &[u8]) -> Result<(), Error> {
+pub fn is_equal(expected: blake3::Hash, hash: &[u8]) -> Result<()> {
     let hash = <[u8; 32]>::try_from(hash).map_err(|_| Error::InvalidCredentials)?;
     if expected == hash {
         Ok(())

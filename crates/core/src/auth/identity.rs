@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::Result;
 use crate::record::{Nameable, NamedReference};
 
 /// An authenticated user or role. Identities are equal if kind and id are.
@@ -52,7 +52,7 @@ impl<'name> IdentityReference<'name> {
     /// # Errors
     ///
     /// The errors of [`Nameable::name`].
-    pub fn user<U: Nameable<'name, u64>>(user: U) -> Result<Self, Error> {
+    pub fn user<U: Nameable<'name, u64>>(user: U) -> Result<Self> {
         user.name().map(Self::User)
     }
 
@@ -61,7 +61,7 @@ impl<'name> IdentityReference<'name> {
     /// # Errors
     ///
     /// The errors of [`Nameable::name`].
-    pub fn role<R: Nameable<'name, u64>>(role: R) -> Result<Self, Error> {
+    pub fn role<R: Nameable<'name, u64>>(role: R) -> Result<Self> {
         role.name().map(Self::Role)
     }
 

@@ -1,6 +1,6 @@
 //! The `Collection` trait, which defines a set of documents: its name, primary key type, views and encryption key.
 
-use crate::Error;
+use crate::Result;
 use crate::catalog::{JsonDocuments, Schematic};
 use crate::key::Key;
 use crate::names::CollectionName;
@@ -132,8 +132,8 @@ pub trait Collection: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::ViewAlreadyRegistered`].
-    fn define_views(schema: &mut Schematic) -> Result<(), Error>;
+    /// [`Error::ViewAlreadyRegistered`](crate::Error::ViewAlreadyRegistered).
+    fn define_views(schema: &mut Schematic) -> Result<()>;
 
     /// Returns the key documents are encrypted with, if they are.
     fn encryption_key() -> Option<KeyId> {
@@ -186,4 +186,4 @@ pub trait DefaultSerialization: Collection {
 }
 
 /// Decodes contents as the type of a collection, and returns their natural id if they have one.
-pub type Decode = fn(&[u8]) -> Result<Option<DocumentId>, Error>;
+pub type Decode = fn(&[u8]) -> Result<Option<DocumentId>>;

@@ -1,6 +1,6 @@
 //! The `Schema` trait: the set of collections in a database.
 
-use crate::Error;
+use crate::Result;
 use crate::catalog::{Collection, Schematic};
 use crate::names::{Qualified, SchemaName};
 
@@ -21,15 +21,15 @@ pub trait Schema: Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// [`Error::CollectionAlreadyDefined`], [`Error::ViewAlreadyRegistered`].
-    fn define_collections(schema: &mut Schematic) -> Result<(), Error>;
+    /// [`Error::CollectionAlreadyDefined`](crate::Error::CollectionAlreadyDefined), [`Error::ViewAlreadyRegistered`](crate::Error::ViewAlreadyRegistered).
+    fn define_collections(schema: &mut Schematic) -> Result<()>;
 
     /// Returns the definition.
     ///
     /// # Errors
     ///
     /// The errors of [`define_collections`](Self::define_collections).
-    fn schematic() -> Result<Schematic, Error> {
+    fn schematic() -> Result<Schematic> {
         Schematic::from_schema::<Self>()
     }
 }
@@ -39,7 +39,7 @@ impl Schema for () {
         SchemaName::new("", "")
     }
 
-    fn define_collections(_schema: &mut Schematic) -> Result<(), Error> {
+    fn define_collections(_schema: &mut Schematic) -> Result<()> {
         Ok(())
     }
 }
@@ -49,7 +49,7 @@ impl<T: Collection + 'static> Schema for T {
         SchemaName::from(Self::collection_name())
     }
 
-    fn define_collections(schema: &mut Schematic) -> Result<(), Error> {
+    fn define_collections(schema: &mut Schematic) -> Result<()> {
         schema.define_collection::<Self>()
     }
 }

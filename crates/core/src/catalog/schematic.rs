@@ -4,12 +4,12 @@ use std::any::TypeId;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 
-use crate::Error;
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
 use crate::key::{Key, KeyDescription, KeyEncoding, KeyLayout, NextValueError};
 use crate::names::{CollectionName, SchemaName, ViewName};
 use crate::record::{BorrowedDocument, DocumentId, KeyId};
+use crate::{Error, Result};
 
 /// The collections and views of a schema.
 pub struct Schematic {
@@ -35,7 +35,7 @@ struct CollectionDefinition {
     next_id: NextId,
     json: Option<JsonDocuments>,
     decode: Option<Decode>,
-    decode_id: fn(&DocumentId) -> Result<(), Error>,
+    decode_id: fn(&DocumentId) -> Result<()>,
     has_natural_id: bool,
 }
 
@@ -51,7 +51,7 @@ pub struct DescribedCollection {
 
 /// Returns the id after this one, or the first.
 #[doc(hidden)]
-pub type NextId = fn(Option<DocumentId>) -> Result<DocumentId, Error>;
+pub type NextId = fn(Option<DocumentId>) -> Result<DocumentId>;
 
 impl Schematic {
     /// Returns the definition of `S`.
@@ -59,11 +59,11 @@ impl Schematic {
     /// # Errors
     ///
     /// [`Error::CollectionAlreadyDefined`], [`Error::ViewAlreadyRegistered`].
-    pub fn from_schema<S: Schema + ?Sized>() -> Result<Self, Error> {
+    pub fn from_schema<S: Schema + ?Sized>() -> Result<Self> {
         Self::build(S::schema_name(), S::define_collections)
     }
 
-    fn build(name: SchemaName, define: fn(&mut Self) -> Result<(), Error>) -> Result<Self, Error> {
+    fn build(name: SchemaName, define: fn(&mut Self) -> Result<()>) -> Result<Self> {
         let mut schematic = Self::empty(name);
         define(&mut schematic)?;
         Ok(schematic)
@@ -133,7 +133,7 @@ impl Schematic {
     /// # Errors
     ///
     /// [`Error::CollectionAlreadyDefined`] if the name is in use, [`Error::ViewAlreadyRegistered`].
-    pub fn define_collection<C: Collection + 'static>(&mut self) -> Result<(), Error> {
+    pub fn define_collection<C: Collection + 'static>(&mut self) -> Result<()> {
         let definition = CollectionDefinition {
             key: KeyDescription::for_key::<C::PrimaryKey>(),
             layout: C::PrimaryKey::layout(),
@@ -155,7 +155,7 @@ impl Schematic {
         type_id: TypeId,
         name: CollectionName,
         definition: CollectionDefinition,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if self.collections.contains_key(&name) {
             return Err(Error::CollectionAlreadyDefined);
         }
@@ -165,11 +165,7 @@ impl Schematic {
     }
 
     /// Adds the erased form of the view with the type `type_id`.
-    pub(crate) fn add_view(
-        &mut self,
-        type_id: TypeId,
-        view: Box<dyn Serialized>,
-    ) -> Result<(), Error> {
+    pub(crate) fn add_view(&mut self, type_id: TypeId, view: Box<dyn Serialized>) -> Result<()> {
         let name = view.view_name();
         if self.views.contains_key(&name) {
             return Err(Error::ViewAlreadyRegistered(name));
@@ -245,7 +241,7 @@ impl Schematic {
         collection: &CollectionName,
         id: Option<&DocumentId>,
         contents: &[u8],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let Some(definition) = self.collections.get(collection) else {
             return Ok(());
         };
@@ -276,14 +272,14 @@ impl Schematic {
         &self,
         collection: &CollectionName,
         id: Option<DocumentId>,
-    ) -> Result<DocumentId, Error> {
+    ) -> Result<DocumentId> {
         self.next_id_function(collection)?(id)
     }
 
     /// Returns the function behind [`next_id_for_collection`](Self::next_id_for_collection), which saves a lookup per
     /// document.
     #[doc(hidden)]
-    pub fn next_id_function(&self, collection: &CollectionName) -> Result<NextId, Error> {
+    pub fn next_id_function(&self, collection: &CollectionName) -> Result<NextId> {
         let definition = self.collections.get(collection);
         let definition = definition.ok_or(Error::CollectionNotFound)?;
         Ok(definition.next_id)
@@ -294,7 +290,7 @@ impl Schematic {
     /// # Errors
     ///
     /// [`Error::ViewNotFound`].
-    pub fn view_by_name(&self, name: &ViewName) -> Result<&dyn Serialized, Error> {
+    pub fn view_by_name(&self, name: &ViewName) -> Result<&dyn Serialized> {
         self.views
             .get(name)
             .map(|view| &**view)
@@ -306,7 +302,7 @@ impl Schematic {
     /// # Errors
     ///
     /// [`Error::ViewNotFound`].
-    pub fn view<V: View + 'static>(&self) -> Result<&dyn Serialized, Error> {
+    pub fn view<V: View + 'static>(&self) -> Result<&dyn Serialized> {
         let name = self
             .view_types
             .get(&TypeId::of::<V>())
@@ -358,7 +354,7 @@ crate::debug_fields!(self => Schematic {
     views: self.views.keys(),
 });
 
-fn next_id<C: Collection>(id: Option<DocumentId>) -> Result<DocumentId, Error> {
+fn next_id<C: Collection>(id: Option<DocumentId>) -> Result<DocumentId> {
     let failed = |error: NextValueError| Error::DocumentPush(C::collection_name(), error);
     let last = match id {
         Some(id) => id

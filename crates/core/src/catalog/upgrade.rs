@@ -1,6 +1,6 @@
 //! The restore hook that converts documents from their layout in BonsaiDb 0.5, such as those of `bonsaidb-files`.
 
-use crate::Error;
+use crate::Result;
 use crate::names::CollectionName;
 use crate::record::DocumentId;
 
@@ -25,7 +25,7 @@ pub trait Upgrade {
         source: &CollectionName,
         id: DocumentId,
         contents: Vec<u8>,
-    ) -> Result<Vec<Upgraded>, Error>;
+    ) -> Result<Vec<Upgraded>>;
 
     /// Returns the documents that are derived from all others.
     fn finish(self: Box<Self>) -> Vec<Upgraded> {

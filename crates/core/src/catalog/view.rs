@@ -1,10 +1,10 @@
 //! The `View` trait: the collection, key type and value type of an index.
 
-use crate::Error;
 use crate::catalog::Collection;
 use crate::catalog::reductions::Shape;
 use crate::key::Key;
 use crate::names::{Name, ViewName};
+use crate::{Error, Result};
 
 /// An index over the documents of a collection: keys, and a value for each.
 /// ```
@@ -94,9 +94,7 @@ pub trait View: Sized + Send + Sync + 'static {
     ///
     /// [`Error::ReduceUnimplemented`] unless implemented.
     #[allow(unused_variables)]
-    fn reduce_values<'a>(
-        values: impl Iterator<Item = &'a Self::Value>,
-    ) -> Result<Self::Value, Error>
+    fn reduce_values<'a>(values: impl Iterator<Item = &'a Self::Value>) -> Result<Self::Value>
     where
         Self::Value: 'a,
     {

@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 use arc_bytes::serde::Bytes;
 use bonsaidb_macros::twin;
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::connection::{AsyncConnection, AsyncList};
 use crate::connection::{Connection, List, Range, RangeRef};
@@ -46,12 +46,12 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::DocumentConflict`] if the natural id is taken, [`Error::DocumentPush`] if no id
-    /// can be assigned, [`Error::UniqueKeyViolation`].
+    /// [`Error::DocumentConflict`](crate::Error::DocumentConflict) if the natural id is taken, [`Error::DocumentPush`](crate::Error::DocumentPush) if no id
+    /// can be assigned, [`Error::UniqueKeyViolation`](crate::Error::UniqueKeyViolation).
     pub async fn push(
         &self,
         item: &<Cl as SerializedCollection>::Contents,
-    ) -> Result<CollectionHeader<Cl::PrimaryKey>, Error>
+    ) -> Result<CollectionHeader<Cl::PrimaryKey>>
     where
         Cl: SerializedCollection,
     {
@@ -68,11 +68,11 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::DocumentPush`] if no id can be assigned, [`Error::UniqueKeyViolation`].
+    /// [`Error::DocumentPush`](crate::Error::DocumentPush) if no id can be assigned, [`Error::UniqueKeyViolation`](crate::Error::UniqueKeyViolation).
     pub async fn push_bytes<B: Into<Bytes> + Send>(
         &self,
         contents: B,
-    ) -> Result<CollectionHeader<Cl::PrimaryKey>, Error> {
+    ) -> Result<CollectionHeader<Cl::PrimaryKey>> {
         self.connection
             .insert::<Cl, Cl::PrimaryKey, B>(None, contents)
             .await
@@ -82,12 +82,12 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::DocumentConflict`] if the id is taken, [`Error::UniqueKeyViolation`].
+    /// [`Error::DocumentConflict`](crate::Error::DocumentConflict) if the id is taken, [`Error::UniqueKeyViolation`](crate::Error::UniqueKeyViolation).
     pub async fn insert<PrimaryKey: KeyEncoding<Cl::PrimaryKey> + ?Sized>(
         &self,
         id: &PrimaryKey,
         item: &<Cl as SerializedCollection>::Contents,
-    ) -> Result<CollectionHeader<Cl::PrimaryKey>, Error>
+    ) -> Result<CollectionHeader<Cl::PrimaryKey>>
     where
         Cl: SerializedCollection,
     {
@@ -100,7 +100,7 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::DocumentConflict`] if the id is taken, [`Error::UniqueKeyViolation`].
+    /// [`Error::DocumentConflict`](crate::Error::DocumentConflict) if the id is taken, [`Error::UniqueKeyViolation`](crate::Error::UniqueKeyViolation).
     pub async fn insert_bytes<
         PrimaryKey: KeyEncoding<Cl::PrimaryKey> + ?Sized,
         B: Into<Bytes> + Send,
@@ -108,7 +108,7 @@ where
         &self,
         id: &PrimaryKey,
         contents: B,
-    ) -> Result<CollectionHeader<Cl::PrimaryKey>, Error> {
+    ) -> Result<CollectionHeader<Cl::PrimaryKey>> {
         self.connection
             .insert::<Cl, PrimaryKey, B>(Some(id), contents)
             .await
@@ -119,8 +119,8 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::DocumentConflict`], [`Error::DocumentNotFound`], [`Error::UniqueKeyViolation`].
-    pub async fn update<D: Document<Cl> + Send + Sync>(&self, doc: &mut D) -> Result<(), Error> {
+    /// [`Error::DocumentConflict`](crate::Error::DocumentConflict), [`Error::DocumentNotFound`](crate::Error::DocumentNotFound), [`Error::UniqueKeyViolation`](crate::Error::UniqueKeyViolation).
+    pub async fn update<D: Document<Cl> + Send + Sync>(&self, doc: &mut D) -> Result<()> {
         self.connection.update::<Cl, D>(doc).await
     }
 
@@ -128,8 +128,8 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::UniqueKeyViolation`].
-    pub async fn overwrite<D: Document<Cl> + Send + Sync>(&self, doc: &mut D) -> Result<(), Error> {
+    /// [`Error::UniqueKeyViolation`](crate::Error::UniqueKeyViolation).
+    pub async fn overwrite<D: Document<Cl> + Send + Sync>(&self, doc: &mut D) -> Result<()> {
         let contents = doc.bytes()?;
         let header = self
             .connection
@@ -142,11 +142,11 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
     pub async fn get<PrimaryKey: KeyEncoding<Cl::PrimaryKey> + ?Sized>(
         &self,
         id: &PrimaryKey,
-    ) -> Result<Option<OwnedDocument>, Error> {
+    ) -> Result<Option<OwnedDocument>> {
         self.connection.get::<Cl, PrimaryKey>(id).await
     }
 
@@ -155,11 +155,11 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
     pub async fn get_multiple<'id, DocumentIds, PrimaryKey, I>(
         &self,
         ids: DocumentIds,
-    ) -> Result<Vec<OwnedDocument>, Error>
+    ) -> Result<Vec<OwnedDocument>>
     where
         DocumentIds: IntoIterator<Item = &'id PrimaryKey, IntoIter = I> + Send + Sync,
         I: Iterator<Item = &'id PrimaryKey> + Send + Sync,
@@ -214,8 +214,8 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::DocumentConflict`], [`Error::DocumentNotFound`].
-    pub async fn delete<H: HasHeader + Send + Sync>(&self, doc: &H) -> Result<(), Error> {
+    /// [`Error::DocumentConflict`](crate::Error::DocumentConflict), [`Error::DocumentNotFound`](crate::Error::DocumentNotFound).
+    pub async fn delete<H: HasHeader + Send + Sync>(&self, doc: &H) -> Result<()> {
         self.connection.delete::<Cl, H>(doc).await
     }
 }

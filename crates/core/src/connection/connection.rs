@@ -4,7 +4,6 @@
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::{
     AsyncChanges, AsyncCollection, AsyncLowLevelConnection, AsyncStorageConnection, AsyncView,
@@ -14,6 +13,7 @@ use crate::connection::{
 };
 use crate::schema::{self, CollectionName, SerializedView};
 use crate::transaction::Executed;
+use crate::{Error, Result};
 
 /// A connection to one database.
 ///
@@ -86,14 +86,14 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
         &self,
         starting_id: Option<u64>,
         result_limit: Option<u32>,
-    ) -> Result<Vec<Executed>, Error>;
+    ) -> Result<Vec<Executed>>;
 
     /// Returns the id of the newest transaction, or `None` if there has never been one.
     ///
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    async fn last_transaction_id(&self) -> Result<Option<u64>, Error>;
+    async fn last_transaction_id(&self) -> Result<Option<u64>>;
 
     /// Returns over how many shards the documents are spread: 1 unless the database was
     /// [created with more](crate::connection::AsyncStorageConnection::create_sharded_database).
@@ -101,7 +101,7 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// The errors of the connection.
-    async fn count_shards(&self) -> Result<u16, Error> {
+    async fn count_shards(&self) -> Result<u16> {
         Ok(1)
     }
 
@@ -117,7 +117,7 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
         id: u64,
         collection: Option<CollectionName>,
         wait: bool,
-    ) -> Result<TransactionsAfter, Error> {
+    ) -> Result<TransactionsAfter> {
         let _ = (id, collection, wait);
         let missing = "this connection does not support change notifications";
         Err(Error::unsupported(missing))
@@ -128,7 +128,7 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    async fn changes(&self) -> Result<AsyncChanges<'_, Self>, Error> {
+    async fn changes(&self) -> Result<AsyncChanges<'_, Self>> {
         let last_id = self.last_transaction_id().await?;
         Ok(self.changes_after(last_id.unwrap_or(0)))
     }
@@ -152,14 +152,14 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    async fn compact(&self) -> Result<(), Error>;
+    async fn compact(&self) -> Result<()>;
 
     /// Reclaims unused space of one collection.
     ///
     /// # Errors
     ///
     /// [`Error::PermissionDenied`], [`Error::CollectionNotFound`].
-    async fn compact_collection<C: schema::Collection>(&self) -> Result<(), Error> {
+    async fn compact_collection<C: schema::Collection>(&self) -> Result<()> {
         self.compact_collection_by_name(C::collection_name()).await
     }
 
@@ -168,5 +168,5 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    async fn compact_key_value_store(&self) -> Result<(), Error>;
+    async fn compact_key_value_store(&self) -> Result<()>;
 }

@@ -13,7 +13,7 @@ use crate::connection::{LowLevelConnection, Range, RangeRef, Selection, Sort, St
 use crate::document::{DocumentId, Header, OwnedDocument};
 use crate::key::KeyEncoding;
 use crate::query::stream::{NextItem, Source, ids_after};
-use crate::{Error, schema};
+use crate::{Result, schema};
 
 /// Lists documents of the collection `Cl`, from
 /// [`AsyncCollection::list`](crate::connection::AsyncCollection::list).
@@ -25,7 +25,7 @@ use crate::{Error, schema};
 pub struct AsyncList<'a, Cn, Cl, PrimaryKey: ?Sized> {
     connection: &'a Cn,
     /// The encoded range. An encoding error is deferred until the query runs.
-    ids: Result<Range<DocumentId>, Error>,
+    ids: Result<Range<DocumentId>>,
     sort: Sort,
     limit: Option<u32>,
     /// The page token to start after; empty for the beginning.
@@ -87,8 +87,8 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
-    pub async fn count(mut self) -> Result<u64, Error> {
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
+    pub async fn count(mut self) -> Result<u64> {
         let ids = self.checked_ids().await?;
         let count = self
             .connection
@@ -101,8 +101,8 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
-    pub async fn headers(mut self) -> Result<Vec<Header>, Error> {
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
+    pub async fn headers(mut self) -> Result<Vec<Header>> {
         let ids = self.checked_ids().await?;
         self.connection
             .list_headers_from_collection(ids, self.sort, self.limit, &Cl::collection_name())
@@ -114,8 +114,8 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
-    pub async fn query(mut self) -> Result<Vec<OwnedDocument>, Error> {
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
+    pub async fn query(mut self) -> Result<Vec<OwnedDocument>> {
         let ids = self.checked_ids().await?;
         self.connection
             .list_from_collection(ids, self.sort, self.limit, &Cl::collection_name())
@@ -127,12 +127,12 @@ where
     /// # Errors
     ///
     /// The errors of [`query`](Self::query).
-    pub async fn stream(self) -> Result<AsyncStream<OwnedDocument>, Error> {
+    pub async fn stream(self) -> Result<AsyncStream<OwnedDocument>> {
         self.stream_of(stream::document).await
     }
 
     /// Returns the ids after the token, and checks the token's epoch.
-    async fn checked_ids(&mut self) -> Result<Range<DocumentId>, Error> {
+    async fn checked_ids(&mut self) -> Result<Range<DocumentId>> {
         let ids = self.ids_after()?;
         if !self.after.is_empty() {
             let collection = Cl::collection_name();
@@ -143,13 +143,13 @@ where
     }
 
     /// Returns the ids after the token.
-    fn ids_after(&mut self) -> Result<Range<DocumentId>, Error> {
+    fn ids_after(&mut self) -> Result<Range<DocumentId>> {
         let ids = std::mem::replace(&mut self.ids, Ok(Range::default()));
         let source = Source::new(&Cl::collection_name());
         ids_after(&self.after, source, ids?, self.sort)
     }
 
-    pub(crate) async fn stream_of<T>(mut self, take: NextItem<T>) -> Result<AsyncStream<T>, Error> {
+    pub(crate) async fn stream_of<T>(mut self, take: NextItem<T>) -> Result<AsyncStream<T>> {
         let (collection, ids) = (Cl::collection_name(), self.ids_after()?);
         let selection = Selection::documents(&collection, ids, self.sort, self.limit, true);
         stream::open_async(self.connection, selection, self.after, take).await

@@ -5,7 +5,6 @@
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
-use crate::Error;
 #[cfg(feature = "token-authentication")]
 use crate::auth::challenge;
 #[cfg(feature = "async")]
@@ -16,6 +15,7 @@ use crate::connection::{Authentication, SensitiveString};
 #[cfg(feature = "token-authentication")]
 use crate::connection::{SessionAuthentication, TokenChallengeAlgorithm};
 use crate::schema::{Nameable, Schema, SchemaName, SchemaSummary};
+use crate::{Error, Result};
 
 /// A connection to a storage.
 ///
@@ -44,7 +44,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         &self,
         name: &str,
         only_if_needed: bool,
-    ) -> Result<Self::Database, Error> {
+    ) -> Result<Self::Database> {
         self.create_database_with_schema(name, DB::schema_name(), only_if_needed)
             .await?;
         self.database::<DB>(name).await
@@ -55,7 +55,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::DatabaseNotFound`], [`Error::SchemaMismatch`], [`Error::SchemaNotRegistered`].
-    async fn database<DB: Schema>(&self, name: &str) -> Result<Self::Database, Error>;
+    async fn database<DB: Schema>(&self, name: &str) -> Result<Self::Database>;
 
     /// Creates a database. With `only_if_needed`, an existing one is left alone, whatever its
     /// schema.
@@ -69,7 +69,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         name: &str,
         schema: SchemaName,
         only_if_needed: bool,
-    ) -> Result<(), Error>;
+    ) -> Result<()>;
 
     /// Creates a database whose documents are spread over `shards` shards by their ids, and returns it. The number never changes.
     /// With `only_if_needed`, an existing one with as many shards is returned.
@@ -86,7 +86,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         name: &str,
         shards: u16,
         only_if_needed: bool,
-    ) -> Result<Self::Database, Error> {
+    ) -> Result<Self::Database> {
         self.create_sharded_database_with_schema(name, DB::schema_name(), shards, only_if_needed)
             .await?;
         self.database::<DB>(name).await
@@ -103,7 +103,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         schema: SchemaName,
         shards: u16,
         only_if_needed: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         drop((name, schema, shards, only_if_needed));
         Err(without("shards"))
     }
@@ -113,28 +113,28 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::DatabaseNotFound`], [`Error::PermissionDenied`].
-    async fn delete_database(&self, name: &str) -> Result<(), Error>;
+    async fn delete_database(&self, name: &str) -> Result<()>;
 
     /// Returns all databases, the administration database included.
     ///
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    async fn list_databases(&self) -> Result<Vec<connection::Database>, Error>;
+    async fn list_databases(&self) -> Result<Vec<connection::Database>>;
 
     /// Returns all registered schemas.
     ///
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    async fn list_available_schemas(&self) -> Result<Vec<SchemaSummary>, Error>;
+    async fn list_available_schemas(&self) -> Result<Vec<SchemaSummary>>;
 
     /// Creates a user and returns its id.
     ///
     /// # Errors
     ///
     /// [`Error::UniqueKeyViolation`] if the name is taken, [`Error::PermissionDenied`].
-    async fn create_user(&self, username: &str) -> Result<u64, Error>;
+    async fn create_user(&self, username: &str) -> Result<u64>;
 
     /// Deletes a user.
     ///
@@ -144,7 +144,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     async fn delete_user<'user, U: Nameable<'user, u64> + Send + Sync>(
         &self,
         user: U,
-    ) -> Result<(), Error>;
+    ) -> Result<()>;
 
     /// Sets the password of a user.
     ///
@@ -158,7 +158,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         &self,
         user: U,
         password: SensitiveString,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         drop((user, password));
         Err(without("passwords"))
     }
@@ -171,10 +171,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// [`Error::InvalidCredentials`] for any wrong credential, [`Error::PermissionDenied`], [`Error::TooManyLogins`].
     /// After five wrong passwords, responses are delayed increasingly.
     #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-    async fn authenticate(
-        &self,
-        authentication: Authentication,
-    ) -> Result<Self::Authenticated, Error> {
+    async fn authenticate(&self, authentication: Authentication) -> Result<Self::Authenticated> {
         drop(authentication);
         Err(without("authentication"))
     }
@@ -190,7 +187,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         &self,
         user: User,
         password: SensitiveString,
-    ) -> Result<Self::Authenticated, Error> {
+    ) -> Result<Self::Authenticated> {
         self.authenticate(Authentication::password(user, password)?)
             .await
     }
@@ -205,7 +202,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         &self,
         id: u64,
         token: &SensitiveString,
-    ) -> Result<<Self::Authenticated as AsyncStorageConnection>::Authenticated, Error> {
+    ) -> Result<<Self::Authenticated as AsyncStorageConnection>::Authenticated> {
         let challenged = self.authenticate(Authentication::token(id, token)?).await?;
         let session = challenged.session().map(|session| &session.authentication);
         let Some(SessionAuthentication::TokenChallenge {
@@ -229,10 +226,8 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::InvalidCredentials`] if there is no such identity, [`Error::PermissionDenied`].
-    async fn assume_identity(
-        &self,
-        identity: IdentityReference<'_>,
-    ) -> Result<Self::Authenticated, Error>;
+    async fn assume_identity(&self, identity: IdentityReference<'_>)
+    -> Result<Self::Authenticated>;
 
     /// Makes a user a member of a permission group, if it is not one already.
     ///
@@ -248,7 +243,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         &self,
         user: U,
         permission_group: G,
-    ) -> Result<(), Error>;
+    ) -> Result<()>;
 
     /// Ends a user's membership of a permission group, if there is one.
     ///
@@ -264,7 +259,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         &self,
         user: U,
         permission_group: G,
-    ) -> Result<(), Error>;
+    ) -> Result<()>;
 
     /// Gives a user a role, if it does not have it already.
     ///
@@ -280,7 +275,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         &self,
         user: U,
         role: R,
-    ) -> Result<(), Error>;
+    ) -> Result<()>;
 
     /// Takes a role from a user, if it has it.
     ///
@@ -296,7 +291,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         &self,
         user: U,
         role: R,
-    ) -> Result<(), Error>;
+    ) -> Result<()>;
 }
 
 /// Returns the error for an operation that this connection was built without.

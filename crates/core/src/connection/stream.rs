@@ -2,7 +2,7 @@
 
 use bonsaidb_macros::twin;
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::connection::AsyncLowLevelConnection;
 use crate::connection::LowLevelConnection;
@@ -23,7 +23,7 @@ pub(crate) async fn open_async<T, C: AsyncLowLevelConnection>(
     selection: Selection,
     token: String,
     take: NextItem<T>,
-) -> Result<AsyncStream<T>, Error> {
+) -> Result<AsyncStream<T>> {
     let source = selection.source();
     let after = match &selection {
         Selection::Mappings { query, .. } => query.after.clone(),
@@ -45,7 +45,7 @@ pub(crate) async fn first_page_async<C: AsyncLowLevelConnection>(
     connection: &C,
     selection: Selection,
     token: &str,
-) -> Result<(Option<Page>, Box<dyn AsyncPages>), Error> {
+) -> Result<(Option<Page>, Box<dyn AsyncPages>)> {
     let mut pages = connection.read_in_pages(selection).await?;
     let first = pages.next_page().await?;
     if let Some(first) = &first {

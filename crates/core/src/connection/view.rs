@@ -7,7 +7,6 @@ use std::borrow::Borrow;
 use arc_bytes::serde::Bytes;
 use bonsaidb_macros::twin;
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncLowLevelConnection;
 use crate::connection::{
@@ -20,6 +19,7 @@ use crate::schema::reductions::WithCount;
 use crate::schema::view::map::{MappedDocuments, ViewMappings};
 use crate::schema::view::map::{MappedSerializedValue, decoded_value};
 use crate::schema::{SerializedCollection, SerializedView};
+use crate::{Error, Result};
 
 /// Queries of the view `V`, from
 /// [`AsyncConnection::view`](crate::connection::AsyncConnection::view).
@@ -187,7 +187,7 @@ where
     /// # Errors
     ///
     /// [`Error::ViewNotFound`], [`Error::IncompleteView`], and any error of the view's map function.
-    pub async fn query(self) -> Result<ViewMappings<V>, Error> {
+    pub async fn query(self) -> Result<ViewMappings<V>> {
         if !self.is_plain() {
             return Serialized::deserialized_mappings::<V>(&self.read_all(false).await?.mappings);
         }
@@ -204,7 +204,7 @@ where
     /// # Errors
     ///
     /// The errors of [`query`](Self::query).
-    pub async fn query_with_docs(self) -> Result<MappedDocuments<OwnedDocument, V>, Error> {
+    pub async fn query_with_docs(self) -> Result<MappedDocuments<OwnedDocument, V>> {
         if !self.is_plain() {
             return self.read_all(true).await?.deserialized::<V>();
         }
@@ -220,7 +220,7 @@ where
     /// The errors of [`query`](Self::query), [`Error::Other`] of origin `serialization`.
     pub async fn query_with_collection_docs(
         self,
-    ) -> Result<MappedDocuments<CollectionDocument<V::Collection>, V>, Error>
+    ) -> Result<MappedDocuments<CollectionDocument<V::Collection>, V>>
     where
         V::Collection: SerializedCollection,
         <V::Collection as SerializedCollection>::Contents: std::fmt::Debug,
@@ -234,7 +234,7 @@ where
     /// # Errors
     ///
     /// The errors of [`query_with_collection_docs`](Self::query_with_collection_docs).
-    pub async fn documents(self) -> Result<Vec<CollectionDocument<V::Collection>>, Error>
+    pub async fn documents(self) -> Result<Vec<CollectionDocument<V::Collection>>>
     where
         V::Collection: SerializedCollection,
     {
@@ -273,7 +273,7 @@ where
     /// # Errors
     ///
     /// The errors of [`documents`](Self::documents).
-    pub async fn document(self) -> Result<Option<CollectionDocument<V::Collection>>, Error>
+    pub async fn document(self) -> Result<Option<CollectionDocument<V::Collection>>>
     where
         V::Collection: SerializedCollection,
     {
@@ -287,7 +287,7 @@ where
     /// # Errors
     ///
     /// The errors of [`query`](Self::query).
-    pub async fn count(self) -> Result<u64, Error>
+    pub async fn count(self) -> Result<u64>
     where
         V::Value: WithCount,
     {
@@ -300,7 +300,7 @@ where
     /// # Errors
     ///
     /// The errors of [`query`](Self::query), [`Error::ReduceUnimplemented`].
-    pub async fn reduce(self) -> Result<V::Value, Error> {
+    pub async fn reduce(self) -> Result<V::Value> {
         let query = self.checked_query().await?;
         decoded_value::<V>(&self.connection.reduce_selected(query).await?)
     }
@@ -311,7 +311,7 @@ where
     ///
     /// The errors of [`query`](Self::query), [`Error::ReduceUnimplemented`]; [`Error::InvalidRequest`] with [`after`](Self::after), whose token may
     /// lie within a key.
-    pub async fn reduce_grouped(self) -> Result<GroupedReductions<V>, Error> {
+    pub async fn reduce_grouped(self) -> Result<GroupedReductions<V>> {
         let query = self.checked_query().await?;
         let groups = self.connection.reduce_selected_grouped(query).await?;
         groups
@@ -326,7 +326,7 @@ where
     /// # Errors
     ///
     /// The errors of [`query`](Self::query).
-    pub async fn delete_docs(self) -> Result<u64, Error> {
+    pub async fn delete_docs(self) -> Result<u64> {
         let query = self.checked_query().await?;
         self.connection.delete_selected(query).await
     }

@@ -5,7 +5,6 @@ use std::fmt::{self, Debug};
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::Connection;
@@ -15,6 +14,7 @@ use crate::document::{
 use crate::schema::SerializedCollection;
 use crate::schema::contents::serialize_for;
 use crate::transaction::{Operation, Transaction};
+use crate::{Error, Result};
 
 /// A document of the collection `C`: its header and its contents.
 ///
@@ -73,7 +73,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization` or `key serialization`.
-    pub fn update_in_transaction(&self, transaction: &mut Transaction) -> Result<(), Error> {
+    pub fn update_in_transaction(&self, transaction: &mut Transaction) -> Result<()> {
         transaction.push(Operation::update_serialized::<C>(
             self.header.clone(),
             &self.contents,
@@ -86,7 +86,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key serialization`.
-    pub fn delete_in_transaction(&self, transaction: &mut Transaction) -> Result<(), Error> {
+    pub fn delete_in_transaction(&self, transaction: &mut Transaction) -> Result<()> {
         transaction.push(Operation::delete(C::collection_name(), self.header()?));
         Ok(())
     }
@@ -96,7 +96,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization` or `key serialization`.
-    pub fn to_document(&self) -> Result<OwnedDocument, Error> {
+    pub fn to_document(&self) -> Result<OwnedDocument> {
         Ok(OwnedDocument {
             header: self.header()?,
             contents: C::serialize(&self.contents)?.into(),
@@ -113,10 +113,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     /// # Errors
     ///
     /// [`Error::DocumentConflict`], [`Error::DocumentNotFound`].
-    pub async fn update_async<Cn: AsyncConnection>(
-        &mut self,
-        connection: &Cn,
-    ) -> Result<(), Error> {
+    pub async fn update_async<Cn: AsyncConnection>(&mut self, connection: &Cn) -> Result<()> {
         let header = self.header()?;
         let contents = serialize_for::<C>(&header.id, &self.contents)?.into();
         let mut document = OwnedDocument { header, contents };
@@ -139,7 +136,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
         &mut self,
         connection: &Cn,
         mut modifier: Modifier,
-    ) -> Result<R, Error>
+    ) -> Result<R>
     where
         C::Contents: Clone,
     {
@@ -158,7 +155,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     /// # Errors
     ///
     /// [`Error::DocumentConflict`], [`Error::DocumentNotFound`].
-    pub async fn delete_async<Cn: AsyncConnection>(&self, connection: &Cn) -> Result<(), Error> {
+    pub async fn delete_async<Cn: AsyncConnection>(&self, connection: &Cn) -> Result<()> {
         let header = self.header()?;
         connection.delete::<C, _>(&header).await
     }
@@ -168,10 +165,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     /// # Errors
     ///
     /// [`Error::DocumentNotFound`].
-    pub async fn refresh_async<Cn: AsyncConnection>(
-        &mut self,
-        connection: &Cn,
-    ) -> Result<(), Error> {
+    pub async fn refresh_async<Cn: AsyncConnection>(&mut self, connection: &Cn) -> Result<()> {
         let id = self.header()?.id;
         let name = C::collection_name();
         let document = connection.get_from_collection(id.clone(), &name).await?;
@@ -182,14 +176,14 @@ impl<C: SerializedCollection> CollectionDocument<C> {
 }
 
 impl<C: SerializedCollection> HasHeader for CollectionDocument<C> {
-    fn header(&self) -> Result<Header, Error> {
+    fn header(&self) -> Result<Header> {
         self.header.header()
     }
 }
 
 impl<C: SerializedCollection> CollectionDocument<C> {
     #[inline]
-    pub(crate) fn decode(header: &Header, contents: &[u8]) -> Result<Self, Error> {
+    pub(crate) fn decode(header: &Header, contents: &[u8]) -> Result<Self> {
         let decode = || {
             Ok(Self {
                 header: CollectionHeader::try_from(header)?,
@@ -203,7 +197,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
 impl<C: SerializedCollection> TryFrom<&BorrowedDocument<'_>> for CollectionDocument<C> {
     type Error = Error;
 
-    fn try_from(document: &BorrowedDocument<'_>) -> Result<Self, Error> {
+    fn try_from(document: &BorrowedDocument<'_>) -> Result<Self> {
         Self::decode(&document.header, &document.contents)
     }
 }
@@ -211,7 +205,7 @@ impl<C: SerializedCollection> TryFrom<&BorrowedDocument<'_>> for CollectionDocum
 impl<C: SerializedCollection> TryFrom<&OwnedDocument> for CollectionDocument<C> {
     type Error = Error;
 
-    fn try_from(document: &OwnedDocument) -> Result<Self, Error> {
+    fn try_from(document: &OwnedDocument) -> Result<Self> {
         Self::decode(&document.header, &document.contents)
     }
 }
@@ -219,7 +213,7 @@ impl<C: SerializedCollection> TryFrom<&OwnedDocument> for CollectionDocument<C> 
 impl<C: SerializedCollection> TryFrom<&CollectionDocument<C>> for BorrowedDocument<'_> {
     type Error = Error;
 
-    fn try_from(document: &CollectionDocument<C>) -> Result<Self, Error> {
+    fn try_from(document: &CollectionDocument<C>) -> Result<Self> {
         Ok(Self {
             header: document.header()?,
             contents: C::serialize(&document.contents)?.into(),
@@ -230,7 +224,7 @@ impl<C: SerializedCollection> TryFrom<&CollectionDocument<C>> for BorrowedDocume
 impl<C: SerializedCollection> TryFrom<&CollectionDocument<C>> for DocumentId {
     type Error = Error;
 
-    fn try_from(document: &CollectionDocument<C>) -> Result<Self, Error> {
+    fn try_from(document: &CollectionDocument<C>) -> Result<Self> {
         Self::new::<C::PrimaryKey, C::PrimaryKey>(&document.header.id)
     }
 }

@@ -2,13 +2,13 @@
 
 use arc_bytes::serde::CowBytes;
 
-use crate::Error;
 use crate::document::{
     AnyHeader, CollectionDocument, CollectionHeader, DocumentId, HasHeader, Header, OwnedDocument,
 };
 use crate::key::KeyEncoding;
 use crate::record::BorrowedDocument;
 use crate::schema::{Collection, SerializedCollection};
+use crate::{Error, Result};
 
 /// A document of the collection `C` as bytes.
 pub trait Document<C: Collection>: Sized {
@@ -26,17 +26,14 @@ pub trait Document<C: Collection>: Sized {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key serialization`.
-    fn set_header(&mut self, header: Header) -> Result<(), Error>;
+    fn set_header(&mut self, header: Header) -> Result<()>;
 
     /// Replaces the header.
     ///
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key serialization`, [`Error::DocumentIdTooLong`].
-    fn set_collection_header(
-        &mut self,
-        header: CollectionHeader<C::PrimaryKey>,
-    ) -> Result<(), Error> {
+    fn set_collection_header(&mut self, header: CollectionHeader<C::PrimaryKey>) -> Result<()> {
         self.set_header(Header::try_from(header)?)
     }
 
@@ -45,14 +42,14 @@ pub trait Document<C: Collection>: Sized {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization`.
-    fn bytes(&self) -> Result<Vec<u8>, Error>;
+    fn bytes(&self) -> Result<Vec<u8>>;
 
     /// Deserializes the contents.
     ///
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization`.
-    fn contents(&self) -> Result<C::Contents, Error>
+    fn contents(&self) -> Result<C::Contents>
     where
         C: SerializedCollection;
 
@@ -61,7 +58,7 @@ pub trait Document<C: Collection>: Sized {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization`.
-    fn set_contents(&mut self, contents: C::Contents) -> Result<(), Error>
+    fn set_contents(&mut self, contents: C::Contents) -> Result<()>
     where
         C: SerializedCollection;
 }

@@ -18,6 +18,9 @@ use crate::names::{ApiName, CollectionName, InvalidNameError, SchemaName, ViewNa
 use crate::networking;
 use crate::record::{DocumentId, Header, InvalidHexadecimal};
 
+/// A result whose error is an [`Error`] by default.
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
 /// An error of an operation on a connection. Each message names the thing at fault.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Error {

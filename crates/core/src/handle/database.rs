@@ -6,7 +6,7 @@ use arc_bytes::serde::Bytes;
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
-use crate::Error;
+use crate::Result;
 use crate::connection::{
     AccessPolicy, Connection, HasSchema, HasSession, LowLevelConnection, Page, Pages, Range,
     Selection, SerializedQueryKey, Sort, StorageConnection, TransactionsAfter, ViewQuery,
@@ -47,18 +47,15 @@ pub trait AsyncPubSubHandle: AsyncService {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`].
-    async fn subscription(&self) -> Result<Self::Subscription, Error>;
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    async fn subscription(&self) -> Result<Self::Subscription>;
 }
 
 #[twin(optional)]
 #[async_trait]
 #[diagnostic::do_not_recommend]
 impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
-    async fn apply_transaction(
-        &self,
-        transaction: Transaction,
-    ) -> Result<Vec<OperationResult>, Error> {
+    async fn apply_transaction(&self, transaction: Transaction) -> Result<Vec<OperationResult>> {
         self.call(Request::Transaction(transaction))
             .await?
             .try_into()
@@ -68,7 +65,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         &self,
         id: DocumentId,
         collection: &CollectionName,
-    ) -> Result<Option<OwnedDocument>, Error> {
+    ) -> Result<Option<OwnedDocument>> {
         let request = Request::Get(collection.clone(), id);
         self.call(request).await?.try_into()
     }
@@ -77,7 +74,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         &self,
         ids: &[DocumentId],
         collection: &CollectionName,
-    ) -> Result<Vec<OwnedDocument>, Error> {
+    ) -> Result<Vec<OwnedDocument>> {
         let request = Request::GetMultiple(collection.clone(), ids.to_vec());
         self.call(request).await?.try_into()
     }
@@ -88,7 +85,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         order: Sort,
         limit: Option<u32>,
         collection: &CollectionName,
-    ) -> Result<Vec<OwnedDocument>, Error> {
+    ) -> Result<Vec<OwnedDocument>> {
         let selection = Selection::documents(collection, ids, order, limit, true);
         Page::try_from(self.call(Request::Select(selection)).await?)?.into_documents()
     }
@@ -99,7 +96,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         order: Sort,
         limit: Option<u32>,
         collection: &CollectionName,
-    ) -> Result<Vec<Header>, Error> {
+    ) -> Result<Vec<Header>> {
         let selection = Selection::documents(collection, ids, order, limit, false);
         Ok(Page::try_from(self.call(Request::Select(selection)).await?)?.headers)
     }
@@ -111,7 +108,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         order: Sort,
         limit: Option<u32>,
         policy: AccessPolicy,
-    ) -> Result<Vec<Serialized>, Error> {
+    ) -> Result<Vec<Serialized>> {
         let selection = ViewQuery::new(view, key, policy).select(order, limit, false);
         Ok(Page::try_from(self.call(Request::Select(selection)).await?)?.mappings)
     }
@@ -123,7 +120,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         order: Sort,
         limit: Option<u32>,
         policy: AccessPolicy,
-    ) -> Result<MappedSerializedDocuments, Error> {
+    ) -> Result<MappedSerializedDocuments> {
         let selection = ViewQuery::new(view, key, policy).select(order, limit, true);
         Page::try_from(self.call(Request::Select(selection)).await?)?.try_into()
     }
@@ -133,7 +130,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         view: &ViewName,
         key: Option<SerializedQueryKey>,
         policy: AccessPolicy,
-    ) -> Result<Vec<u8>, Error> {
+    ) -> Result<Vec<u8>> {
         self.reduce_selected(ViewQuery::new(view, key, policy))
             .await
     }
@@ -143,7 +140,7 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         view: &ViewName,
         key: Option<SerializedQueryKey>,
         policy: AccessPolicy,
-    ) -> Result<Vec<MappedSerializedValue>, Error> {
+    ) -> Result<Vec<MappedSerializedValue>> {
         self.reduce_selected_grouped(ViewQuery::new(view, key, policy))
             .await
     }
@@ -153,23 +150,23 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         view: &ViewName,
         key: Option<SerializedQueryKey>,
         policy: AccessPolicy,
-    ) -> Result<u64, Error> {
+    ) -> Result<u64> {
         self.delete_selected(ViewQuery::new(view, key, policy))
             .await
     }
 
-    async fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
+    async fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>> {
         Bytes::try_from(self.call(Request::Reduce(query)).await?).map(Bytes::into_vec)
     }
 
     async fn reduce_selected_grouped(
         &self,
         query: ViewQuery,
-    ) -> Result<Vec<MappedSerializedValue>, Error> {
+    ) -> Result<Vec<MappedSerializedValue>> {
         self.call(Request::ReduceGrouped(query)).await?.try_into()
     }
 
-    async fn delete_selected(&self, query: ViewQuery) -> Result<u64, Error> {
+    async fn delete_selected(&self, query: ViewQuery) -> Result<u64> {
         self.call(Request::DeleteSelected(query)).await?.try_into()
     }
 
@@ -177,17 +174,17 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
         &self,
         ids: Range<DocumentId>,
         collection: &CollectionName,
-    ) -> Result<u64, Error> {
+    ) -> Result<u64> {
         let request = Request::Count(collection.clone(), ids);
         self.call(request).await?.try_into()
     }
 
-    async fn compact_collection_by_name(&self, collection: CollectionName) -> Result<(), Error> {
+    async fn compact_collection_by_name(&self, collection: CollectionName) -> Result<()> {
         let request = Request::Compact(CompactionTarget::Collection(collection));
         self.call(request).await?.try_into()
     }
 
-    async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>, Error> {
+    async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>> {
         self.scan(selection, PAGE_BYTES).await
     }
 }
@@ -206,16 +203,16 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
         &self,
         starting_id: Option<u64>,
         result_limit: Option<u32>,
-    ) -> Result<Vec<Executed>, Error> {
+    ) -> Result<Vec<Executed>> {
         let request = Request::ListTransactions(starting_id, result_limit);
         self.call(request).await?.try_into()
     }
 
-    async fn last_transaction_id(&self) -> Result<Option<u64>, Error> {
+    async fn last_transaction_id(&self) -> Result<Option<u64>> {
         self.call(Request::LastTransactionId).await?.try_into()
     }
 
-    async fn count_shards(&self) -> Result<u16, Error> {
+    async fn count_shards(&self) -> Result<u16> {
         self.call(Request::CountShards).await?.try_into()
     }
 
@@ -224,7 +221,7 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
         after: u64,
         collection: Option<CollectionName>,
         wait: bool,
-    ) -> Result<TransactionsAfter, Error> {
+    ) -> Result<TransactionsAfter> {
         let request = Request::FollowTransactions {
             after,
             collection,
@@ -233,12 +230,12 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
         self.call(request).await?.try_into()
     }
 
-    async fn compact(&self) -> Result<(), Error> {
+    async fn compact(&self) -> Result<()> {
         let request = Request::Compact(CompactionTarget::Database);
         self.call(request).await?.try_into()
     }
 
-    async fn compact_key_value_store(&self) -> Result<(), Error> {
+    async fn compact_key_value_store(&self) -> Result<()> {
         let request = Request::Compact(CompactionTarget::KeyValue);
         self.call(request).await?.try_into()
     }
@@ -248,14 +245,11 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
 #[async_trait]
 #[diagnostic::do_not_recommend]
 impl<S: AsyncService> AsyncKeyValue for S {
-    async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output, Error> {
+    async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output> {
         self.call(Request::KeyOperation(op)).await?.try_into()
     }
 
-    async fn execute_key_transaction(
-        &self,
-        keys: KeyTransaction,
-    ) -> Result<Option<Vec<Output>>, Error> {
+    async fn execute_key_transaction(&self, keys: KeyTransaction) -> Result<Option<Vec<Output>>> {
         self.call(Request::KeyTransaction(keys)).await?.try_into()
     }
 
@@ -263,12 +257,12 @@ impl<S: AsyncService> AsyncKeyValue for S {
         &self,
         transaction: Transaction,
         keys: KeyTransaction,
-    ) -> Result<Option<AppliedWithKeys>, Error> {
+    ) -> Result<Option<AppliedWithKeys>> {
         let request = Request::TransactionWithKeys(transaction, keys);
         self.call(request).await?.try_into()
     }
 
-    async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>, Error> {
+    async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>> {
         self.call(Request::ListKeys(range)).await?.try_into()
     }
 }
@@ -279,11 +273,11 @@ impl<S: AsyncService> AsyncKeyValue for S {
 impl<S: AsyncPubSubHandle> AsyncPubSub for S {
     type Subscriber = S::Subscription;
 
-    async fn create_subscriber(&self) -> Result<Self::Subscriber, Error> {
+    async fn create_subscriber(&self) -> Result<Self::Subscriber> {
         self.subscription().await
     }
 
-    async fn publish_bytes(&self, topic: Vec<u8>, payload: Vec<u8>) -> Result<(), Error> {
+    async fn publish_bytes(&self, topic: Vec<u8>, payload: Vec<u8>) -> Result<()> {
         let request = Request::Publish(vec![topic], payload.into());
         self.call(request).await?.try_into()
     }
@@ -292,7 +286,7 @@ impl<S: AsyncPubSubHandle> AsyncPubSub for S {
         &self,
         topics: impl IntoIterator<Item = Vec<u8>> + Send,
         payload: Vec<u8>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let request = Request::Publish(topics.into_iter().collect(), payload.into());
         self.call(request).await?.try_into()
     }

@@ -5,7 +5,6 @@
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
-use crate::Error;
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 use crate::connection::Authentication;
 use crate::connection::{self, Connection, HasSession, IdentityReference, StorageConnection};
@@ -13,6 +12,7 @@ use crate::connection::{self, Connection, HasSession, IdentityReference, Storage
 use crate::connection::{AsyncConnection, AsyncStorageConnection};
 use crate::request::{Response, StorageRequest};
 use crate::schema::{Nameable, NamedReference, Schema, SchemaName, SchemaSummary};
+use crate::{Error, Result};
 
 /// An executor of storage requests, and the source of further handles. It is an [`AsyncStorageConnection`].
 ///
@@ -25,20 +25,20 @@ pub trait AsyncStorageHandle: HasSession + Sized + Send + Sync {
     type Child: AsyncConnection;
 
     /// Executes a request.
-    async fn execute(&self, request: StorageRequest) -> Result<Response, Error>;
+    async fn execute(&self, request: StorageRequest) -> Result<Response>;
 
     /// Returns the administration database.
     fn admin_handle(&self) -> Self::Child;
 
     /// Returns the database `name`, which has the schema `DB`.
-    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child, Error>;
+    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child>;
 
     /// Returns a handle with a new session for `identity`.
-    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error>;
+    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self>;
 
     /// Returns a handle with a new session for the identity that `authentication` proves.
     #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-    async fn authenticated(&self, authentication: Authentication) -> Result<Self, Error> {
+    async fn authenticated(&self, authentication: Authentication) -> Result<Self> {
         drop(authentication);
         Err(Error::unsupported(
             "this connection was built without authentication",
@@ -57,16 +57,16 @@ impl<S: AsyncStorageHandle> AsyncStorageConnection for S {
         self.admin_handle()
     }
 
-    async fn database<DB: Schema>(&self, name: &str) -> Result<Self::Database, Error> {
+    async fn database<DB: Schema>(&self, name: &str) -> Result<Self::Database> {
         self.database_handle::<DB>(name).await
     }
 
-    async fn assume_identity(&self, identity: IdentityReference<'_>) -> Result<Self, Error> {
+    async fn assume_identity(&self, identity: IdentityReference<'_>) -> Result<Self> {
         self.assumed(identity.into_owned()).await
     }
 
     #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-    async fn authenticate(&self, authentication: Authentication) -> Result<Self, Error> {
+    async fn authenticate(&self, authentication: Authentication) -> Result<Self> {
         self.authenticated(authentication).await
     }
 
@@ -75,7 +75,7 @@ impl<S: AsyncStorageHandle> AsyncStorageConnection for S {
         name: &str,
         schema: SchemaName,
         only_if_needed: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let request = StorageRequest::CreateDatabase {
             name: name.to_owned(),
             schema,
@@ -91,7 +91,7 @@ impl<S: AsyncStorageHandle> AsyncStorageConnection for S {
         schema: SchemaName,
         shards: u16,
         only_if_needed: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let request = StorageRequest::CreateDatabase {
             name: name.to_owned(),
             schema,
@@ -101,22 +101,22 @@ impl<S: AsyncStorageHandle> AsyncStorageConnection for S {
         self.execute(request).await?.try_into()
     }
 
-    async fn delete_database(&self, name: &str) -> Result<(), Error> {
+    async fn delete_database(&self, name: &str) -> Result<()> {
         let request = StorageRequest::DeleteDatabase(name.to_owned());
         self.execute(request).await?.try_into()
     }
 
-    async fn list_databases(&self) -> Result<Vec<connection::Database>, Error> {
+    async fn list_databases(&self) -> Result<Vec<connection::Database>> {
         self.execute(StorageRequest::ListDatabases)
             .await?
             .try_into()
     }
 
-    async fn list_available_schemas(&self) -> Result<Vec<SchemaSummary>, Error> {
+    async fn list_available_schemas(&self) -> Result<Vec<SchemaSummary>> {
         self.execute(StorageRequest::ListSchemas).await?.try_into()
     }
 
-    async fn create_user(&self, username: &str) -> Result<u64, Error> {
+    async fn create_user(&self, username: &str) -> Result<u64> {
         let request = StorageRequest::CreateUser(username.to_owned());
         self.execute(request).await?.try_into()
     }
@@ -124,7 +124,7 @@ impl<S: AsyncStorageHandle> AsyncStorageConnection for S {
     async fn delete_user<'user, U: Nameable<'user, u64> + Send + Sync>(
         &self,
         user: U,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let request = StorageRequest::DeleteUser(owned(user)?);
         self.execute(request).await?.try_into()
     }
@@ -134,7 +134,7 @@ impl<S: AsyncStorageHandle> AsyncStorageConnection for S {
         &self,
         user: U,
         password: connection::SensitiveString,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let request = StorageRequest::SetPassword(owned(user)?, password);
         self.execute(request).await?.try_into()
     }
@@ -148,7 +148,7 @@ impl<S: AsyncStorageHandle> AsyncStorageConnection for S {
         &self,
         user: U,
         group: N,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let request = StorageRequest::SetGroup(owned(user)?, owned(group)?, true);
         self.execute(request).await?.try_into()
     }
@@ -162,7 +162,7 @@ impl<S: AsyncStorageHandle> AsyncStorageConnection for S {
         &self,
         user: U,
         group: N,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let request = StorageRequest::SetGroup(owned(user)?, owned(group)?, false);
         self.execute(request).await?.try_into()
     }
@@ -176,7 +176,7 @@ impl<S: AsyncStorageHandle> AsyncStorageConnection for S {
         &self,
         user: U,
         role: N,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let request = StorageRequest::SetRole(owned(user)?, owned(role)?, true);
         self.execute(request).await?.try_into()
     }
@@ -190,12 +190,12 @@ impl<S: AsyncStorageHandle> AsyncStorageConnection for S {
         &self,
         user: U,
         role: N,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let request = StorageRequest::SetRole(owned(user)?, owned(role)?, false);
         self.execute(request).await?.try_into()
     }
 }
 
-fn owned<'a>(named: impl Nameable<'a, u64>) -> Result<NamedReference<'static, u64>, Error> {
+fn owned<'a>(named: impl Nameable<'a, u64>) -> Result<NamedReference<'static, u64>> {
     Ok(named.name()?.into_owned())
 }

@@ -3,13 +3,13 @@
 use bonsaidb_macros::twin;
 use serde::Deserialize;
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;
 use crate::keyvalue::{Command, KeyValue, Value};
+use crate::{Error, Result};
 
 /// Reads a key, from [`AsyncKeyValue::get_key`].
 ///
@@ -46,7 +46,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key-value` if it is a number or not a `V`.
-    pub async fn into<V: for<'de> Deserialize<'de>>(self) -> Result<Option<V>, Error> {
+    pub async fn into<V: for<'de> Deserialize<'de>>(self) -> Result<Option<V>> {
         let value = self.query().await?;
         value.map(|value| value.deserialize()).transpose()
     }
@@ -56,7 +56,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key-value` if the value is not exactly representable as a `u64`.
-    pub async fn into_u64(self) -> Result<Option<u64>, Error> {
+    pub async fn into_u64(self) -> Result<Option<u64>> {
         number("u64", self.query().await?, Value::as_u64)
     }
 
@@ -65,7 +65,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key-value` if the value is not exactly representable as an `i64`.
-    pub async fn into_i64(self) -> Result<Option<i64>, Error> {
+    pub async fn into_i64(self) -> Result<Option<i64>> {
         number("i64", self.query().await?, Value::as_i64)
     }
 
@@ -74,7 +74,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key-value` if the value is not exactly representable as an `f64`.
-    pub async fn into_f64(self) -> Result<Option<f64>, Error> {
+    pub async fn into_f64(self) -> Result<Option<f64>> {
         number("f64", self.query().await?, Value::as_f64)
     }
 
@@ -84,7 +84,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key-value` if it is not a number.
-    pub async fn into_u64_lossy(self, saturating: bool) -> Result<Option<u64>, Error> {
+    pub async fn into_u64_lossy(self, saturating: bool) -> Result<Option<u64>> {
         let convert = |value: &Value| value.as_u64_lossy(saturating);
         number("u64", self.query().await?, convert)
     }
@@ -95,7 +95,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key-value` if it is not a number.
-    pub async fn into_i64_lossy(self, saturating: bool) -> Result<Option<i64>, Error> {
+    pub async fn into_i64_lossy(self, saturating: bool) -> Result<Option<i64>> {
         let convert = |value: &Value| value.as_i64_lossy(saturating);
         number("i64", self.query().await?, convert)
     }
@@ -105,7 +105,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key-value` if it is not a number.
-    pub async fn into_f64_lossy(self) -> Result<Option<f64>, Error> {
+    pub async fn into_f64_lossy(self) -> Result<Option<f64>> {
         number("f64", self.query().await?, Value::as_f64_lossy)
     }
 
@@ -115,7 +115,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    pub async fn query(self) -> Result<Option<Value>, Error> {
+    pub async fn query(self) -> Result<Option<Value>> {
         let command = Command::Get {
             delete: self.delete,
         };
@@ -136,7 +136,7 @@ fn number<T>(
     wanted: &str,
     value: Option<Value>,
     convert: impl FnOnce(&Value) -> Option<T>,
-) -> Result<Option<T>, Error> {
+) -> Result<Option<T>> {
     let Some(value) = value else {
         return Ok(None);
     };

@@ -5,7 +5,6 @@ use async_trait::async_trait;
 use bonsaidb_macros::twin;
 use serde::Serialize;
 
-use crate::Error;
 use crate::keyvalue::namespaced::Namespaced;
 use crate::keyvalue::target::Target;
 use crate::keyvalue::{
@@ -13,6 +12,7 @@ use crate::keyvalue::{
     KeyTransaction, Numeric, Output, Value, get, increment, list, set,
 };
 use crate::transaction::Transaction;
+use crate::{Error, Result};
 
 /// A connection to a key-value store: atomic operations on values and numbers under text keys.
 ///
@@ -59,7 +59,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     ///
     /// [`Error::NotANumber`], [`Error::Other`] if bytes were to be changed as a number,
     /// [`Error::PermissionDenied`].
-    async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output, Error>;
+    async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output>;
 
     /// Executes several operations: all of them, or none. Returns `None` if a condition does not hold.
     ///
@@ -69,7 +69,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     async fn execute_key_transaction(
         &self,
         transaction: KeyTransaction,
-    ) -> Result<Option<Vec<Output>>, Error> {
+    ) -> Result<Option<Vec<Output>>> {
         let _ = transaction;
         Err(missing("transactions of keys"))
     }
@@ -87,7 +87,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
         &self,
         transaction: Transaction,
         keys: KeyTransaction,
-    ) -> Result<Option<AppliedWithKeys>, Error> {
+    ) -> Result<Option<AppliedWithKeys>> {
         let _ = (transaction, keys);
         Err(missing("transactions of documents and keys"))
     }
@@ -97,7 +97,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`], unless operations are allowed on all keys of the namespace.
-    async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>, Error> {
+    async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>> {
         let _ = range;
         Err(missing("lists of keys"))
     }
@@ -170,7 +170,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    async fn get_keys<S, Keys>(&'_ self, keys: Keys) -> Result<Vec<Option<Value>>, Error>
+    async fn get_keys<S, Keys>(&'_ self, keys: Keys) -> Result<Vec<Option<Value>>>
     where
         S: Into<String>,
         Keys: IntoIterator<Item = S> + Send,
@@ -200,7 +200,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    async fn delete_key<S: Into<String> + Send>(&'_ self, key: S) -> Result<KeyStatus, Error> {
+    async fn delete_key<S: Into<String> + Send>(&'_ self, key: S) -> Result<KeyStatus> {
         Target::new(self, self.key_namespace(), key)
             .execute_async(Command::Delete)
             .await?

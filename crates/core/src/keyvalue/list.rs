@@ -3,7 +3,7 @@
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
@@ -64,8 +64,8 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`], unless operations are allowed on all keys of the namespace.
-    pub async fn query(self) -> Result<Vec<String>, Error> {
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied), unless operations are allowed on all keys of the namespace.
+    pub async fn query(self) -> Result<Vec<String>> {
         self.kv.list_keys_in(self.range).await
     }
 }

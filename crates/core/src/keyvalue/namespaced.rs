@@ -4,7 +4,7 @@
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::{AppliedWithKeys, KeyOperation, KeyRange, KeyTransaction, KeyValue, Output};
@@ -34,14 +34,14 @@ impl<'a, K> Namespaced<'a, K> {
 #[twin(optional)]
 #[async_trait]
 impl<K: AsyncKeyValue> AsyncKeyValue for Namespaced<'_, K> {
-    async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output, Error> {
+    async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output> {
         self.kv.execute_key_operation(op).await
     }
 
     async fn execute_key_transaction(
         &self,
         transaction: KeyTransaction,
-    ) -> Result<Option<Vec<Output>>, Error> {
+    ) -> Result<Option<Vec<Output>>> {
         self.kv.execute_key_transaction(transaction).await
     }
 
@@ -49,11 +49,11 @@ impl<K: AsyncKeyValue> AsyncKeyValue for Namespaced<'_, K> {
         &self,
         transaction: Transaction,
         keys: KeyTransaction,
-    ) -> Result<Option<AppliedWithKeys>, Error> {
+    ) -> Result<Option<AppliedWithKeys>> {
         self.kv.apply_transaction_with_keys(transaction, keys).await
     }
 
-    async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>, Error> {
+    async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>> {
         self.kv.list_keys_in(range).await
     }
 

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// 2⁵³: every integer up to it is exact as an `f64`.
 const FLOAT_EXACT_MAX: u64 = 1 << 53;
@@ -35,7 +35,7 @@ impl Numeric {
     /// # Errors
     ///
     /// [`Error::NotANumber`].
-    pub fn validate(self) -> Result<Self, Error> {
+    pub fn validate(self) -> Result<Self> {
         match self {
             Self::Float(value) if value.is_nan() => Err(Error::NotANumber),
             number => Ok(number),
@@ -131,7 +131,7 @@ impl Numeric {
     /// # Errors
     ///
     /// [`Error::NotANumber`] if the amount or the sum is NaN.
-    pub fn incremented_by(&self, amount: &Self, saturating: bool) -> Result<Self, Error> {
+    pub fn incremented_by(&self, amount: &Self, saturating: bool) -> Result<Self> {
         let (signed, unsigned) = (self.as_i64_lossy(saturating), self.as_u64_lossy(saturating));
         Ok(match (amount, saturating) {
             (Self::Integer(amount), true) => signed.saturating_add(*amount).into(),
@@ -149,7 +149,7 @@ impl Numeric {
     /// # Errors
     ///
     /// [`Error::NotANumber`] if the amount or the difference is NaN.
-    pub fn decremented_by(&self, amount: &Self, saturating: bool) -> Result<Self, Error> {
+    pub fn decremented_by(&self, amount: &Self, saturating: bool) -> Result<Self> {
         let (signed, unsigned) = (self.as_i64_lossy(saturating), self.as_u64_lossy(saturating));
         Ok(match (amount, saturating) {
             (Self::Integer(amount), true) => signed.saturating_sub(*amount).into(),

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::key::timestamp::Timestamp;
 use crate::keyvalue::{Numeric, Value};
+use crate::{Error, Result};
 
 /// One atomic operation on one key.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -120,7 +120,7 @@ pub enum KeyStatus {
 
 impl Output {
     /// Returns the status.
-    pub(super) fn status(self) -> Result<KeyStatus, Error> {
+    pub(super) fn status(self) -> Result<KeyStatus> {
         match self {
             Self::Status(status) => Ok(status),
             Self::Value(_) => Err(unexpected()),
@@ -128,7 +128,7 @@ impl Output {
     }
 
     /// Returns the value.
-    pub(super) fn value(self) -> Result<Option<Value>, Error> {
+    pub(super) fn value(self) -> Result<Option<Value>> {
         match self {
             Self::Value(value) => Ok(value),
             Self::Status(_) => Err(unexpected()),
@@ -136,7 +136,7 @@ impl Output {
     }
 
     /// Returns the previous value, or `None` if nothing changed.
-    pub(super) fn previous(self) -> Result<Option<Value>, Error> {
+    pub(super) fn previous(self) -> Result<Option<Value>> {
         match self {
             Self::Status(KeyStatus::NotChanged) => Ok(None),
             output => output.value(),
@@ -144,7 +144,7 @@ impl Output {
     }
 
     /// Returns the number.
-    pub(super) fn number(self) -> Result<Numeric, Error> {
+    pub(super) fn number(self) -> Result<Numeric> {
         match self {
             Self::Value(Some(Value::Numeric(number))) => Ok(number),
             _ => Err(unexpected()),

@@ -8,7 +8,7 @@ use arc_bytes::serde::Bytes;
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::awaitable::{Running, awaitable};
 use crate::key::timestamp::Timestamp;
@@ -27,13 +27,13 @@ use crate::keyvalue::{KeyCheck, KeyStatus, KeyValue, Output, SetCommand, Value};
 pub struct AsyncBuilder<'a, K, V> {
     target: Target<'a, K>,
     /// The serialized value. A serialization error is deferred until execution.
-    value: Result<Value, Error>,
+    value: Result<Value>,
     expiration: Option<Timestamp>,
     expires_in: Option<Duration>,
     keep_existing_expiration: bool,
     check: Option<KeyCheck>,
     /// The value that the key must have.
-    expected: Option<Result<Value, Error>>,
+    expected: Option<Result<Value>>,
     given: PhantomData<&'a V>,
     #[only(async)]
     running: Running<'a, KeyStatus>,
@@ -41,7 +41,7 @@ pub struct AsyncBuilder<'a, K, V> {
 
 #[twin(optional)]
 impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
-    pub(super) const fn new(target: Target<'a, K>, value: Result<Value, Error>) -> Self {
+    pub(super) const fn new(target: Target<'a, K>, value: Result<Value>) -> Self {
         Self {
             target,
             value,
@@ -114,9 +114,9 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     ///
     /// # Errors
     ///
-    /// [`Error::NotANumber`], [`Error::Other`] of origin `key-value` if the value cannot be
-    /// serialized, [`Error::PermissionDenied`].
-    pub async fn returning_previous(self) -> Result<Option<Value>, Error> {
+    /// [`Error::NotANumber`](crate::Error::NotANumber), [`Error::Other`](crate::Error::Other) of origin `key-value` if the value cannot be
+    /// serialized, [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    pub async fn returning_previous(self) -> Result<Option<Value>> {
         self.output_async(true).await?.previous()
     }
 
@@ -125,11 +125,11 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     ///
     /// # Errors
     ///
-    /// The errors of [`returning_previous`](Self::returning_previous), and [`Error::Other`] of origin `key-value` if the
+    /// The errors of [`returning_previous`](Self::returning_previous), and [`Error::Other`](crate::Error::Other) of origin `key-value` if the
     /// previous value is not an `OtherV`. The key is set in that case too.
     pub async fn returning_previous_as<OtherV: for<'de> Deserialize<'de>>(
         self,
-    ) -> Result<Option<OtherV>, Error> {
+    ) -> Result<Option<OtherV>> {
         let previous = self.returning_previous().await?;
         previous.map(|value| value.deserialize()).transpose()
     }
@@ -140,11 +140,11 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     /// # Errors
     ///
     /// The errors of [`returning_previous`](Self::returning_previous).
-    pub async fn execute(self) -> Result<KeyStatus, Error> {
+    pub async fn execute(self) -> Result<KeyStatus> {
         self.output_async(false).await?.status()
     }
 
-    async fn output_async(self, return_previous_value: bool) -> Result<Output, Error> {
+    async fn output_async(self, return_previous_value: bool) -> Result<Output> {
         let set = SetCommand {
             value: self.value?,
             expiration: self.expiration,

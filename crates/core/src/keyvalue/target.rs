@@ -2,7 +2,7 @@
 
 use bonsaidb_macros::twin;
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::{Command, KeyOperation, KeyStatus, KeyTransaction, KeyValue, Output, Value};
@@ -36,7 +36,7 @@ impl<'a, K> Target<'a, K> {
 
 #[twin(methods, optional)]
 impl<K> Target<'_, K> {
-    pub async fn execute_async(self, command: Command) -> Result<Output, Error>
+    pub async fn execute_async(self, command: Command) -> Result<Output>
     where
         K: AsyncKeyValue,
     {
@@ -49,7 +49,7 @@ impl<K> Target<'_, K> {
     }
 
     /// Executes `command` if the key has the value `expected`.
-    pub async fn execute_if_async(self, expected: Value, command: Command) -> Result<Output, Error>
+    pub async fn execute_if_async(self, expected: Value, command: Command) -> Result<Output>
     where
         K: AsyncKeyValue,
     {

@@ -3,9 +3,9 @@
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::keyvalue::Numeric;
 use crate::serialization;
+use crate::{Error, Result};
 
 /// A value in the key-value store.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ impl Value {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key-value` if it cannot be serialized.
-    pub fn serialized<V: Serialize + ?Sized>(value: &V) -> Result<Self, Error> {
+    pub fn serialized<V: Serialize + ?Sized>(value: &V) -> Result<Self> {
         match serialization::to_vec(value) {
             Ok(bytes) => Ok(Self::Bytes(bytes.into())),
             Err(error) => Err(Error::key_value(error)),
@@ -34,7 +34,7 @@ impl Value {
     /// # Errors
     ///
     /// [`Error::NotANumber`].
-    pub fn validate(self) -> Result<Self, Error> {
+    pub fn validate(self) -> Result<Self> {
         match self {
             Self::Numeric(number) => number.validate().map(Self::Numeric),
             Self::Bytes(_) => Ok(self),
@@ -46,7 +46,7 @@ impl Value {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key-value` if this is a number, or not a `V` in the Pot format.
-    pub fn deserialize<V: for<'de> Deserialize<'de>>(&self) -> Result<V, Error> {
+    pub fn deserialize<V: for<'de> Deserialize<'de>>(&self) -> Result<V> {
         match self {
             Self::Bytes(bytes) => serialization::from_slice(bytes).map_err(Error::key_value),
             Self::Numeric(_) => Err(Error::key_value(

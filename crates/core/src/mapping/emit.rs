@@ -1,6 +1,6 @@
 //! The `Emit` trait, with which a view's map function creates the index entries of a document.
 
-use crate::Error;
+use crate::Result;
 use crate::key::Key;
 use crate::mapping::{Map, Mappings};
 use crate::record::{CollectionHeader, Header};
@@ -12,7 +12,7 @@ pub trait Emit {
     /// # Errors
     ///
     /// As [`emit_key_and_value`](Self::emit_key_and_value).
-    fn emit(&self) -> Result<Mappings<(), ()>, Error> {
+    fn emit(&self) -> Result<Mappings<(), ()>> {
         self.emit_key_and_value((), ())
     }
 
@@ -21,7 +21,7 @@ pub trait Emit {
     /// # Errors
     ///
     /// As [`emit_key_and_value`](Self::emit_key_and_value).
-    fn emit_if(&self, condition: bool) -> Result<Mappings<(), ()>, Error> {
+    fn emit_if(&self, condition: bool) -> Result<Mappings<(), ()>> {
         if condition {
             self.emit()
         } else {
@@ -34,7 +34,7 @@ pub trait Emit {
     /// # Errors
     ///
     /// As [`emit_key_and_value`](Self::emit_key_and_value).
-    fn emit_key<K>(&self, key: K) -> Result<Mappings<K, ()>, Error> {
+    fn emit_key<K>(&self, key: K) -> Result<Mappings<K, ()>> {
         self.emit_key_and_value(key, ())
     }
 
@@ -43,7 +43,7 @@ pub trait Emit {
     /// # Errors
     ///
     /// As [`emit_key_and_value`](Self::emit_key_and_value).
-    fn emit_value<Value>(&self, value: Value) -> Result<Mappings<(), Value>, Error> {
+    fn emit_value<Value>(&self, value: Value) -> Result<Mappings<(), Value>> {
         self.emit_key_and_value((), value)
     }
 
@@ -51,30 +51,18 @@ pub trait Emit {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization` if the document's id cannot be encoded.
-    fn emit_key_and_value<K, Value>(
-        &self,
-        key: K,
-        value: Value,
-    ) -> Result<Mappings<K, Value>, Error>;
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization` if the document's id cannot be encoded.
+    fn emit_key_and_value<K, Value>(&self, key: K, value: Value) -> Result<Mappings<K, Value>>;
 }
 
 impl Emit for Header {
-    fn emit_key_and_value<K, Value>(
-        &self,
-        key: K,
-        value: Value,
-    ) -> Result<Mappings<K, Value>, Error> {
+    fn emit_key_and_value<K, Value>(&self, key: K, value: Value) -> Result<Mappings<K, Value>> {
         Ok(Mappings::Simple(Some(Map::new(self.clone(), key, value))))
     }
 }
 
 impl<PrimaryKey: for<'k> Key<'k>> Emit for CollectionHeader<PrimaryKey> {
-    fn emit_key_and_value<K, Value>(
-        &self,
-        key: K,
-        value: Value,
-    ) -> Result<Mappings<K, Value>, Error> {
+    fn emit_key_and_value<K, Value>(&self, key: K, value: Value) -> Result<Mappings<K, Value>> {
         Header::try_from(self)?.emit_key_and_value(key, value)
     }
 }

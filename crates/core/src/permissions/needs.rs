@@ -1,6 +1,6 @@
 //! The permissions that a request needs, and their check against a session. Without a session, a check costs nothing.
 
-use crate::Error;
+use crate::Result;
 use crate::auth::Session;
 use crate::keyvalue::{KeyOperation, KeyTransaction};
 use crate::names::{CollectionName, ViewName};
@@ -123,8 +123,8 @@ impl<'a> Needs<'a> {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`] of the first action that is not allowed.
-    pub fn check(self, session: Option<&Session>, database: &str) -> Result<(), Error> {
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied) of the first action that is not allowed.
+    pub fn check(self, session: Option<&Session>, database: &str) -> Result<()> {
         let Some(session) = session else {
             return Ok(());
         };

@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use bonsaidb_macros::twin;
 use serde::Serialize;
 
-use crate::Error;
+use crate::Result;
 use crate::pubsub::Receiver;
 use crate::serialization::{to_identifier, to_vec};
 
@@ -41,20 +41,20 @@ pub trait AsyncPubSub: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`].
-    async fn create_subscriber(&self) -> Result<Self::Subscriber, Error>;
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    async fn create_subscriber(&self) -> Result<Self::Subscriber>;
 
     /// Publishes `payload` to all subscribers of `topic`.
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`], and [`Error::Other`] if one of them cannot be serialized.
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied), and [`Error::Other`](crate::Error::Other) if one of them cannot be serialized.
     #[strip(Send, Sync)]
     async fn publish<Topic: Serialize + Send + Sync, Payload: Serialize + Send + Sync>(
         &self,
         topic: &Topic,
         payload: &Payload,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let (topic, payload) = (to_identifier(topic)?, to_vec(payload)?);
         self.publish_bytes(topic, payload).await
     }
@@ -63,8 +63,8 @@ pub trait AsyncPubSub: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`].
-    async fn publish_bytes(&self, topic: Vec<u8>, payload: Vec<u8>) -> Result<(), Error>;
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    async fn publish_bytes(&self, topic: Vec<u8>, payload: Vec<u8>) -> Result<()>;
 
     /// Publishes `payload` to each topic. A subscriber of two of them gets two messages.
     ///
@@ -81,7 +81,7 @@ pub trait AsyncPubSub: Send + Sync {
         &self,
         topics: Topics,
         payload: &Payload,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let topics = topics.into_iter().map(to_identifier);
         let topics = topics.collect::<Result<Vec<_>, _>>()?;
         self.publish_bytes_to_all(topics, to_vec(payload)?).await
@@ -91,12 +91,12 @@ pub trait AsyncPubSub: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`] if one of the topics is not allowed; then it is published to none.
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied) if one of the topics is not allowed; then it is published to none.
     async fn publish_bytes_to_all(
         &self,
         topics: impl IntoIterator<Item = Vec<u8>> + Send,
         payload: Vec<u8>,
-    ) -> Result<(), Error>;
+    ) -> Result<()>;
 }
 
 /// Receives the messages of its topics. Dropping it unsubscribes from all of them; its [receivers](Receiver) keep the
@@ -108,12 +108,9 @@ pub trait AsyncSubscriber: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`], and [`Error::Other`] if the topic cannot be serialized.
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied), and [`Error::Other`](crate::Error::Other) if the topic cannot be serialized.
     #[strip(Send, Sync)]
-    async fn subscribe_to<Topic: Serialize + Send + Sync>(
-        &self,
-        topic: &Topic,
-    ) -> Result<(), Error> {
+    async fn subscribe_to<Topic: Serialize + Send + Sync>(&self, topic: &Topic) -> Result<()> {
         self.subscribe_to_bytes(to_identifier(topic)?).await
     }
 
@@ -121,19 +118,16 @@ pub trait AsyncSubscriber: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`].
-    async fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<(), Error>;
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    async fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<()>;
 
     /// Unsubscribes from `topic`.
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`], and [`Error::Other`] if the topic cannot be serialized.
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied), and [`Error::Other`](crate::Error::Other) if the topic cannot be serialized.
     #[strip(Send, Sync)]
-    async fn unsubscribe_from<Topic: Serialize + Send + Sync>(
-        &self,
-        topic: &Topic,
-    ) -> Result<(), Error> {
+    async fn unsubscribe_from<Topic: Serialize + Send + Sync>(&self, topic: &Topic) -> Result<()> {
         self.unsubscribe_from_bytes(&to_identifier(topic)?).await
     }
 
@@ -141,8 +135,8 @@ pub trait AsyncSubscriber: Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::PermissionDenied`].
-    async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<(), Error>;
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<()>;
 
     /// Returns the receiver of the messages.
     fn receiver(&self) -> &Receiver;

@@ -5,9 +5,9 @@ use std::borrow::Borrow;
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::key::range::{Bound, MaybeOwned, Range, RangeRef};
 use crate::key::{ByteSource, Key, KeyEncoding, after_bytes};
+use crate::{Error, Result};
 
 /// A filter of the entries of a view by their keys.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub enum QueryKey<'k, KOwned, KBorrowed: ?Sized = KOwned> {
     /// Entries with one of these keys.
     Multiple(Vec<MaybeOwned<'k, KOwned, KBorrowed>>),
     /// Entries whose encoded key starts with these bytes. An encoding error is deferred until the query runs.
-    Start(Result<Bytes, Error>),
+    Start(Result<Bytes>),
 }
 
 /// A [`QueryKey`] with its keys encoded.
@@ -54,7 +54,7 @@ where
     /// # Errors
     ///
     /// Returns [`Error::Other`] with the origin `key serialization` if a key cannot be encoded.
-    pub fn serialized(&self) -> Result<SerializedQueryKey, Error> {
+    pub fn serialized(&self) -> Result<SerializedQueryKey> {
         match self {
             Self::Matches(key) => encode(&**key).map(SerializedQueryKey::Matches),
             Self::Range(range) => range
@@ -84,9 +84,7 @@ impl SerializedQueryKey {
     /// # Errors
     ///
     /// Returns [`Error::Other`] with the origin `key serialization` if a key is not a `K`.
-    pub fn deserialized<K: for<'k> Key<'k> + PartialEq>(
-        &self,
-    ) -> Result<QueryKey<'static, K>, Error> {
+    pub fn deserialized<K: for<'k> Key<'k> + PartialEq>(&self) -> Result<QueryKey<'static, K>> {
         match self {
             Self::Matches(key) => decode(key).map(QueryKey::Matches),
             Self::Range(range) => range
@@ -102,7 +100,7 @@ impl SerializedQueryKey {
     }
 }
 
-fn encode<KOwned, KBorrowed>(key: &KBorrowed) -> Result<Bytes, Error>
+fn encode<KOwned, KBorrowed>(key: &KBorrowed) -> Result<Bytes>
 where
     KBorrowed: KeyEncoding<KOwned> + ?Sized,
 {
@@ -110,7 +108,7 @@ where
     Ok(Bytes(bytes.into_owned()))
 }
 
-fn decode<K: for<'k> Key<'k>>(bytes: &Bytes) -> Result<MaybeOwned<'static, K>, Error> {
+fn decode<K: for<'k> Key<'k>>(bytes: &Bytes) -> Result<MaybeOwned<'static, K>> {
     K::from_ord_bytes(ByteSource::Ephemeral(bytes))
         .map(MaybeOwned::Owned)
         .map_err(Error::key_serialization)

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::names::ViewName;
 use crate::query::{AccessPolicy, Position, SerializedQueryKey, Sort};
+use crate::{Error, Result};
 
 /// The mappings that an operation reads or reduces, or whose documents it deletes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -51,7 +51,7 @@ impl ViewQuery {
     }
 
     /// Fails if the query has options that the operations by name cannot express.
-    pub(crate) fn expect_keys_only(&self) -> Result<(), Error> {
+    pub(crate) fn expect_keys_only(&self) -> Result<()> {
         if self.is_partial() || self.skip_unreadable {
             let text = "this connection reduces and deletes by keys only, without `limit`, `after` or `skip_unreadable`";
             return Err(Error::unsupported(text));

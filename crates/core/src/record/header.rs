@@ -4,9 +4,9 @@ use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::key::Key;
 use crate::record::{DocumentId, Revision};
+use crate::{Error, Result};
 
 /// The id and revision of a document, whatever its collection.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -35,7 +35,7 @@ pub struct CollectionHeader<PrimaryKey> {
 impl<PrimaryKey: for<'k> Key<'k>> TryFrom<Header> for CollectionHeader<PrimaryKey> {
     type Error = Error;
 
-    fn try_from(header: Header) -> Result<Self, Error> {
+    fn try_from(header: Header) -> Result<Self> {
         Self::try_from(&header)
     }
 }
@@ -43,7 +43,7 @@ impl<PrimaryKey: for<'k> Key<'k>> TryFrom<Header> for CollectionHeader<PrimaryKe
 impl<PrimaryKey: for<'k> Key<'k>> TryFrom<&Header> for CollectionHeader<PrimaryKey> {
     type Error = Error;
 
-    fn try_from(header: &Header) -> Result<Self, Error> {
+    fn try_from(header: &Header) -> Result<Self> {
         Ok(Self {
             id: header.id.deserialize::<PrimaryKey>()?,
             revision: header.revision,
@@ -54,7 +54,7 @@ impl<PrimaryKey: for<'k> Key<'k>> TryFrom<&Header> for CollectionHeader<PrimaryK
 impl<PrimaryKey: for<'k> Key<'k>> TryFrom<CollectionHeader<PrimaryKey>> for Header {
     type Error = Error;
 
-    fn try_from(header: CollectionHeader<PrimaryKey>) -> Result<Self, Error> {
+    fn try_from(header: CollectionHeader<PrimaryKey>) -> Result<Self> {
         Self::try_from(&header)
     }
 }
@@ -62,7 +62,7 @@ impl<PrimaryKey: for<'k> Key<'k>> TryFrom<CollectionHeader<PrimaryKey>> for Head
 impl<PrimaryKey: for<'k> Key<'k>> TryFrom<&CollectionHeader<PrimaryKey>> for Header {
     type Error = Error;
 
-    fn try_from(header: &CollectionHeader<PrimaryKey>) -> Result<Self, Error> {
+    fn try_from(header: &CollectionHeader<PrimaryKey>) -> Result<Self> {
         Ok(Self {
             id: DocumentId::new::<PrimaryKey, PrimaryKey>(&header.id)?,
             revision: header.revision,
@@ -85,7 +85,7 @@ impl<PrimaryKey: for<'k> Key<'k>> AnyHeader<PrimaryKey> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key serialization`, [`Error::DocumentIdTooLong`].
-    pub fn into_header(self) -> Result<Header, Error> {
+    pub fn into_header(self) -> Result<Header> {
         match self {
             Self::Serialized(header) => Ok(header),
             Self::Collection(header) => header.try_into(),
@@ -100,17 +100,17 @@ pub trait HasHeader {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key serialization`, [`Error::DocumentIdTooLong`].
-    fn header(&self) -> Result<Header, Error>;
+    fn header(&self) -> Result<Header>;
 }
 
 impl HasHeader for Header {
-    fn header(&self) -> Result<Header, Error> {
+    fn header(&self) -> Result<Header> {
         Ok(self.clone())
     }
 }
 
 impl<PrimaryKey: for<'k> Key<'k>> HasHeader for CollectionHeader<PrimaryKey> {
-    fn header(&self) -> Result<Header, Error> {
+    fn header(&self) -> Result<Header> {
         self.try_into()
     }
 }

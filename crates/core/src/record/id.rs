@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::actionable::Identifier;
 use crate::key::{ByteSource, Key, KeyEncoding, KeyKind, KeyVisitor};
-use crate::{Error, hex};
+use crate::{Error, Result, hex};
 
 /// A primary key as bytes, at most [`MAX_LENGTH`](Self::MAX_LENGTH) of them.
 ///
@@ -46,7 +46,7 @@ impl DocumentId {
     /// [`Error::DocumentIdTooLong`].
     pub fn new<PrimaryKey: for<'k> Key<'k>, PrimaryKeyRef: KeyEncoding<PrimaryKey> + ?Sized>(
         value: &PrimaryKeyRef,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let bytes = value.as_ord_bytes().map_err(Error::key_serialization)?;
         Self::try_from(&bytes[..])
     }
@@ -75,7 +75,7 @@ impl DocumentId {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key serialization` if the bytes are not such a key.
-    pub fn deserialize<'k, PrimaryKey: Key<'k>>(&'k self) -> Result<PrimaryKey, Error> {
+    pub fn deserialize<'k, PrimaryKey: Key<'k>>(&'k self) -> Result<PrimaryKey> {
         PrimaryKey::from_ord_bytes(ByteSource::Borrowed(self)).map_err(Error::key_serialization)
     }
 
@@ -145,7 +145,7 @@ impl TryFrom<&[u8]> for DocumentId {
     type Error = Error;
 
     #[inline]
-    fn try_from(bytes: &[u8]) -> Result<Self, Error> {
+    fn try_from(bytes: &[u8]) -> Result<Self> {
         if bytes.len() <= INLINE {
             Ok(Self::inline(bytes))
         } else if bytes.len() <= Self::MAX_LENGTH {
@@ -159,7 +159,7 @@ impl TryFrom<&[u8]> for DocumentId {
 impl TryFrom<Cow<'_, [u8]>> for DocumentId {
     type Error = Error;
 
-    fn try_from(bytes: Cow<'_, [u8]>) -> Result<Self, Error> {
+    fn try_from(bytes: Cow<'_, [u8]>) -> Result<Self> {
         Self::try_from(&*bytes)
     }
 }
@@ -167,7 +167,7 @@ impl TryFrom<Cow<'_, [u8]>> for DocumentId {
 impl<const N: usize> TryFrom<[u8; N]> for DocumentId {
     type Error = Error;
 
-    fn try_from(bytes: [u8; N]) -> Result<Self, Error> {
+    fn try_from(bytes: [u8; N]) -> Result<Self> {
         Self::try_from(&bytes[..])
     }
 }
@@ -280,7 +280,7 @@ impl Debug for DocumentId {
 impl FromStr for DocumentId {
     type Err = Error;
 
-    fn from_str(text: &str) -> Result<Self, Error> {
+    fn from_str(text: &str) -> Result<Self> {
         let Some((zeros, digits)) = text.split_once('$') else {
             return Self::try_from(text.as_bytes());
         };

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::key::Key;
 use crate::record::{BorrowedDocument, DocumentId};
+use crate::{Error, Result};
 
 /// A document named by its name, its encoded id or its primary key.
 #[derive(Clone, Eq, PartialEq, Debug, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub trait Nameable<'a, Id> {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key serialization` if a primary key cannot be encoded.
-    fn name(self) -> Result<NamedReference<'a, Id>, Error>;
+    fn name(self) -> Result<NamedReference<'a, Id>>;
 }
 
 impl<Id: for<'k> Key<'k>> NamedReference<'_, Id> {
@@ -42,13 +42,13 @@ impl<Id: for<'k> Key<'k>> NamedReference<'_, Id> {
 }
 
 impl<'a, Id> Nameable<'a, Id> for NamedReference<'a, Id> {
-    fn name(self) -> Result<Self, Error> {
+    fn name(self) -> Result<Self> {
         Ok(self)
     }
 }
 
 impl<'a, Id: Clone> Nameable<'a, Id> for &'a NamedReference<'a, Id> {
-    fn name(self) -> Result<NamedReference<'a, Id>, Error> {
+    fn name(self) -> Result<NamedReference<'a, Id>> {
         Ok(self.clone())
     }
 }

@@ -1,15 +1,15 @@
 //! Type-erased validation of a document's contents: that they decode, and which primary key (natural id) they hold.
 
-use crate::Error;
 pub use crate::catalog::Decode;
 use crate::document::DocumentId;
 use crate::schema::json::Probe;
 use crate::schema::{SerializedCollection, checked};
+use crate::{Error, Result};
 
 /// Returns the encoded natural id of `contents`.
 pub(crate) fn natural_id<C: SerializedCollection>(
     contents: &C::Contents,
-) -> Result<Option<DocumentId>, Error> {
+) -> Result<Option<DocumentId>> {
     let id = C::natural_id(contents);
     id.map(|id| DocumentId::new::<C::PrimaryKey, C::PrimaryKey>(&id))
         .transpose()
@@ -21,7 +21,7 @@ pub(crate) fn natural_id<C: SerializedCollection>(
 pub(crate) fn serialize_for<C: SerializedCollection>(
     id: &DocumentId,
     contents: &C::Contents,
-) -> Result<Vec<u8>, Error> {
+) -> Result<Vec<u8>> {
     match natural_id::<C>(contents)? {
         Some(natural_id) if natural_id != *id => Err(Error::NaturalIdMismatch {
             collection: C::collection_name(),

@@ -2,7 +2,6 @@
 
 use bonsaidb_macros::twin;
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
@@ -10,6 +9,7 @@ use crate::connection::AsyncConnection;
 use crate::connection::Connection;
 use crate::document::CollectionDocument;
 use crate::schema::{NamedCollection, NamedReference, SerializedCollection};
+use crate::{Error, Result};
 
 /// The contents to insert when nothing is found.
 pub trait EntryInsert<Col: SerializedCollection>: Send + Unpin {
@@ -149,7 +149,7 @@ where
     /// # Errors
     ///
     /// The errors of loading, updating and pushing a document.
-    pub async fn execute(mut self) -> Result<Option<CollectionDocument<Col>>, Error> {
+    pub async fn execute(mut self) -> Result<Option<CollectionDocument<Col>>> {
         let Some(name) = self.name.take() else {
             return Ok(None);
         };

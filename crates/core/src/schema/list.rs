@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 
 use bonsaidb_macros::twin;
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::awaitable::{Running, awaitable};
 use crate::connection::{self, LowLevelConnection, Stream};
@@ -79,8 +79,8 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
-    pub async fn count(self) -> Result<u64, Error> {
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
+    pub async fn count(self) -> Result<u64> {
         self.list.count().await
     }
 
@@ -88,8 +88,8 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
-    pub async fn headers(self) -> Result<Vec<Header>, Error> {
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
+    pub async fn headers(self) -> Result<Vec<Header>> {
         self.list.headers().await
     }
 
@@ -98,9 +98,9 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization` or `key serialization`,
-    /// [`Error::CollectionNotFound`].
-    pub async fn query(self) -> Result<Vec<CollectionDocument<Cl>>, Error> {
+    /// [`Error::Other`](crate::Error::Other) of origin `serialization` or `key serialization`,
+    /// [`Error::CollectionNotFound`](crate::Error::CollectionNotFound).
+    pub async fn query(self) -> Result<Vec<CollectionDocument<Cl>>> {
         self.list.query().await?.collection_documents()
     }
 
@@ -110,9 +110,9 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`],
-    /// [`Error::PermissionDenied`].
-    pub async fn stream(self) -> Result<AsyncStream<CollectionDocument<Cl>>, Error> {
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::CollectionNotFound`](crate::Error::CollectionNotFound),
+    /// [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    pub async fn stream(self) -> Result<AsyncStream<CollectionDocument<Cl>>> {
         self.list.stream_of(connection::collection_document).await
     }
 }

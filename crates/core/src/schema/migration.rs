@@ -7,13 +7,13 @@ use std::marker::PhantomData;
 
 use bonsaidb_macros::twin;
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::{Bound, Connection, DamagedDocument, Page, Range, Selection, Sort};
 use crate::document::{CollectionDocument, DocumentId};
 use crate::schema::{SerializedCollection, versions};
 use crate::transaction::Transaction;
+use crate::{Error, Result};
 
 /// The target size of a batch, which bounds memory and the delay for other writers.
 const STEP_BYTES: usize = 512 * 1024;
@@ -93,7 +93,7 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
     /// # Errors
     ///
     /// As [`step`](Self::step).
-    pub async fn run(mut self) -> Result<Migrated<Cl::PrimaryKey>, Error> {
+    pub async fn run(mut self) -> Result<Migrated<Cl::PrimaryKey>> {
         while self.step().await? {}
         Ok(self.migrated)
     }
@@ -103,7 +103,7 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
     /// # Errors
     ///
     /// Any error of reading or writing documents. Earlier steps stay committed.
-    pub async fn step(&mut self) -> Result<bool, Error> {
+    pub async fn step(&mut self) -> Result<bool> {
         let ids = Range {
             start: self.next.clone(),
             end: Bound::Unbounded,
@@ -149,7 +149,7 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
     }
 
     /// Reads the next batch.
-    async fn read(&self, ids: Range<DocumentId>) -> Result<Page, Error> {
+    async fn read(&self, ids: Range<DocumentId>) -> Result<Page> {
         let (collection, limit) = (Cl::collection_name(), Some(self.limit));
         let selection = Selection::documents(&collection, ids, Sort::Ascending, limit, true);
         let mut pages = self.connection.read_in_pages(selection).await?;

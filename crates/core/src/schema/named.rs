@@ -4,7 +4,6 @@
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::Connection;
@@ -16,6 +15,7 @@ use crate::schema::AsyncEntry;
 use crate::schema::{
     Collection, Entry, Nameable, NamedReference, SerializedCollection, SerializedView,
 };
+use crate::{Error, Result};
 
 /// A collection whose documents have names, found by a view.
 /// ```
@@ -79,7 +79,7 @@ pub trait NamedCollection: Collection + Unpin {
     >(
         id: N,
         connection: &C,
-    ) -> Result<Option<CollectionDocument<Self>>, Error>
+    ) -> Result<Option<CollectionDocument<Self>>>
     where
         Self: SerializedCollection + Sized + 'static,
     {
@@ -102,7 +102,7 @@ pub trait NamedCollection: Collection + Unpin {
     >(
         name: N,
         connection: &C,
-    ) -> Result<Option<OwnedDocument>, Error>
+    ) -> Result<Option<OwnedDocument>>
     where
         Self: SerializedCollection + Sized,
     {
@@ -138,10 +138,7 @@ pub trait NamedCollection: Collection + Unpin {
     /// # Errors
     ///
     /// The errors of [`AsyncView::delete_docs`](crate::connection::AsyncView::delete_docs).
-    async fn delete_by_name_async<C: AsyncConnection>(
-        name: &str,
-        connection: &C,
-    ) -> Result<bool, Error>
+    async fn delete_by_name_async<C: AsyncConnection>(name: &str, connection: &C) -> Result<bool>
     where
         Self: SerializedCollection + Sized,
     {
@@ -162,7 +159,7 @@ impl<Id: for<'k> Key<'k>> NamedReference<'_, Id> {
     /// # Errors
     ///
     /// The errors of a query, [`Error::Other`] of origin `key serialization`.
-    pub async fn id_async<Col, Cn>(&self, connection: &Cn) -> Result<Option<Col::PrimaryKey>, Error>
+    pub async fn id_async<Col, Cn>(&self, connection: &Cn) -> Result<Option<Col::PrimaryKey>>
     where
         Col: NamedCollection<PrimaryKey = Id>,
         Cn: AsyncConnection,
@@ -187,13 +184,13 @@ impl<'a, C: SerializedCollection> TryFrom<&'a CollectionDocument<C>>
 {
     type Error = Error;
 
-    fn try_from(document: &'a CollectionDocument<C>) -> Result<Self, Error> {
+    fn try_from(document: &'a CollectionDocument<C>) -> Result<Self> {
         DocumentId::try_from(document).map(Self::Id)
     }
 }
 
 impl<'a, C: SerializedCollection> Nameable<'a, C::PrimaryKey> for &'a CollectionDocument<C> {
-    fn name(self) -> Result<NamedReference<'a, C::PrimaryKey>, Error> {
+    fn name(self) -> Result<NamedReference<'a, C::PrimaryKey>> {
         NamedReference::try_from(self)
     }
 }

@@ -2,7 +2,7 @@
 
 use bonsaidb_macros::twin;
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::connection::AsyncLowLevelConnection;
 use crate::connection::LowLevelConnection;
@@ -17,11 +17,11 @@ impl Operation {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization` or `key serialization`.
+    /// [`Error::Other`](crate::Error::Other) of origin `serialization` or `key serialization`.
     pub fn insert_serialized<C: SerializedCollection>(
         id: Option<&C::PrimaryKey>,
         contents: &C::Contents,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let id = id
             .map(DocumentId::new::<C::PrimaryKey, C::PrimaryKey>)
             .transpose()?;
@@ -36,8 +36,8 @@ impl Operation {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization` or `key serialization`.
-    pub fn push_serialized<C: SerializedCollection>(contents: &C::Contents) -> Result<Self, Error> {
+    /// [`Error::Other`](crate::Error::Other) of origin `serialization` or `key serialization`.
+    pub fn push_serialized<C: SerializedCollection>(contents: &C::Contents) -> Result<Self> {
         Self::insert_serialized::<C>(C::natural_id(contents).as_ref(), contents)
     }
 
@@ -45,11 +45,11 @@ impl Operation {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization` or `key serialization`.
+    /// [`Error::Other`](crate::Error::Other) of origin `serialization` or `key serialization`.
     pub fn update_serialized<C: SerializedCollection>(
         header: CollectionHeader<C::PrimaryKey>,
         contents: &C::Contents,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let header = Header::try_from(header)?;
         let contents = serialize_for::<C>(&header.id, contents)?;
         Ok(Self::update(C::collection_name(), header, contents))
@@ -59,11 +59,11 @@ impl Operation {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization` or `key serialization`.
+    /// [`Error::Other`](crate::Error::Other) of origin `serialization` or `key serialization`.
     pub fn overwrite_serialized<C: SerializedCollection, Key>(
         id: &Key,
         contents: &C::Contents,
-    ) -> Result<Self, Error>
+    ) -> Result<Self>
     where
         Key: KeyEncoding<C::PrimaryKey> + ?Sized,
     {
@@ -79,13 +79,13 @@ impl Transaction {
     ///
     /// # Errors
     ///
-    /// The error of the first operation that failed: [`Error::DocumentConflict`],
-    /// [`Error::DocumentNotFound`], [`Error::UniqueKeyViolation`], [`Error::DocumentPush`],
-    /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
+    /// The error of the first operation that failed: [`Error::DocumentConflict`](crate::Error::DocumentConflict),
+    /// [`Error::DocumentNotFound`](crate::Error::DocumentNotFound), [`Error::UniqueKeyViolation`](crate::Error::UniqueKeyViolation), [`Error::DocumentPush`](crate::Error::DocumentPush),
+    /// [`Error::CollectionNotFound`](crate::Error::CollectionNotFound), [`Error::PermissionDenied`](crate::Error::PermissionDenied).
     pub async fn apply_async<Connection: AsyncLowLevelConnection>(
         self,
         db: &Connection,
-    ) -> Result<Vec<OperationResult>, Error> {
+    ) -> Result<Vec<OperationResult>> {
         db.apply_transaction(self).await
     }
 }

@@ -9,7 +9,6 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transmog::{Format, OwnedDeserializer};
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::{self, Connection, RangeRef};
@@ -21,6 +20,7 @@ use crate::schema::{AsyncList, AsyncMigration};
 use crate::schema::{Collection, DefaultSerialization, InsertError, List, Migration, versions};
 use crate::serialization::DefaultFormat;
 use crate::transaction::{Operation, OperationResult, Transaction};
+use crate::{Error, Result};
 
 /// A collection whose documents are values of [`Contents`](Self::Contents).
 ///
@@ -94,7 +94,7 @@ pub trait SerializedCollection: Collection {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization`.
-    fn deserialize(data: &[u8]) -> Result<Self::Contents, Error> {
+    fn deserialize(data: &[u8]) -> Result<Self::Contents> {
         // Check the version first, since some formats accept any bytes.
         let (version, _) = versions::split(data);
         if version > Self::version() {
@@ -111,7 +111,7 @@ pub trait SerializedCollection: Collection {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization`.
-    fn serialize(item: &Self::Contents) -> Result<Vec<u8>, Error> {
+    fn serialize(item: &Self::Contents) -> Result<Vec<u8>> {
         Self::format().serialize(item).map_err(Error::serialization)
     }
 
@@ -120,7 +120,7 @@ pub trait SerializedCollection: Collection {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization`.
-    fn document_contents<D: Document<Self>>(doc: &D) -> Result<Self::Contents, Error>
+    fn document_contents<D: Document<Self>>(doc: &D) -> Result<Self::Contents>
     where
         Self: Sized,
     {
@@ -132,10 +132,7 @@ pub trait SerializedCollection: Collection {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization`.
-    fn set_document_contents<D: Document<Self>>(
-        doc: &mut D,
-        contents: Self::Contents,
-    ) -> Result<(), Error>
+    fn set_document_contents<D: Document<Self>>(doc: &mut D, contents: Self::Contents) -> Result<()>
     where
         Self: Sized,
     {
@@ -151,7 +148,7 @@ pub trait SerializedCollection: Collection {
     async fn get_async<C, PrimaryKey>(
         id: &PrimaryKey,
         connection: &C,
-    ) -> Result<Option<CollectionDocument<Self>>, Error>
+    ) -> Result<Option<CollectionDocument<Self>>>
     where
         C: AsyncConnection,
         PrimaryKey: KeyEncoding<Self::PrimaryKey> + ?Sized,
@@ -174,7 +171,7 @@ pub trait SerializedCollection: Collection {
     async fn get_multiple_async<'id, C, DocumentIds, PrimaryKey, I>(
         ids: DocumentIds,
         connection: &C,
-    ) -> Result<Vec<CollectionDocument<Self>>, Error>
+    ) -> Result<Vec<CollectionDocument<Self>>>
     where
         C: AsyncConnection,
         DocumentIds: IntoIterator<Item = &'id PrimaryKey, IntoIter = I> + Send + Sync,
@@ -271,7 +268,7 @@ pub trait SerializedCollection: Collection {
     >(
         contents: Contents,
         connection: &Cn,
-    ) -> Result<Vec<CollectionDocument<Self>>, Error>
+    ) -> Result<Vec<CollectionDocument<Self>>>
     where
         Self: Sized + 'static,
         Contents::IntoIter: Send,
@@ -289,7 +286,7 @@ pub trait SerializedCollection: Collection {
     fn push_all<Contents: IntoIterator<Item = Self::Contents>, Cn: Connection>(
         contents: Contents,
         connection: &Cn,
-    ) -> Result<Vec<CollectionDocument<Self>>, Error>
+    ) -> Result<Vec<CollectionDocument<Self>>>
     where
         Self: Sized + 'static,
     {
@@ -319,7 +316,7 @@ pub trait SerializedCollection: Collection {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization` or `key serialization`.
-    fn push_in_transaction(&self, transaction: &mut Transaction) -> Result<(), Error>
+    fn push_in_transaction(&self, transaction: &mut Transaction) -> Result<()>
     where
         Self: SerializedCollection<Contents = Self> + Sized + 'static,
     {
@@ -377,7 +374,7 @@ pub trait SerializedCollection: Collection {
         &self,
         key: &Self::PrimaryKey,
         transaction: &mut Transaction,
-    ) -> Result<(), Error>
+    ) -> Result<()>
     where
         Self: SerializedCollection<Contents = Self> + Sized + 'static,
     {
@@ -438,7 +435,7 @@ pub trait SerializedCollection: Collection {
         &self,
         id: &PrimaryKey,
         transaction: &mut Transaction,
-    ) -> Result<(), Error>
+    ) -> Result<()>
     where
         PrimaryKey: KeyEncoding<Self::PrimaryKey> + ?Sized,
         Self: SerializedCollection<Contents = Self> + Sized + 'static,
@@ -478,7 +475,7 @@ fn unreadable(error: &str) -> Error {
 /// The transaction that pushes all of `contents`, and the contents.
 fn push_all_transaction<C: SerializedCollection>(
     contents: impl IntoIterator<Item = C::Contents>,
-) -> Result<(Transaction, Vec<C::Contents>), Error> {
+) -> Result<(Transaction, Vec<C::Contents>)> {
     let (mut transaction, contents) = (Transaction::new(), Vec::from_iter(contents));
     for contents in &contents {
         transaction.push(Operation::push_serialized::<C>(contents)?);
@@ -490,7 +487,7 @@ fn push_all_transaction<C: SerializedCollection>(
 fn pushed_documents<C: SerializedCollection>(
     results: Vec<OperationResult>,
     contents: Vec<C::Contents>,
-) -> Result<Vec<CollectionDocument<C>>, Error> {
+) -> Result<Vec<CollectionDocument<C>>> {
     let mut documents = Vec::with_capacity(contents.len());
     for (result, contents) in results.into_iter().zip(contents) {
         if let OperationResult::DocumentUpdated { header, .. } = result {

@@ -3,7 +3,7 @@
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::Result;
 use crate::catalog::Collection;
 use crate::names::CollectionName;
 use crate::record::{DocumentId, HasHeader, Header, Revision};
@@ -139,8 +139,8 @@ impl Operation {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::DocumentIdTooLong`].
-    pub fn check_document_exists<C: Collection>(id: &C::PrimaryKey) -> Result<Self, Error> {
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::DocumentIdTooLong`](crate::Error::DocumentIdTooLong).
+    pub fn check_document_exists<C: Collection>(id: &C::PrimaryKey) -> Result<Self> {
         Ok(Self::check_document_id_exists(
             C::collection_name(),
             DocumentId::new::<C::PrimaryKey, C::PrimaryKey>(id)?,
@@ -151,10 +151,10 @@ impl Operation {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::DocumentIdTooLong`].
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::DocumentIdTooLong`](crate::Error::DocumentIdTooLong).
     pub fn check_document_is_current<C: Collection, H: HasHeader>(
         doc_or_header: &H,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let Header { id, revision } = doc_or_header.header()?;
         Ok(Self {
             collection: C::collection_name(),

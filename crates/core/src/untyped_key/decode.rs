@@ -4,7 +4,6 @@
 
 use ordered_varint::{Signed, Unsigned};
 
-use crate::Error;
 use crate::key::time::text;
 use crate::key::timestamp::Timestamp;
 use crate::key::{
@@ -12,6 +11,7 @@ use crate::key::{
     UnknownEnumVariant, is_plain,
 };
 use crate::serialization::Value;
+use crate::{Error, Result};
 
 impl KeyLayout {
     /// Returns the value of an encoded key.
@@ -20,7 +20,7 @@ impl KeyLayout {
     ///
     /// [`Error::InvalidRequest`] if the bytes are not a key of this layout, or
     /// if the layout is [`Other`](Self::Other).
-    pub fn decode(&self, bytes: &[u8]) -> Result<Value, Error> {
+    pub fn decode(&self, bytes: &[u8]) -> Result<Value> {
         Ok(match self {
             Self::Basic(kind) => basic(*kind, bytes)?,
             Self::Option(value) => match bytes.split_first() {
@@ -84,7 +84,7 @@ fn invalid(error: impl std::fmt::Display) -> Error {
     Error::InvalidRequest(format!("invalid key: {error}"))
 }
 
-fn read<K: for<'k> Key<'k>>(bytes: &[u8]) -> Result<K, Error> {
+fn read<K: for<'k> Key<'k>>(bytes: &[u8]) -> Result<K> {
     K::from_ord_bytes(ByteSource::Borrowed(bytes)).map_err(invalid)
 }
 
@@ -92,7 +92,7 @@ fn tagged(variant: &str, value: Value) -> Value {
     Value::Map(vec![(Value::Text(variant.to_owned()), value)])
 }
 
-fn basic(kind: KeyKind, bytes: &[u8]) -> Result<Value, Error> {
+fn basic(kind: KeyKind, bytes: &[u8]) -> Result<Value> {
     Ok(match kind {
         KeyKind::Unit if bytes.is_empty() => Value::Unit,
         KeyKind::Unit => return Err(invalid("the key has unexpected bytes")),
@@ -115,10 +115,7 @@ fn basic(kind: KeyKind, bytes: &[u8]) -> Result<Value, Error> {
 }
 
 /// The fields of a struct with their names, those of a tuple without.
-fn composite(
-    fields: &[KeyField],
-    decoder: &mut CompositeKeyDecoder<'_, '_>,
-) -> Result<Value, Error> {
+fn composite(fields: &[KeyField], decoder: &mut CompositeKeyDecoder<'_, '_>) -> Result<Value> {
     let mut names = Vec::new();
     let mut values = Vec::new();
     for field in fields {
@@ -133,17 +130,14 @@ fn composite(
     })
 }
 
-fn variant<'v>(variants: &'v [KeyVariant], discriminant: &[u8]) -> Result<&'v KeyVariant, Error> {
+fn variant<'v>(variants: &'v [KeyVariant], discriminant: &[u8]) -> Result<&'v KeyVariant> {
     let found = variants
         .iter()
         .find(|variant| variant.discriminant == discriminant);
     found.ok_or_else(|| invalid(UnknownEnumVariant))
 }
 
-fn enumeration(
-    variant: &KeyVariant,
-    decoder: &mut CompositeKeyDecoder<'_, '_>,
-) -> Result<Value, Error> {
+fn enumeration(variant: &KeyVariant, decoder: &mut CompositeKeyDecoder<'_, '_>) -> Result<Value> {
     if variant.fields.is_empty() {
         return Ok(Value::Text(variant.name.clone()));
     }

@@ -4,11 +4,11 @@
 
 use std::ops::Range;
 
-use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncConnection, Bound, Connection, Range as Ids, Sort};
 use bonsaidb_core::document::{DocumentId, Header};
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
 use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_macros::twin;
 
 use super::search::Search;
@@ -31,7 +31,7 @@ pub(super) struct StoredExtent {
 pub(super) async fn extent_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     database: &D,
-) -> Result<Option<StoredExtent>, Error> {
+) -> Result<Option<StoredExtent>> {
     let blocks = Config::blocks_name();
     let found = database.get_from_collection(id(file, 0), &blocks);
     let Some(document) = found.await? else {
@@ -50,7 +50,7 @@ pub(super) fn append_in_transaction<Config: FileLayout>(
     mut extent: Extent,
     bytes: &[u8],
     transaction: &mut Transaction,
-) -> Result<Extent, Error> {
+) -> Result<Extent> {
     for bytes in bytes.chunks(Config::BLOCK_SIZE.max(1)) {
         let Boundary { number, offset } = extent.next;
         let next = number.checked_add(1).ok_or_else(|| {
@@ -79,7 +79,7 @@ pub(super) async fn append_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     bytes: &[u8],
     database: &D,
-) -> Result<(), Error> {
+) -> Result<()> {
     if bytes.is_empty() {
         return Ok(());
     }
@@ -101,7 +101,7 @@ async fn replace_async<Config: FileLayout, D: AsyncConnection>(
     extent: Extent,
     mut transaction: Transaction,
     database: &D,
-) -> Result<bool, Error> {
+) -> Result<bool> {
     let id = stored.header.id.clone();
     let update = Operation::update(Config::blocks_name(), stored.header, extent.to_bytes());
     // First, so that a conflict is found before anything else.
@@ -133,7 +133,7 @@ pub(super) async fn truncate_async<Config: FileLayout, D: AsyncConnection>(
     new_length: u64,
     from: Truncate,
     database: &D,
-) -> Result<(), Error> {
+) -> Result<()> {
     while let Some(stored) = extent_async::<Config, D>(file, database).await? {
         let extent = stored.extent;
         if new_length >= extent.len() {
@@ -188,7 +188,7 @@ async fn remove_async<Config: FileLayout, D: AsyncConnection>(
     cut: Boundary,
     from: Truncate,
     database: &D,
-) -> Result<(), Error> {
+) -> Result<()> {
     let extent = stored.extent;
     let (left, removed) = match from {
         Truncate::RemovingStart => (extent.starting_at(cut), extent.first.number..cut.number),
@@ -207,7 +207,7 @@ async fn delete_blocks_async<Config: FileLayout, D: AsyncConnection>(
     numbers: Range<u32>,
     transaction: &mut Transaction,
     database: &D,
-) -> Result<(), Error> {
+) -> Result<()> {
     let ids = Ids {
         start: Bound::Included(id(file, numbers.start)),
         end: Bound::Excluded(id(file, numbers.end)),
@@ -227,7 +227,7 @@ async fn find_async<Config: FileLayout, D: AsyncConnection>(
     extent: &Extent,
     offset: u64,
     database: &D,
-) -> Result<Block, Error> {
+) -> Result<Block> {
     let mut search = Search::new(extent, offset);
     while let Some(number) = search.guess(Config::BLOCK_SIZE as u64) {
         let block = block_async::<Config, D>(file, number, database).await?;
@@ -243,7 +243,7 @@ async fn block_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     number: u32,
     database: &D,
-) -> Result<Block, Error> {
+) -> Result<Block> {
     let (id, blocks) = (id(file, number), Config::blocks_name());
     match database.get_from_collection(id.clone(), &blocks).await? {
         Some(document) => Block::from_document(document),
@@ -258,7 +258,7 @@ async fn block_async<Config: FileLayout, D: AsyncConnection>(
 pub(super) async fn delete_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     database: &D,
-) -> Result<(), Error> {
+) -> Result<()> {
     let files = Config::files_name();
     loop {
         let entry = database.get_from_collection(DocumentId::from_u32(file), &files);

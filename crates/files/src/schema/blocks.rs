@@ -3,7 +3,7 @@
 
 use std::marker::PhantomData;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::document::{BorrowedDocument, Emit};
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::view::map::Mappings;
@@ -27,7 +27,7 @@ impl<Config: FileLayout> Collection for Blocks<Config> {
         Config::blocks_name()
     }
 
-    fn define_views(schema: &mut Schematic) -> Result<(), Error> {
+    fn define_views(schema: &mut Schematic) -> Result<()> {
         schema.define_view(ByFile::<Config>(PhantomData))
     }
 }
@@ -50,9 +50,7 @@ impl<Config: FileLayout> View for ByFile<Config> {
         Name::new("by-file")
     }
 
-    fn reduce_values<'a>(
-        values: impl Iterator<Item = &'a Statistics>,
-    ) -> Result<Statistics, Error> {
+    fn reduce_values<'a>(values: impl Iterator<Item = &'a Statistics>) -> Result<Statistics> {
         Ok(values.fold(Statistics::default(), Statistics::plus))
     }
 }
@@ -88,7 +86,7 @@ impl<Config: FileLayout> MapReduce for ByFile<Config> {
         document.header.emit_key_and_value(file, statistics)
     }
 
-    fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<(), Error> {
+    fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<()> {
         self.map(document).map(drop)
     }
 }

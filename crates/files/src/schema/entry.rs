@@ -2,7 +2,7 @@
 
 use std::marker::PhantomData;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::document::{CollectionDocument, Emit};
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
@@ -55,7 +55,7 @@ impl<Config: FileLayout> Collection for Entry<Config> {
         Config::files_name()
     }
 
-    fn define_views(schema: &mut Schematic) -> Result<(), Error> {
+    fn define_views(schema: &mut Schematic) -> Result<()> {
         schema.define_view(ByPath::<Config>(PhantomData))
     }
 

@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 
-use bonsaidb_core::Error;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
 use bonsaidb_core::schema::upgrade::{Upgrade, Upgraded};
 use bonsaidb_core::schema::{CollectionName, SerializedCollection};
+use bonsaidb_core::{Error, Result};
 use serde::Deserialize;
 
 use super::Entry;
@@ -40,7 +40,7 @@ pub(crate) fn begin<Config: FileLayout>() -> Box<dyn Upgrade> {
 }
 
 impl<Config: FileLayout> Files<Config> {
-    fn entry(&mut self, id: DocumentId, contents: &[u8]) -> Result<Upgraded, Error> {
+    fn entry(&mut self, id: DocumentId, contents: &[u8]) -> Result<Upgraded> {
         let old: EntryV05<Config> = bonsaidb_core::serialization::from_slice(contents)?;
         self.extents.insert(id.deserialize()?, Extent::empty());
         let entry = Entry::<Config> {
@@ -53,7 +53,7 @@ impl<Config: FileLayout> Files<Config> {
     }
 
     /// Returns a block whose file was deleted is left out.
-    fn block(&mut self, contents: &[u8]) -> Result<Option<Upgraded>, Error> {
+    fn block(&mut self, contents: &[u8]) -> Result<Option<Upgraded>> {
         let parts = || {
             let (rest, time) = contents.split_last_chunk()?;
             let (bytes, file) = rest.split_last_chunk()?;
@@ -86,7 +86,7 @@ impl<Config: FileLayout> Upgrade for Files<Config> {
         source: &CollectionName,
         id: DocumentId,
         contents: Vec<u8>,
-    ) -> Result<Vec<Upgraded>, Error> {
+    ) -> Result<Vec<Upgraded>> {
         if *source == Config::files_name() {
             Ok(vec![self.entry(id, &contents)?])
         } else {

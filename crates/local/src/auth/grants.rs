@@ -14,7 +14,7 @@ use bonsaidb_core::permissions::bonsai::{
 use bonsaidb_core::schema::SerializedCollection;
 
 use super::Proof;
-use crate::Error;
+use crate::Result;
 
 /// The permission groups of an identity. Equality compares their ids and revisions.
 #[derive(Debug, Default)]
@@ -55,7 +55,7 @@ pub fn grants_of(
     baseline: &Permissions,
     authentication: &SessionAuthentication,
     proof: &Proof,
-) -> Result<Grants, Error> {
+) -> Result<Grants> {
     let SessionAuthentication::Identity(identity) = authentication else {
         let groups = Some(Vec::new());
         return Ok(Grants { groups });
@@ -87,7 +87,7 @@ pub fn may_assume(
     baseline: &Permissions,
     assumer: IdentityId,
     target: IdentityId,
-) -> Result<bool, Error> {
+) -> Result<bool> {
     let resource = match target {
         IdentityId::User(id) => user_resource_name(id),
         IdentityId::Role(id) => role_resource_name(id),
@@ -100,7 +100,7 @@ pub fn may_assume(
     ))
 }
 
-fn read(admin: &impl Connection, identity: IdentityId) -> Result<Grants, Error> {
+fn read(admin: &impl Connection, identity: IdentityId) -> Result<Grants> {
     let memberships = match identity {
         IdentityId::User(id) => {
             User::get(&id, admin)?.map(|user| (user.contents.groups, user.contents.roles))

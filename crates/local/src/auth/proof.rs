@@ -2,7 +2,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::admin::{AuthenticationToken, User};
 use bonsaidb_core::connection::{Connection, IdentityId};
 use bonsaidb_core::document::Revision;
@@ -91,7 +91,7 @@ impl Proof {
     }
 
     /// Whether the token and the password are unchanged, and the token has not expired.
-    pub(crate) fn is_valid(&self, admin: &impl Connection) -> Result<bool, Error> {
+    pub(crate) fn is_valid(&self, admin: &impl Connection) -> Result<bool> {
         if let Some(id) = self.token {
             let token = AuthenticationToken::get(&id, admin)?;
             return Ok(token

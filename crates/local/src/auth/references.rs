@@ -2,7 +2,6 @@
 //!
 //! A restore may reuse its id, and dangling references would then grant access to the new owner.
 
-use bonsaidb_core::Error;
 use bonsaidb_core::admin::{AuthenticationToken, PermissionGroup, Role, User};
 #[cfg(feature = "async")]
 use bonsaidb_core::connection::AsyncConnection;
@@ -10,6 +9,7 @@ use bonsaidb_core::connection::{Connection, IdentityId};
 use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::Transaction;
+use bonsaidb_core::{Error, Result};
 use bonsaidb_macros::twin;
 
 /// The most retries after write conflicts.
@@ -24,7 +24,7 @@ const RETRIES_MAX: u32 = 8;
 pub async fn delete_with_references_async<C, A>(
     deleted: &CollectionDocument<C>,
     admin: &A,
-) -> Result<(), Error>
+) -> Result<()>
 where
     C: SerializedCollection<PrimaryKey = u64>,
     A: AsyncConnection,
@@ -58,7 +58,7 @@ struct References {
 
 impl References {
     /// Returns the transaction that removes `deleted` and all references to it.
-    fn without<C>(self, deleted: &CollectionDocument<C>) -> Result<Transaction, Error>
+    fn without<C>(self, deleted: &CollectionDocument<C>) -> Result<Transaction>
     where
         C: SerializedCollection<PrimaryKey = u64>,
     {

@@ -19,9 +19,9 @@ use super::Proof;
 use super::grants::Grants;
 use super::proof::has_passed;
 use super::subscriptions::{SessionSubscriber, Subscriptions};
-use crate::Error;
 use crate::registry::OpenDatabase;
 use crate::sync::lock;
+use crate::{Error, Result};
 
 /// The stored accounts, from which sessions derive their permissions.
 pub trait AccountStore: Send + Sync {
@@ -33,7 +33,7 @@ pub trait AccountStore: Send + Sync {
         self: Arc<Self>,
         authentication: &SessionAuthentication,
         proof: &Proof,
-    ) -> Result<Grants, Error>;
+    ) -> Result<Grants>;
 }
 
 /// The live sessions that have an id.
@@ -122,7 +122,7 @@ impl Sessions {
         &self,
         authentication: SessionAuthentication,
         proof: Proof,
-    ) -> Result<SessionHandle, Error> {
+    ) -> Result<SessionHandle> {
         let mut live = lock(&self.live);
         let id = loop {
             let id =
@@ -145,11 +145,7 @@ impl Sessions {
     }
 
     /// Joins a live session, with `permissions` besides its own.
-    pub fn join(
-        &self,
-        id: SessionId,
-        permissions: &Permissions,
-    ) -> Result<Option<SessionHandle>, Error> {
+    pub fn join(&self, id: SessionId, permissions: &Permissions) -> Result<Option<SessionHandle>> {
         let registration = lock(&self.live).get(&id).and_then(Weak::upgrade);
         registration
             .map(|registration| SessionHandle::registered(self, registration, permissions))
@@ -179,7 +175,7 @@ impl SessionHandle {
         sessions: &Sessions,
         registration: Arc<Registration>,
         permissions: &Permissions,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let storage = sessions
             .storage
             .upgrade()

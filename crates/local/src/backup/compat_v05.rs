@@ -15,7 +15,7 @@ use bonsaidb_core::{display, hex, serialization};
 use bonsaidb_engine::tables::split_row_key;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::Result;
 use crate::kv::{Entry, row_key_of};
 
 /// The container of the key-value store.
@@ -34,7 +34,7 @@ struct StoredEntry {
 }
 
 /// Returns the name of a document's object. `layout` is that of the collection's ids.
-pub(super) fn document_name(layout: &KeyLayout, id: &DocumentId) -> Result<String, Error> {
+pub(super) fn document_name(layout: &KeyLayout, id: &DocumentId) -> Result<String> {
     // An id need not be a valid key of the collection's type.
     let published = layout.to_v05(id);
     let mut name = match &published {
@@ -94,7 +94,7 @@ pub(super) fn row_key(name: &str) -> Option<Vec<u8>> {
     }
 }
 
-pub(super) fn encode(entry: Entry) -> Result<Vec<u8>, Error> {
+pub(super) fn encode(entry: Entry) -> Result<Vec<u8>> {
     Ok(serialization::to_vec(&StoredEntry {
         value: entry.value,
         expiration: entry.expiration,

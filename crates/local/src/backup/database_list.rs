@@ -14,9 +14,9 @@ use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
 use bonsaidb_core::schema::{Qualified, Schema, SchemaName};
 
 use super::location::{Container, ObjectStore};
-use crate::Error;
 use crate::database_name::is_database_name;
 use crate::shards;
+use crate::{Error, Result};
 
 const CONTAINER: &str = "_backup";
 const NAME: &str = "databases";
@@ -64,12 +64,12 @@ impl<'a> DatabaseList<'a> {
     }
 
     /// Marks the backup as unfinished.
-    pub fn begin(&self) -> Result<(), Error> {
+    pub fn begin(&self) -> Result<()> {
         self.objects.store_durably(self.at(), NAME, &[])
     }
 
     /// Commits the backup. `contents` must list at least one database.
-    pub fn finish(&self, contents: &Contents) -> Result<(), Error> {
+    pub fn finish(&self, contents: &Contents) -> Result<()> {
         let databases = contents
             .databases
             .iter()
@@ -86,7 +86,7 @@ impl<'a> DatabaseList<'a> {
     }
 
     /// Returns the databases of a backup.
-    pub fn read(&self) -> Result<Contents, Error> {
+    pub fn read(&self) -> Result<Contents> {
         if !self.objects.contains(self.at(), NAME)? {
             return self.find();
         }
@@ -101,7 +101,7 @@ impl<'a> DatabaseList<'a> {
     }
 
     /// Returns the complete backup in the location, if there is one.
-    pub fn earlier(&self) -> Result<Option<Contents>, Error> {
+    pub fn earlier(&self) -> Result<Option<Contents>> {
         // A location may be unable to list a folder that is not there yet.
         if !self.objects.contains(self.at(), NAME).unwrap_or(false) {
             return Ok(self.find().ok());
@@ -111,7 +111,7 @@ impl<'a> DatabaseList<'a> {
     }
 
     /// Lists the databases that have any objects.
-    fn find(&self) -> Result<Contents, Error> {
+    fn find(&self) -> Result<Contents> {
         let mut found = Vec::new();
         for schema in self.objects.schemas()? {
             let databases = self.objects.databases(&schema)?.into_iter();

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use super::location::{AnyBackupLocation, BackupLocation, ObjectStore};
-use crate::Error;
+use crate::Result;
 
 /// The S3 client is in a crate above this one.
 static S3: OnceLock<fn(&str, &str) -> DynLocation> = OnceLock::new();
@@ -36,7 +36,7 @@ impl DynLocation {
     /// # Errors
     ///
     /// [`bonsaidb_core::Error::InvalidRequest`] for an unsupported URL.
-    pub fn open(path: &Path) -> Result<Self, Error> {
+    pub fn open(path: &Path) -> Result<Self> {
         let reason = match (split(path), S3.get()) {
             (None, _) => return Ok(Self::new(path.to_owned())),
             (Some(("s3", rest)), Some(open)) => match rest.split_once('/').unwrap_or((rest, "")) {

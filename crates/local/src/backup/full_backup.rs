@@ -15,7 +15,7 @@ use crate::backup::location::Container;
 use crate::backup::state;
 use crate::changeset::{Changeset, key_of};
 use crate::config::{BackupProgress, ProgressReporter};
-use crate::{Error, Storage, shards};
+use crate::{Result, Storage, shards};
 
 struct Writer<'a> {
     objects: &'a dyn ObjectStore,
@@ -26,7 +26,7 @@ struct Writer<'a> {
 }
 
 /// Copies all databases of a storage to a location.
-pub(super) fn write(storage: &Storage, objects: &dyn ObjectStore) -> Result<(), Error> {
+pub(super) fn write(storage: &Storage, objects: &dyn ObjectStore) -> Result<()> {
     let (databases, _) = Source::list(storage)?;
     let list = DatabaseList::of(objects);
     let Some(earlier) = list.earlier()? else {
@@ -49,7 +49,7 @@ fn write_all(
     objects: &dyn ObjectStore,
     databases: &[connection::Database],
     is_staged: bool,
-) -> Result<Omissions, Error> {
+) -> Result<Omissions> {
     let mut writer = Writer {
         objects,
         reporter: storage.backup_reporter(),
@@ -82,7 +82,7 @@ fn remove_staged(
     storage: &Storage,
     objects: &dyn ObjectStore,
     databases: &[CatalogEntry],
-) -> Result<(), Error> {
+) -> Result<()> {
     for (schema, database) in databases {
         let Ok(schematic) = storage
             .registry()
@@ -107,7 +107,7 @@ fn remove_staged(
 }
 
 impl Writer<'_> {
-    fn copy(&mut self, source: &Source) -> Result<(), Error> {
+    fn copy(&mut self, source: &Source) -> Result<()> {
         self.reporter.check()?;
         let mut copied = 0;
         let mut revisions = Changeset::default();
@@ -154,7 +154,7 @@ impl Writer<'_> {
         collection: &CollectionName,
         copied: &mut u64,
         revisions: &mut Changeset,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let encoded = collection.encoded();
         let name = container_name(&encoded, self.is_staged);
         let container = source.container(&name);

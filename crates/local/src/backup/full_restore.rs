@@ -15,7 +15,7 @@ use super::parallel_load::load_all;
 use super::restore::{RestoreOptions, RestoreSource, RestoreWriter, restore_all};
 use super::state::{self, State};
 use crate::changeset::key_of;
-use crate::{Error, Storage};
+use crate::{Error, Result, Storage};
 
 /// The number of objects that an upgrade buffers, to process them in order.
 const UPGRADE_BATCH: usize = 256;
@@ -25,7 +25,7 @@ pub(super) fn restore(
     storage: &Storage,
     objects: &dyn ObjectStore,
     options: &RestoreOptions,
-) -> Result<(), Error> {
+) -> Result<()> {
     let backup = DatabaseList::of(objects).read()?;
     if backup
         .databases
@@ -96,7 +96,7 @@ struct DatabaseReader<'a> {
 }
 
 impl DatabaseReader<'_> {
-    fn restore_into(&self, writer: &mut RestoreWriter<'_>) -> Result<(), Error> {
+    fn restore_into(&self, writer: &mut RestoreWriter<'_>) -> Result<()> {
         let State {
             counters,
             revisions,
@@ -145,11 +145,7 @@ impl DatabaseReader<'_> {
         })
     }
 
-    fn upgrade(
-        &self,
-        mut upgrade: Box<dyn Upgrade>,
-        writer: &mut RestoreWriter<'_>,
-    ) -> Result<(), Error> {
+    fn upgrade(&self, mut upgrade: Box<dyn Upgrade>, writer: &mut RestoreWriter<'_>) -> Result<()> {
         for source in upgrade.sources() {
             let container = source.encoded();
             let at = self.container(&container);
@@ -178,7 +174,7 @@ impl DatabaseReader<'_> {
             .try_for_each(|(collection, id, contents)| writer.add(&collection, id, 0, contents))
     }
 
-    fn state(&self) -> Result<State, Error> {
+    fn state(&self) -> Result<State> {
         let container = container_name(state::CONTAINER, self.backup.is_staged);
         let at = self.container(&container);
         if !self.objects.contains(at, state::NAME)? {
@@ -209,7 +205,7 @@ impl DatabaseReader<'_> {
         &self,
         collection: &CollectionName,
         container: &str,
-    ) -> Result<Vec<(DocumentId, String)>, Error> {
+    ) -> Result<Vec<(DocumentId, String)>> {
         let Some(layout) = self.schematic.collection_key_layout(collection) else {
             return Ok(Vec::new());
         };

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backup::database_list::Contents;
 use crate::sync::lock;
-use crate::{Error, Storage};
+use crate::{Error, Result, Storage};
 
 const FILE: &str = "backup-lineage";
 /// The number of full-backup ids that are retained.
@@ -36,7 +36,7 @@ pub struct Lineage {
 
 impl Lineage {
     /// Fails unless the storage made this full backup, or was restored from it.
-    pub(super) fn expect_descendant(storage: &Storage, backup: &Contents) -> Result<(), Error> {
+    pub(super) fn expect_descendant(storage: &Storage, backup: &Contents) -> Result<()> {
         let lineage = Self::read(storage)?;
         let descends = match (backup.id, backup.epoch) {
             (Some(id), _) => lineage.plain.contains(&id),
@@ -73,7 +73,7 @@ impl Lineage {
     }
 
     /// Reads the file. A missing or damaged file is an empty lineage.
-    pub fn read(storage: &Storage) -> Result<Self, Error> {
+    pub fn read(storage: &Storage) -> Result<Self> {
         let folder = storage.store().folder();
         let bytes = folder
             .read_file(FILE)
@@ -84,7 +84,7 @@ impl Lineage {
     }
 
     /// Changes the file, durably.
-    pub fn update(storage: &Storage, change: impl FnOnce(&mut Self)) -> Result<(), Error> {
+    pub fn update(storage: &Storage, change: impl FnOnce(&mut Self)) -> Result<()> {
         if storage.is_read_only() {
             return Err(bonsaidb_store::Error::ReadOnly.into());
         }

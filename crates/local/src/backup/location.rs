@@ -3,7 +3,7 @@
 use bonsaidb_core::AnyError;
 use bonsaidb_core::schema::SchemaName;
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// A destination for backups.
 ///
@@ -216,17 +216,17 @@ impl<L: BackupLocation + ?Sized> AnyBackupLocation for L {
 /// A type-erased location, whose errors name the failed operation.
 #[doc(hidden)]
 pub trait ObjectStore: Send + Sync {
-    fn store(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error>;
-    fn store_durably(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error>;
-    fn retain(&self, at: Container<'_>, is_kept: &dyn Fn(&str) -> bool) -> Result<(), Error>;
-    fn schemas(&self) -> Result<Vec<SchemaName>, Error>;
-    fn databases(&self, schema: &SchemaName) -> Result<Vec<String>, Error>;
-    fn stored(&self, at: Container<'_>) -> Result<Vec<String>, Error>;
-    fn load(&self, at: Container<'_>, name: &str) -> Result<Vec<u8>, Error>;
+    fn store(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<()>;
+    fn store_durably(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<()>;
+    fn retain(&self, at: Container<'_>, is_kept: &dyn Fn(&str) -> bool) -> Result<()>;
+    fn schemas(&self) -> Result<Vec<SchemaName>>;
+    fn databases(&self, schema: &SchemaName) -> Result<Vec<String>>;
+    fn stored(&self, at: Container<'_>) -> Result<Vec<String>>;
+    fn load(&self, at: Container<'_>, name: &str) -> Result<Vec<u8>>;
     fn identity(&self) -> String;
 
     /// Returns true if the container has the object `name`.
-    fn contains(&self, at: Container<'_>, name: &str) -> Result<bool, Error> {
+    fn contains(&self, at: Container<'_>, name: &str) -> Result<bool> {
         Ok(self.stored(at)?.iter().any(|stored| stored == name))
     }
 }
@@ -252,40 +252,40 @@ impl Container<'_> {
 struct Erased<'a, L: ?Sized>(&'a L);
 
 impl<L: BackupLocation + ?Sized> ObjectStore for Erased<'_, L> {
-    fn store(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error> {
+    fn store(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<()> {
         let stored = self.0.store(at.schema, at.database, at.name, name, object);
         stored.map_err(|error| at.error(name, error))
     }
 
-    fn store_durably(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<(), Error> {
+    fn store_durably(&self, at: Container<'_>, name: &str, object: &[u8]) -> Result<()> {
         let stored = self
             .0
             .store_durably(at.schema, at.database, at.name, name, object);
         stored.map_err(|error| at.error(name, error))
     }
 
-    fn retain(&self, at: Container<'_>, is_kept: &dyn Fn(&str) -> bool) -> Result<(), Error> {
+    fn retain(&self, at: Container<'_>, is_kept: &dyn Fn(&str) -> bool) -> Result<()> {
         let removed = self.0.retain(at.schema, at.database, at.name, is_kept);
         removed.map_err(|error| failed("removing the objects of an earlier backup", error))
     }
 
-    fn schemas(&self) -> Result<Vec<SchemaName>, Error> {
+    fn schemas(&self) -> Result<Vec<SchemaName>> {
         let listed = self.0.list_schemas();
         listed.map_err(|error| failed("the backup cannot be read", error))
     }
 
-    fn databases(&self, schema: &SchemaName) -> Result<Vec<String>, Error> {
+    fn databases(&self, schema: &SchemaName) -> Result<Vec<String>> {
         let listed = self.0.list_databases(schema);
         listed.map_err(|error| failed(&format!("databases with the schema `{schema}`"), error))
     }
 
-    fn stored(&self, at: Container<'_>) -> Result<Vec<String>, Error> {
+    fn stored(&self, at: Container<'_>) -> Result<Vec<String>> {
         let listed = self.0.list_stored(at.schema, at.database, at.name);
         let operation = || format!("listing `{}/{}`", at.database, at.name);
         listed.map_err(|error| failed(&operation(), error))
     }
 
-    fn load(&self, at: Container<'_>, name: &str) -> Result<Vec<u8>, Error> {
+    fn load(&self, at: Container<'_>, name: &str) -> Result<Vec<u8>> {
         let loaded = self.0.load(at.schema, at.database, at.name, name);
         loaded.map_err(|error| at.error(name, error))
     }

@@ -32,14 +32,11 @@ pub use restore::RestoreOptions;
 
 use crate::backup_locks::LocationGuard;
 use crate::config::{BackupProgress, ProgressReporter};
-use crate::{Error, Storage};
+use crate::{Result, Storage};
 
 impl Storage {
     /// Blocks until no other backup uses the location.
-    pub(crate) fn lock_backup_location(
-        &self,
-        identity: String,
-    ) -> Result<LocationGuard<'_>, Error> {
+    pub(crate) fn lock_backup_location(&self, identity: String) -> Result<LocationGuard<'_>> {
         // The backup would mix with the databases.
         if std::path::Path::new(&identity) == resolved(&self.registry().path) {
             let text = format!("{identity} is the folder of this storage: name another one");
@@ -69,14 +66,14 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// - [`Error::Backup`] if the location fails or is full. A first backup then stays
-    ///   [unfinished](Error::UnfinishedBackup).
+    /// - [`Error::Backup`](crate::Error::Backup) if the location fails or is full. A first backup then stays
+    ///   [unfinished](crate::Error::UnfinishedBackup).
     /// - [`core::Error::InvalidRequest`](bonsaidb_core::Error) if the location has a backup of another storage.
-    /// - [`Error::IncompleteBackup`] if documents, entries or databases are damaged. All others are stored, and the
+    /// - [`Error::IncompleteBackup`](crate::Error::IncompleteBackup) if documents, entries or databases are damaged. All others are stored, and the
     ///   earlier backup's copies of the damaged ones remain.
     /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything, and
     ///   [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error). Nothing is stored then.
-    pub fn backup<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<(), Error> {
+    pub fn backup<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<()> {
         let objects = location.erased();
         let _guard = self.lock_backup_location(objects.identity())?;
         let begun = SystemTime::now();
@@ -96,12 +93,12 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// [`Error::NoBackup`], [`Error::UnfinishedBackup`], [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error) and [`core::Error::SchemaMismatch`](bonsaidb_core::Error), before anything is restored.
+    /// [`Error::NoBackup`](crate::Error::NoBackup), [`Error::UnfinishedBackup`](crate::Error::UnfinishedBackup), [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error) and [`core::Error::SchemaMismatch`](bonsaidb_core::Error), before anything is restored.
     /// [`core::Error::DocumentConflict`](bonsaidb_core::Error) if a database already has a document of the backup, and
-    /// [`Error::Backup`] if the location fails: that database is unchanged, and those before it, by schema and name,
+    /// [`Error::Backup`](crate::Error::Backup) if the location fails: that database is unchanged, and those before it, by schema and name,
     /// are restored.
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may create and insert everything.
-    pub fn restore<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<(), Error> {
+    pub fn restore<L: AnyBackupLocation + ?Sized>(&self, location: &L) -> Result<()> {
         self.restore_with(location, &RestoreOptions::default())
     }
 
@@ -109,12 +106,12 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// Those of [`restore`](Self::restore), and [`Error::NotInBackup`] if the backup lacks a named database.
+    /// Those of [`restore`](Self::restore), and [`Error::NotInBackup`](crate::Error::NotInBackup) if the backup lacks a named database.
     pub fn restore_with<L: AnyBackupLocation + ?Sized>(
         &self,
         location: &L,
         options: &RestoreOptions,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         full_restore::restore(self, &*location.erased(), options)
     }
 }

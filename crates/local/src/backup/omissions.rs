@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// The number of skipped documents, entries and databases, and the reason for the first.
 #[derive(Debug, Default)]
@@ -14,7 +14,7 @@ impl Omissions {
     }
 
     /// Fails with [`Error::IncompleteBackup`] if anything was skipped.
-    pub fn check(self) -> Result<(), Error> {
+    pub fn check(self) -> Result<()> {
         match self.0 {
             None => Ok(()),
             Some((count, first)) => Err(Error::IncompleteBackup { count, first }),

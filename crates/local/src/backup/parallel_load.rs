@@ -5,7 +5,7 @@ use std::sync::mpsc::{self, SyncSender};
 use std::thread;
 
 use super::location::{Container, ObjectStore};
-use crate::Error;
+use crate::Result;
 use crate::sync::lock;
 
 /// The number of objects in flight and in memory.
@@ -16,8 +16,8 @@ pub(super) fn load_all<K: Sync>(
     objects: &dyn ObjectStore,
     at: Container<'_>,
     names: &[(K, String)],
-    take: &mut dyn FnMut(usize, Vec<u8>) -> Result<(), Error>,
-) -> Result<(), Error> {
+    take: &mut dyn FnMut(usize, Vec<u8>) -> Result<()>,
+) -> Result<()> {
     let threads = names.len().min(CONCURRENCY);
     let names = Mutex::new(names.iter().map(|(_, name)| name).enumerate());
     let next = || lock(&names).next();

@@ -9,7 +9,7 @@ use std::io;
 use bonsaidb_engine::write::IdCounters;
 
 use crate::changeset::{self, Changeset};
-use crate::{Error, varint};
+use crate::{Result, varint};
 
 pub(super) const CONTAINER: &str = "_state";
 pub(super) const NAME: &str = "ids";
@@ -28,7 +28,7 @@ pub(super) fn push_revision(revisions: &mut Changeset, key: &[u8], number: u32) 
     revisions.push(key, Some(&value));
 }
 
-pub(super) fn encode(counters: &[IdCounters], revisions: &Changeset) -> Result<Vec<u8>, Error> {
+pub(super) fn encode(counters: &[IdCounters], revisions: &Changeset) -> Result<Vec<u8>> {
     let json = serde_json::to_vec(counters).map_err(io::Error::from)?;
     let mut object = Vec::new();
     varint::push(json.len() as u64, &mut object);

@@ -3,7 +3,7 @@
 use bonsaidb_core::admin;
 
 use super::Catalog;
-use crate::Error;
+use crate::Result;
 use crate::encryption_policy::EncryptionPolicy;
 use crate::host::Host;
 
@@ -27,7 +27,7 @@ pub fn encrypt_all(catalog: &Catalog<'_, impl Host>) {
     }
 }
 
-fn encrypt(catalog: &Catalog<'_, impl Host>, entry: &admin::Database) -> Result<(), Error> {
+fn encrypt(catalog: &Catalog<'_, impl Host>, entry: &admin::Database) -> Result<()> {
     let (registry, name) = (catalog.registry, &entry.name);
     let is_plain = || registry.store.is_plain_database(name);
     match registry.schema(&entry.schema) {

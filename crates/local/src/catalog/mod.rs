@@ -21,11 +21,11 @@ use bonsaidb_store as store;
 pub use replicated::CatalogEntry;
 pub use staging::StagedDatabase;
 
-use crate::Error;
 use crate::database_name::ELSEWHERE_FILE;
 use crate::host::Host;
 use crate::registry::{Layout, OpenDatabase, Registry, listed_shards};
 use crate::shards::{self, Part};
+use crate::{Error, Result};
 
 /// The catalog of a storage, and the registry that holds its open databases.
 pub struct Catalog<'a, H> {
@@ -35,11 +35,7 @@ pub struct Catalog<'a, H> {
 
 impl<H: Host> Catalog<'_, H> {
     /// Returns a database, opening it if needed. With `wanted`, it must have that schema.
-    pub fn open(
-        &self,
-        name: &str,
-        wanted: Option<&SchemaName>,
-    ) -> Result<Arc<OpenDatabase>, Error> {
+    pub fn open(&self, name: &str, wanted: Option<&SchemaName>) -> Result<Arc<OpenDatabase>> {
         let (registry, store) = (self.registry, &self.registry.store);
         let check =
             |stored: &_| wanted.map_or(Ok(()), |wanted| expect_schema(name, wanted, stored));
@@ -78,7 +74,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Returns the tables of a database, for readers without its schema.
-    pub fn stored(&self, name: &str) -> Result<store::Database, Error> {
+    pub fn stored(&self, name: &str) -> Result<store::Database> {
         let slot = self.registry.slots.get(name);
         let _state = slot.lock();
         if name != ADMIN_DATABASE_NAME {
@@ -90,7 +86,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Fails if the files of a listed database are lost. They are created before its entry, and never recreated.
-    fn check_files(&self, name: &str) -> Result<(), Error> {
+    fn check_files(&self, name: &str) -> Result<()> {
         if self.registry.store.database_exists(name)? {
             return Ok(());
         }
@@ -99,7 +95,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Fails if only other nodes have a replica of the database. A stopped node decides by its files.
-    pub fn check_local(&self, name: &str) -> Result<(), Error> {
+    pub fn check_local(&self, name: &str) -> Result<()> {
         let Registry { store, path, .. } = self.registry;
         let is_elsewhere = match self.host.placement() {
             Some(cluster) => cluster.is_elsewhere(name),
@@ -118,20 +114,20 @@ impl<H: Host> Catalog<'_, H> {
         Ok(())
     }
 
-    fn schema_name(&self, name: &str) -> Result<SchemaName, Error> {
+    fn schema_name(&self, name: &str) -> Result<SchemaName> {
         let found = admin::Database::load(name, &self.host.internal_admin())?;
         let found = found.ok_or_else(|| core::Error::DatabaseNotFound(name.to_owned()))?;
         Ok(found.contents.schema)
     }
 
     /// Returns the entries of all databases and shards. It uses no view, so it works even if that is damaged.
-    pub fn entries(&self) -> Result<Vec<admin::Database>, Error> {
+    pub fn entries(&self) -> Result<Vec<admin::Database>> {
         let documents = admin::Database::all(&self.host.internal_admin()).query()?;
         Ok(documents.into_iter().map(|entry| entry.contents).collect())
     }
 
     /// Lists the databases that users see: the admin database first, and no shards.
-    pub fn databases(&self) -> Result<Vec<connection::Database>, Error> {
+    pub fn databases(&self) -> Result<Vec<connection::Database>> {
         let mut databases = vec![connection::Database {
             name: ADMIN_DATABASE_NAME.to_owned(),
             schema: self.registry.admin().schematic.name.clone(),
@@ -145,7 +141,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Whether the registered schema of any database, except the admin database, requires encryption.
-    pub fn requires_encryption(&self) -> Result<bool, Error> {
+    pub fn requires_encryption(&self) -> Result<bool> {
         let entries = self.entries()?.into_iter();
         let mut schemas = entries.filter_map(|entry| self.registry.schema(&entry.schema).ok());
         Ok(schemas.any(|schema| self.registry.encryption.applies_to(&schema)))
@@ -156,7 +152,7 @@ impl<H: Host> Catalog<'_, H> {
         &self,
         databases: Vec<connection::Database>,
         name: fn(Part, &str) -> String,
-    ) -> Result<Vec<connection::Database>, Error> {
+    ) -> Result<Vec<connection::Database>> {
         let (entries, mut parts) = (self.entries()?, Vec::new());
         let counts = entries
             .iter()
@@ -173,18 +169,18 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Whether the catalog has an entry with this name.
-    pub fn contains(&self, name: &str) -> Result<bool, Error> {
+    pub fn contains(&self, name: &str) -> Result<bool> {
         Ok(admin::Database::load(name, &self.host.internal_admin())?.is_some())
     }
 
     /// Returns the number of shards of a database: 1 if it is not sharded.
-    pub fn shard_count(&self, name: &str) -> Result<u16, Error> {
+    pub fn shard_count(&self, name: &str) -> Result<u16> {
         let layout = Layout::read(&self.registry.admin(), name)?;
         Ok(layout.map_or(1, |layout| layout.count))
     }
 
     /// Inserts the entries of a database and its shards.
-    fn insert(&self, name: &str, schema: &SchemaName, shards: u16) -> Result<(), Error> {
+    fn insert(&self, name: &str, schema: &SchemaName, shards: u16) -> Result<()> {
         let parts = Part::all(shards).map(|part| admin::Database {
             name: part.name(name),
             schema: schema.clone(),
@@ -194,7 +190,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Removes the entries of a database and its shards. Returns whether they existed.
-    fn remove(&self, name: &str) -> Result<bool, Error> {
+    fn remove(&self, name: &str) -> Result<bool> {
         let admin = self.host.internal_admin();
         let Some(found) = admin::Database::load(name, &admin)? else {
             return Ok(false);

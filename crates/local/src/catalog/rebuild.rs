@@ -11,12 +11,12 @@ use bonsaidb_store::{Database, Store};
 
 use super::Catalog;
 use super::staging::{is_unfinished, set_unfinished};
-use crate::Error;
 use crate::host::Host;
 use crate::shards::{self, Part};
+use crate::{Error, Result};
 
 /// Adds every database on disk to the catalog, except the leftovers of an interrupted creation or restore.
-pub fn rebuild(catalog: &Catalog<'_, impl Host>) -> Result<(), Error> {
+pub fn rebuild(catalog: &Catalog<'_, impl Host>) -> Result<()> {
     let store = &catalog.registry.store;
     let mut parts = Vec::new();
     for name in store.databases()? {
@@ -50,7 +50,7 @@ fn insert_by_part(
     catalog: &Catalog<'_, impl Host>,
     name: &str,
     holds_documents: bool,
-) -> Result<(), Error> {
+) -> Result<()> {
     let (store, path) = (&catalog.registry.store, catalog.registry.path.join(name));
     let skip = |error| if holds_documents { Err(error) } else { Ok(()) };
     let plain = shards::name::plain(name);
@@ -77,7 +77,7 @@ fn insert_by_part(
 
 /// Refuses a storage with databases but no admin database. With an empty catalog, new databases would replace the old
 /// ones.
-pub fn check_admin_exists(store: &Store, path: &Path) -> Result<(), Error> {
+pub fn check_admin_exists(store: &Store, path: &Path) -> Result<()> {
     if store.database_exists(ADMIN_DATABASE_NAME)? {
         return Ok(());
     }
@@ -92,7 +92,7 @@ pub fn check_admin_exists(store: &Store, path: &Path) -> Result<(), Error> {
 }
 
 /// Whether a database has any document.
-pub(super) fn holds_documents(database: &Database) -> Result<bool, Error> {
+pub(super) fn holds_documents(database: &Database) -> Result<bool> {
     let snapshot = database.snapshot()?;
     for (name, table) in snapshot.tables() {
         if collection_of(name).is_some() && has_rows(&snapshot, table)? {
@@ -107,7 +107,7 @@ pub(super) fn holds_documents(database: &Database) -> Result<bool, Error> {
 pub(super) fn schema_of(
     database: &Database,
     schemas: &[Arc<Schematic>],
-) -> Result<Option<SchemaName>, Error> {
+) -> Result<Option<SchemaName>> {
     let snapshot = database.snapshot()?;
     if let Some(schema) = stored_schema(&snapshot, database.name())? {
         return Ok(Some(schema));

@@ -14,10 +14,10 @@ use serde::{Deserialize, Serialize};
 
 use super::Catalog;
 use super::lifecycle::name_taken;
-use crate::Error;
 use crate::database_name::is_database_name;
 use crate::host::{Host, Placement};
 use crate::shards::{self, Part};
+use crate::{Error, Result};
 
 /// A catalog entry in a cluster: an [`admin::Database`] with its origin.
 #[derive(Debug, Serialize, Deserialize)]
@@ -32,14 +32,14 @@ pub struct CatalogEntry {
 
 impl CatalogEntry {
     /// Returns the entries in this node's replica, in the order of their ids. No id is used twice.
-    pub(crate) fn all(catalog: &Catalog<'_, impl Host>) -> Result<Vec<(u64, CatalogEntry)>, Error> {
+    pub(crate) fn all(catalog: &Catalog<'_, impl Host>) -> Result<Vec<(u64, CatalogEntry)>> {
         let admin = catalog.host.internal_admin();
         let documents = admin.collection::<admin::Database>().all().query()?;
         let entries = documents.iter().map(|document| {
             let id = document.header.id.deserialize()?;
             Ok((id, serialization::from_slice(&document.contents)?))
         });
-        let mut entries = entries.collect::<Result<Vec<(u64, CatalogEntry)>, Error>>()?;
+        let mut entries = entries.collect::<Result<Vec<(u64, CatalogEntry)>>>()?;
         // Outside of a cluster, programs can write any name into the collection.
         let mut names = HashSet::from([admin::ADMIN_DATABASE_NAME.to_owned()]);
         entries.retain(|(_, one)| {
@@ -57,7 +57,7 @@ impl CatalogEntry {
         shards: u16,
         is_filled: bool,
         is_encrypted: bool,
-    ) -> Result<Vec<Self>, Error> {
+    ) -> Result<Vec<Self>> {
         let names = Part::all(shards)
             .map(|part| part.name(name))
             .collect::<Vec<_>>();
@@ -79,7 +79,7 @@ pub fn insert(
     catalog: &Catalog<'_, impl Host>,
     name: &str,
     parts: &[CatalogEntry],
-) -> Result<bool, Error> {
+) -> Result<bool> {
     let is_first = || {
         let mut names = CatalogEntry::all(catalog)?
             .into_iter()
@@ -112,7 +112,7 @@ pub fn insert(
 }
 
 /// Removes the entries of a database.
-pub fn remove(catalog: &Catalog<'_, impl Host>, name: &str) -> Result<(), Error> {
+pub fn remove(catalog: &Catalog<'_, impl Host>, name: &str) -> Result<()> {
     match catalog.remove(name) {
         Ok(false) | Err(Error::Core(core::Error::DocumentNotFound(..))) => {
             Err(core::Error::DatabaseNotFound(name.to_owned()).into())

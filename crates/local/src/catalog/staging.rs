@@ -13,9 +13,9 @@ use bonsaidb_store::{Database, Read, Scope};
 
 use super::lifecycle::name_taken;
 use super::{Catalog, CatalogEntry, replicated};
-use crate::Error;
 use crate::host::{Host, REPLICATION};
 use crate::registry::{OpenDatabase, Slot};
+use crate::{Error, Result};
 
 /// A new database and its shards. Dropping it deletes them, unless they are published.
 pub struct StagedDatabase<'a, H> {
@@ -39,7 +39,7 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
         name: &str,
         schema: &SchemaName,
         is_encrypted: bool,
-    ) -> Result<Option<Arc<OpenDatabase>>, Error> {
+    ) -> Result<Option<Arc<OpenDatabase>>> {
         let (registry, store) = (self.catalog.registry, &self.catalog.registry.store);
         let schematic = Arc::new(registry.schema(schema)?.without_views());
         let slot = registry.slots.get(name);
@@ -64,7 +64,7 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
     }
 
     /// Adds all parts to the catalog. The caller has flushed their key-value stores.
-    pub fn publish(&mut self, name: &str, schema: &SchemaName, shards: u16) -> Result<(), Error> {
+    pub fn publish(&mut self, name: &str, schema: &SchemaName, shards: u16) -> Result<()> {
         let slot = self.catalog.registry.slots.get(name);
         let state = slot.lock();
         // A crash after the first of these leaves a complete database, which `Storage::recover` lists. Shards go first,
@@ -108,7 +108,7 @@ impl<H> Drop for StagedDatabase<'_, H> {
 const UNFINISHED_KEY: &[u8] = b"unfinished";
 
 /// Sets or clears the mark of a staged database.
-pub(super) fn set_unfinished(database: &Database, is_unfinished: bool) -> Result<(), Error> {
+pub(super) fn set_unfinished(database: &Database, is_unfinished: bool) -> Result<()> {
     database.transact(|plan| {
         let meta = plan.table(META_TABLE, Scope::Replicated)?;
         if is_unfinished {
@@ -122,7 +122,7 @@ pub(super) fn set_unfinished(database: &Database, is_unfinished: bool) -> Result
 }
 
 /// Whether a database has the mark, as after a crash during a restore.
-pub(super) fn is_unfinished(database: &Database) -> Result<bool, Error> {
+pub(super) fn is_unfinished(database: &Database) -> Result<bool> {
     let snapshot = database.snapshot()?;
     let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {
         return Ok(false);

@@ -6,7 +6,7 @@ use clap::Subcommand;
 
 use crate::AsyncStorage;
 use crate::DynLocation;
-use crate::{Error, Storage};
+use crate::{Result, Storage};
 
 /// The location of a full backup.
 #[derive(Subcommand, Debug)]
@@ -24,7 +24,7 @@ impl Location {
     /// # Errors
     ///
     /// Those of [`Storage::backup`].
-    pub fn backup(&self, storage: &Storage) -> Result<(), Error> {
+    pub fn backup(&self, storage: &Storage) -> Result<()> {
         match self {
             Self::Path { path } => storage.backup(&DynLocation::open(path)?),
         }
@@ -35,7 +35,7 @@ impl Location {
     /// # Errors
     ///
     /// Those of [`Storage::restore`].
-    pub fn restore(&self, storage: &Storage) -> Result<(), Error> {
+    pub fn restore(&self, storage: &Storage) -> Result<()> {
         match self {
             Self::Path { path } => storage.restore(&DynLocation::open(path)?),
         }
@@ -46,7 +46,7 @@ impl Location {
     /// # Errors
     ///
     /// Those of [`Storage::backup`].
-    pub async fn backup_async(&self, storage: &AsyncStorage) -> Result<(), Error> {
+    pub async fn backup_async(&self, storage: &AsyncStorage) -> Result<()> {
         match self {
             Self::Path { path } => storage.backup(DynLocation::open(path)?).await,
         }
@@ -57,7 +57,7 @@ impl Location {
     /// # Errors
     ///
     /// Those of [`Storage::restore`].
-    pub async fn restore_async(&self, storage: &AsyncStorage) -> Result<(), Error> {
+    pub async fn restore_async(&self, storage: &AsyncStorage) -> Result<()> {
         match self {
             Self::Path { path } => storage.restore(DynLocation::open(path)?).await,
         }

@@ -39,7 +39,7 @@ pub use self::password::{ReadPasswordError, read_password_from_stdin};
 pub use self::time::parse_time;
 use crate::AsyncStorage;
 use crate::config::StorageConfiguration;
-use crate::{Error, Storage};
+use crate::{Result, Storage};
 
 /// Commands for a storage.
 #[derive(Subcommand, Debug)]
@@ -73,7 +73,7 @@ impl StorageCommand {
     /// # Errors
     ///
     /// Those of [`Storage::open`] and of the command.
-    pub fn execute(self, configuration: StorageConfiguration) -> Result<(), Error> {
+    pub fn execute(self, configuration: StorageConfiguration) -> Result<()> {
         let storage = Storage::open(configuration)?;
         self.execute_on(&storage)?;
         storage.close()
@@ -84,7 +84,7 @@ impl StorageCommand {
     /// # Errors
     ///
     /// Those of the command.
-    pub fn execute_on(self, storage: &Storage) -> Result<(), Error> {
+    pub fn execute_on(self, storage: &Storage) -> Result<()> {
         if matches!(self, Self::Backup(_)) {
             for name in storage.databases_elsewhere()? {
                 eprintln!("database `{name}` is skipped: it is stored on other nodes");
@@ -103,7 +103,7 @@ impl StorageCommand {
     /// # Errors
     ///
     /// Those of the command.
-    pub async fn execute_on_async(self, storage: &AsyncStorage) -> Result<(), Error> {
+    pub async fn execute_on_async(self, storage: &AsyncStorage) -> Result<()> {
         // A password prompt blocks too.
         storage.block(move |storage| self.execute_on(storage)).await
     }

@@ -11,7 +11,7 @@ use bonsaidb_core::schema::{
 use bonsaidb_macros::twin;
 use clap::Parser;
 
-use crate::Error;
+use crate::Result;
 
 /// Shows the schemas of a storage, the collections of a schema, the views of a collection, or a view.
 #[derive(Parser, Debug)]
@@ -49,10 +49,7 @@ impl Command {
     /// # Errors
     ///
     /// [`core::Error::SchemaNotRegistered`], [`core::Error::CollectionNotFound`] or [`core::Error::ViewNotFound`].
-    pub async fn execute_async<SC: AsyncStorageConnection>(
-        self,
-        storage: &SC,
-    ) -> Result<(), Error> {
+    pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
         let schemas = storage.list_available_schemas().await?;
         for line in self.lines(&schemas)? {
             println!("{line}");

@@ -10,7 +10,7 @@ use bonsaidb_core::document::KeyId;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::Schema;
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "password-hashing")]
 use crate::config::ArgonConfiguration;
 #[cfg(feature = "compression")]
@@ -40,8 +40,8 @@ pub trait Builder: Sized {
     ///
     /// # Errors
     ///
-    /// [`Error::Core`] if the schema defines a collection or view twice.
-    fn with_schema<S: Schema>(mut self) -> Result<Self, Error> {
+    /// [`Error::Core`](crate::Error::Core) if the schema defines a collection or view twice.
+    fn with_schema<S: Schema>(mut self) -> Result<Self> {
         self.storage_mut().register_schema::<S>()?;
         Ok(self)
     }

@@ -27,7 +27,7 @@ pub use bonsaidb_engine::{KeyValuePersistence, PersistenceThreshold};
 use bonsaidb_store::Folder;
 pub use builder::Builder;
 
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "encryption")]
 use crate::vault::AnyVaultKeyStorage;
 
@@ -256,15 +256,15 @@ impl StorageConfiguration {
     ///
     /// # Errors
     ///
-    /// [`Error::Core`] if the schema defines a collection or view twice.
-    pub fn register_schema<S: Schema>(&mut self) -> Result<(), Error> {
+    /// [`Error::Core`](crate::Error::Core) if the schema defines a collection or view twice.
+    pub fn register_schema<S: Schema>(&mut self) -> Result<()> {
         self.register(S::schematic)
     }
 
     fn register(
         &mut self,
         schematic: fn() -> Result<Schematic, bonsaidb_core::Error>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let schematic = schematic()?;
         self.schemas
             .insert(schematic.name.clone(), Arc::new(schematic));

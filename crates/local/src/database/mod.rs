@@ -21,7 +21,7 @@ pub use pubsub::Subscriber;
 
 use crate::config::{Builder, StorageConfiguration};
 use crate::registry::OpenDatabase;
-use crate::{Error, Storage};
+use crate::{Result, Storage};
 pub(crate) use routing::Routing;
 
 /// A connection to one database on this machine. Clones are handles to the same database.
@@ -72,7 +72,7 @@ impl Database {
     ///
     /// Those of [`Storage::open`], [`core::Error::SchemaMismatch`](bonsaidb_core::Error) if the
     /// database was created with another schema.
-    pub fn open<DB: Schema>(configuration: StorageConfiguration) -> Result<Self, Error> {
+    pub fn open<DB: Schema>(configuration: StorageConfiguration) -> Result<Self> {
         let storage = Storage::open(configuration.with_schema::<DB>()?)?;
         if storage.is_read_only() {
             return Ok(storage.database::<DB>("default")?);
@@ -113,11 +113,7 @@ impl Database {
     /// # Errors
     ///
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may read the key.
-    pub fn key_expiration(
-        &self,
-        namespace: Option<&str>,
-        key: &str,
-    ) -> Result<Option<Timestamp>, Error> {
+    pub fn key_expiration(&self, namespace: Option<&str>, key: &str) -> Result<Option<Timestamp>> {
         let request = Request::KeyExpiration(namespace.map(str::to_owned), key.to_owned());
         Ok(Option::<Timestamp>::try_from(self.call(request)?)?)
     }

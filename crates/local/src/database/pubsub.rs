@@ -6,7 +6,7 @@ use bonsaidb_core::circulate;
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::handle::PubSubHandle;
 use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, PubSubAction};
@@ -37,7 +37,7 @@ impl Subscriber {
         self.inner.id()
     }
 
-    fn check(&self, action: PubSubAction, topic: &[u8]) -> Result<(), Error> {
+    fn check(&self, action: PubSubAction, topic: &[u8]) -> Result<()> {
         let session = self.session.as_ref().map(|principal| principal.session());
         Needs::action(DatabaseAction::PubSub(action), Resource::Topic(topic))
             .check(session, &self.database)
@@ -47,13 +47,13 @@ impl Subscriber {
 #[twin(optional)]
 #[async_trait]
 impl pubsub::AsyncSubscriber for Subscriber {
-    async fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<(), Error> {
+    async fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<()> {
         self.check(PubSubAction::SubscribeTo, &topic)?;
         self.inner.subscribe_to_raw(&topic);
         Ok(())
     }
 
-    async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<(), Error> {
+    async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<()> {
         self.check(PubSubAction::UnsubscribeFrom, topic)?;
         self.inner.unsubscribe_from_raw(topic);
         Ok(())
@@ -67,7 +67,7 @@ impl pubsub::AsyncSubscriber for Subscriber {
 impl PubSubHandle for Database {
     type Subscription = Subscriber;
 
-    fn subscription(&self) -> Result<Subscriber, Error> {
+    fn subscription(&self) -> Result<Subscriber> {
         self.check(Needs::CREATE_SUBSCRIBER)?;
         let subscriber = self.state.relay.create_subscriber();
         let session = self.storage.bind_subscriber(&self.state, subscriber.id());

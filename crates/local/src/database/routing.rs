@@ -10,7 +10,7 @@ use bonsaidb_core::transaction::WriteToken;
 
 use crate::cluster::Cluster;
 use crate::host::REPLICATION;
-use crate::{Database, Error};
+use crate::{Database, Error, Result};
 
 /// The options of a handle's requests.
 #[derive(Clone, Debug)]
@@ -86,7 +86,7 @@ impl Database {
     }
 
     /// Returns an internal handle on the current tables. A leader changes those of a replicated database under its handles.
-    pub(crate) fn here(&self) -> Result<Self, Error> {
+    pub(crate) fn here(&self) -> Result<Self> {
         if let Some(here) = self.try_current_replica() {
             return Ok(here);
         }
@@ -114,7 +114,7 @@ impl Database {
     }
 
     /// Opens each shard for maintenance, without a session.
-    pub(crate) fn each_shard(&self) -> impl Iterator<Item = Result<Self, Error>> {
+    pub(crate) fn each_shard(&self) -> impl Iterator<Item = Result<Self>> {
         let numbers = (1..=self.shards()).filter(|_| self.shards() > 1);
         numbers.map(|number| {
             Ok(Self {
@@ -125,7 +125,7 @@ impl Database {
     }
 
     /// Opens a shard, from 1 on. Number 0 is this database.
-    pub(crate) fn shard(&self, number: u16) -> Result<Self, Error> {
+    pub(crate) fn shard(&self, number: u16) -> Result<Self> {
         match (self.shard_if_open(number), &self.state.shards) {
             (None, Some(layout)) => {
                 let open = |name: &str| self.storage.catalog().open(name, None);

@@ -12,9 +12,9 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::document::KeyId;
 use bonsaidb_store::{DiskFolder, Folder, Lock, MemoryFolder, Options};
 
-use crate::Error;
 use crate::config::StorageConfiguration;
 use crate::encryption_policy::EncryptionPolicy;
+use crate::{Error, Result};
 
 use crate::storage_id::StorageId;
 #[cfg(feature = "encryption")]
@@ -34,7 +34,7 @@ pub struct LockedFolder {
 
 impl LockedFolder {
     /// Locks the folder, which is created if need be. A storage in memory touches no file.
-    pub fn new(configuration: &mut StorageConfiguration) -> Result<Self, Error> {
+    pub fn new(configuration: &mut StorageConfiguration) -> Result<Self> {
         let encryption = encryption(configuration)?;
         let path = match configuration.path.take() {
             None => PathBuf::from("db.bonsaidb"),
@@ -116,10 +116,7 @@ fn headroom(memory_bytes: usize) -> usize {
 }
 
 /// Creates the folder unless it is only read, locks it, and returns the id of its storage.
-fn lock_folder(
-    path: &Path,
-    configuration: &StorageConfiguration,
-) -> Result<(Lock, StorageId), Error> {
+fn lock_folder(path: &Path, configuration: &StorageConfiguration) -> Result<(Lock, StorageId)> {
     let (id_file, read_only) = (StorageId::file(path), configuration.read_only);
     if read_only {
         fs::metadata(&id_file).map_err(|error| Error::io_at(&id_file, &error))?;
@@ -139,7 +136,7 @@ fn lock_folder(
 
 /// Returns the encryption policy.
 #[cfg(feature = "encryption")]
-fn encryption(configuration: &StorageConfiguration) -> Result<EncryptionPolicy, Error> {
+fn encryption(configuration: &StorageConfiguration) -> Result<EncryptionPolicy> {
     let key = configuration.default_encryption_key.as_ref();
     let key = key.unwrap_or(&KeyId::None);
     bonsaidb_engine::encryption::check_key(key)?;
@@ -152,12 +149,12 @@ fn encryption(configuration: &StorageConfiguration) -> Result<EncryptionPolicy, 
 
 #[cfg(not(feature = "encryption"))]
 #[allow(clippy::unnecessary_wraps)] // as with the feature
-fn encryption(_: &StorageConfiguration) -> Result<EncryptionPolicy, Error> {
+fn encryption(_: &StorageConfiguration) -> Result<EncryptionPolicy> {
     Ok(EncryptionPolicy::Never)
 }
 
 /// Refuses a folder of BonsaiDb 0.5, which would otherwise look empty.
-fn refuse_v05(folder: &dyn Folder) -> Result<(), Error> {
+fn refuse_v05(folder: &dyn Folder) -> Result<()> {
     let path = folder.locate("");
     let at = |error| Error::io_at(&path, &error);
     let is_ours = folder.exists(&format!("{ADMIN_DATABASE_NAME}/data.redb"));

@@ -10,8 +10,8 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use crate::Error;
 use crate::sync::Latch;
+use crate::{Error, Result};
 
 /// The number of failures of an account or pair after which attempts are delayed.
 const DELAY_AFTER: u32 = 5;
@@ -63,7 +63,7 @@ impl LoginLimiter {
         account: Account,
         address: Option<IpAddr>,
         now: Instant,
-    ) -> Result<Instant, Error> {
+    ) -> Result<Instant> {
         let mut counters = self.0.lock();
         if counters.len() + 3 > COUNTERS_MAX {
             evict(&mut counters, now);

@@ -11,7 +11,7 @@ use bonsaidb_core::schema::View;
 use bonsaidb_engine::Access;
 
 use super::{OpenDatabase, Registry};
-use crate::Error;
+use crate::Result;
 use crate::shards::{Part, name};
 use crate::sync::lock;
 
@@ -26,7 +26,7 @@ pub struct Layout {
 
 impl Layout {
     /// Returns nothing if the database is not sharded.
-    pub fn read(admin: &Arc<OpenDatabase>, database: &str) -> Result<Option<Self>, Error> {
+    pub fn read(admin: &Arc<OpenDatabase>, database: &str) -> Result<Option<Self>> {
         Ok(listed_shards(admin, database)?
             .pop()
             .map(|(part, catalog_header)| Self {
@@ -47,8 +47,8 @@ impl Layout {
         registry: &Registry,
         database: &str,
         number: u16,
-        open: impl FnOnce(&str) -> Result<Arc<OpenDatabase>, Error>,
-    ) -> Result<Arc<OpenDatabase>, Error> {
+        open: impl FnOnce(&str) -> Result<Arc<OpenDatabase>>,
+    ) -> Result<Arc<OpenDatabase>> {
         let shards = self.count;
         let shard = open(&Part { number, shards }.name(database));
         let now = Self::read(&registry.admin(), database)?;
@@ -62,10 +62,7 @@ impl Layout {
 }
 
 /// Returns the shards of a database, with the headers of their catalog entries.
-pub fn listed_shards(
-    admin: &Arc<OpenDatabase>,
-    database: &str,
-) -> Result<Vec<(Part, Header)>, Error> {
+pub fn listed_shards(admin: &Arc<OpenDatabase>, database: &str) -> Result<Vec<(Part, Header)>> {
     // `:` follows the digits.
     let [start, end] =
         ['1', ':'].map(|next| Bytes::from(format!("{database}_{next}").into_bytes()));

@@ -15,7 +15,7 @@ use crate::description::Description;
 use crate::documents::{Packing, packed};
 use crate::kv::{Entry, KEYS_TABLE, row_key_of};
 use crate::transactions::{self, TRANSACTIONS_TABLE};
-use crate::{Error, Storage};
+use crate::{Result, Storage};
 
 impl Storage {
     /// Writes a line for each document and key that the transactions after `id` have changed, with what it holds now. Returns how many
@@ -25,12 +25,7 @@ impl Storage {
     ///
     /// Those of reading and writing.
     #[doc(hidden)]
-    pub fn export_after(
-        &self,
-        database: &str,
-        mut id: u64,
-        to: &mut dyn Write,
-    ) -> Result<u64, Error> {
+    pub fn export_after(&self, database: &str, mut id: u64, to: &mut dyn Write) -> Result<u64> {
         let store = self.store().database(database)?;
         let snapshot = store.snapshot()?;
         let mut count = 0;
@@ -55,7 +50,7 @@ impl Storage {
             for executed in page {
                 id = executed.id;
                 count += 1;
-                let mut write = |line: Result<Value, Error>| {
+                let mut write = |line: Result<Value>| {
                     // One damaged value must not end the export.
                     let mut line =
                         line.unwrap_or_else(|error| json!({ "error": error.to_string() }));
@@ -85,18 +80,14 @@ fn contents(bytes: &[u8]) -> Value {
     json::from_pot(bytes).unwrap_or_else(|| json::bytes(bytes))
 }
 
-fn row(snapshot: &Snapshot, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+fn row(snapshot: &Snapshot, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>> {
     let Some(table) = snapshot.find_table(table, Scope::Replicated) else {
         return Ok(None);
     };
     Ok(snapshot.get(table, key)?)
 }
 
-fn document(
-    snapshot: &Snapshot,
-    collection: &CollectionName,
-    id: &DocumentId,
-) -> Result<Value, Error> {
+fn document(snapshot: &Snapshot, collection: &CollectionName, id: &DocumentId) -> Result<Value> {
     let layout = Description::of_stored(snapshot, collection)?.map(|described| described.key);
     let mut line =
         json!({ "collection": collection.to_string(), "id": json::from_id(layout.as_ref(), id) });
@@ -110,7 +101,7 @@ fn document(
     Ok(line)
 }
 
-fn key(snapshot: &Snapshot, changed: &ChangedKey) -> Result<Value, Error> {
+fn key(snapshot: &Snapshot, changed: &ChangedKey) -> Result<Value> {
     let key = row_key_of(changed.namespace.as_deref(), &changed.key)?;
     let mut line = json!({ "namespace": changed.namespace, "key": changed.key });
     if let Some(stored) = row(snapshot, KEYS_TABLE, &key)? {

@@ -15,7 +15,7 @@ pub use crate::database_name::ELSEWHERE_FILE;
 pub use crate::host::Placement;
 #[cfg(feature = "async")]
 pub use crate::service::LocalService;
-use crate::{Error, Storage};
+use crate::{Error, Result, Storage};
 
 /// Whether a catalog name is this database, or one of its shards.
 pub fn is_part_of(catalog_name: &str, database: &str) -> bool {
@@ -29,7 +29,7 @@ impl Storage {
     ///
     /// Those of reading.
     #[doc(hidden)]
-    pub fn catalog_entries(&self) -> Result<Vec<(u64, CatalogEntry)>, Error> {
+    pub fn catalog_entries(&self) -> Result<Vec<(u64, CatalogEntry)>> {
         CatalogEntry::all(&self.catalog())
     }
 
@@ -38,7 +38,7 @@ impl Storage {
     /// # Errors
     ///
     /// Those of listing databases.
-    pub fn databases_elsewhere(&self) -> Result<std::collections::BTreeSet<String>, Error> {
+    pub fn databases_elsewhere(&self) -> Result<std::collections::BTreeSet<String>> {
         bonsaidb_core::connection::StorageConnection::list_databases(self)?; // Checks the permission.
         let names = CatalogEntry::all(&self.catalog())?
             .into_iter()

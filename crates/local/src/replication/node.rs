@@ -3,7 +3,7 @@
 use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
 
-use crate::{Error, Storage};
+use crate::{Result, Storage};
 
 impl Storage {
     /// Attaches the storage to a cluster node, for that node's lifetime.
@@ -18,7 +18,7 @@ impl Storage {
     ///
     /// The first call cannot store it.
     #[doc(hidden)]
-    pub fn node_secret(&self) -> Result<Option<[u8; 32]>, Error> {
+    pub fn node_secret(&self) -> Result<Option<[u8; 32]>> {
         #[cfg(feature = "encryption")]
         if let Some(vault) = &self.state.vault {
             return Ok(vault.node_secret(self.is_read_only())?);
@@ -33,7 +33,7 @@ impl Storage {
     ///
     /// Those of opening the database, and of writing.
     #[doc(hidden)]
-    pub fn maintain_replica(&self, database: &str) -> Result<(), Error> {
+    pub fn maintain_replica(&self, database: &str) -> Result<()> {
         let open = self.open_local(database)?.state;
         open.count_remote_writes();
         if open.store.takes_writes() {
@@ -49,7 +49,7 @@ impl Storage {
     ///
     /// Those of opening the database. Queries report the failure of a view.
     #[doc(hidden)]
-    pub fn build_lazy_views(&self, database: &str) -> Result<(), Error> {
+    pub fn build_lazy_views(&self, database: &str) -> Result<()> {
         let here = self.open_local(database)?.here()?;
         for view in here.state.views().filter(|view| !view.policy.is_eager()) {
             let query = ViewQuery::new(&view.name, None, AccessPolicy::UpdateBefore);
@@ -66,7 +66,7 @@ impl Storage {
     ///
     /// Those of opening the database.
     #[doc(hidden)]
-    pub fn wake_readers(&self, database: &str) -> Result<(), Error> {
+    pub fn wake_readers(&self, database: &str) -> Result<()> {
         self.open_local(database)?
             .state
             .transaction_log

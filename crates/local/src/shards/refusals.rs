@@ -1,18 +1,14 @@
 //! The errors for operations that sharded databases do not support, each with its alternative.
 
-use bonsaidb_core::Error;
 use bonsaidb_core::limits::SHARDS_MAX;
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
+use bonsaidb_core::{Error, Result};
 
 use super::name;
 
 /// Fails unless a database of this schema can have so many shards.
-pub(crate) fn check_schema(
-    database: &str,
-    schematic: &Schematic,
-    shards: u16,
-) -> Result<(), Error> {
+pub(crate) fn check_schema(database: &str, schematic: &Schematic, shards: u16) -> Result<()> {
     if !(1..=SHARDS_MAX).contains(&shards) {
         return Err(Error::unsupported(format!(
             "database `{database}` cannot have {shards} shards: choose 1 to {SHARDS_MAX}"
@@ -36,7 +32,7 @@ pub(crate) fn check_schema(
 }
 
 /// Users do not open or delete a shard by itself.
-pub(crate) fn check_not_shard(database: &str) -> Result<(), Error> {
+pub(crate) fn check_not_shard(database: &str) -> Result<()> {
     match name::split(database) {
         Some(_) => Err(Error::DatabaseNotFound(database.to_owned())),
         None => Ok(()),

@@ -22,7 +22,7 @@ use crate::database::Routing;
 use crate::host::{Host, Placement, REPLICATION};
 use crate::registry::Registry;
 use crate::sync::lock;
-use crate::{Database, Error, StorageId};
+use crate::{Database, Result, StorageId};
 
 /// A folder of databases. Clones are handles to the same storage, which is closed when the last
 /// handle to it or one of its databases is dropped.
@@ -90,10 +90,10 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// [`Error::Store`] if the storage is in use or its files cannot be read, [`Error::Io`],
-    /// [`Error::InvalidStorageId`]; [`Error::MissingList`] if there are databases without the one that
-    /// lists them, see [`recover`](Self::recover); [`Error::PublishedFormat`].
-    pub fn open(configuration: StorageConfiguration) -> Result<Self, Error> {
+    /// [`Error::Store`](crate::Error::Store) if the storage is in use or its files cannot be read, [`Error::Io`](crate::Error::Io),
+    /// [`Error::InvalidStorageId`](crate::Error::InvalidStorageId); [`Error::MissingList`](crate::Error::MissingList) if there are databases without the one that
+    /// lists them, see [`recover`](Self::recover); [`Error::PublishedFormat`](crate::Error::PublishedFormat).
+    pub fn open(configuration: StorageConfiguration) -> Result<Self> {
         Self::open_with(configuration, false)
     }
 
@@ -104,18 +104,15 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// Those of [`open`](Self::open), and [`Error::UnknownSchema`]. The catalog then has the databases whose names sort
+    /// Those of [`open`](Self::open), and [`Error::UnknownSchema`](crate::Error::UnknownSchema). The catalog then has the databases whose names sort
     /// before the faulty one.
-    pub fn recover(configuration: StorageConfiguration) -> Result<Self, Error> {
+    pub fn recover(configuration: StorageConfiguration) -> Result<Self> {
         let storage = Self::open_with(configuration, true)?;
         catalog::rebuild::rebuild(&storage.catalog())?;
         Ok(storage)
     }
 
-    fn open_with(
-        configuration: StorageConfiguration,
-        may_lack_catalog: bool,
-    ) -> Result<Self, Error> {
+    fn open_with(configuration: StorageConfiguration, may_lack_catalog: bool) -> Result<Self> {
         let storage = Self::of(&StorageState::open(configuration, may_lack_catalog)?);
         if !storage.is_read_only() {
             storage.catalog().recover_from_crash()?;
@@ -180,8 +177,8 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// [`Error::Store`] if a flush or checkpoint fails.
-    pub fn close(self) -> Result<(), Error> {
+    /// [`Error::Store`](crate::Error::Store) if a flush or checkpoint fails.
+    pub fn close(self) -> Result<()> {
         #[cfg(feature = "password-hashing")]
         if !self.store().is_forked() {
             self.state.auth.passwords.stop();
@@ -210,7 +207,7 @@ impl Storage {
     /// # Errors
     ///
     /// [`core::Error::SchemaAlreadyRegistered`](bonsaidb_core::Error) if the name is known.
-    pub fn register_schema<DB: Schema>(&self) -> Result<(), Error> {
+    pub fn register_schema<DB: Schema>(&self) -> Result<()> {
         self.registry().register_schema(DB::schematic()?)
     }
 

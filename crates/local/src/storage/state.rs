@@ -14,7 +14,7 @@ use crate::config::StorageConfiguration;
 use crate::folder::LockedFolder;
 use crate::host::Host;
 use crate::registry::Registry;
-use crate::{Error, Storage, StorageId};
+use crate::{Result, Storage, StorageId};
 
 /// An open storage.
 pub(crate) struct StorageState {
@@ -41,7 +41,7 @@ impl StorageState {
     pub fn open(
         mut configuration: StorageConfiguration,
         may_lack_catalog: bool,
-    ) -> Result<Arc<Self>, Error> {
+    ) -> Result<Arc<Self>> {
         let locked = LockedFolder::new(&mut configuration)?;
         let store = Store::open(locked.folder, locked.options)?;
         if !may_lack_catalog {
@@ -90,7 +90,7 @@ impl AccountStore for StorageState {
         self: Arc<Self>,
         authentication: &SessionAuthentication,
         proof: &Proof,
-    ) -> Result<Grants, Error> {
+    ) -> Result<Grants> {
         let admin = Storage::of(&self).internal_admin();
         grants_of(&admin, &self.auth.sessions.baseline, authentication, proof)
     }

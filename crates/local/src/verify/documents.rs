@@ -9,17 +9,17 @@ use bonsaidb_engine::tables::{META_TABLE, contents_name, greatest_id_key, table_
 use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId};
 
 use super::Check;
-use crate::Error;
 use crate::description::{Description, show_ids};
 use crate::documents::{Packing, overflow, packed};
 use crate::user_code;
+use crate::{Error, Result};
 
 /// The number of trailing documents that are searched for a valid primary key.
 const LAST_MAX: usize = 1_000;
 
 impl Check<'_> {
     /// Checks one collection. The store has already reported checksum failures.
-    pub(super) fn collection(&mut self, name: &CollectionName) -> Result<(), Error> {
+    pub(super) fn collection(&mut self, name: &CollectionName) -> Result<()> {
         let Some(documents) = self
             .snapshot
             .find_table(&table_name(name), Scope::Replicated)
@@ -71,7 +71,7 @@ impl Check<'_> {
     }
 
     /// Decodes a document as the type of its collection, if the schema is registered.
-    fn decode(&self, name: &CollectionName, document: &OwnedDocument) -> Result<(), Error> {
+    fn decode(&self, name: &CollectionName, document: &OwnedDocument) -> Result<()> {
         let Some(schematic) = self.schematic else {
             return Ok(());
         };
@@ -81,7 +81,7 @@ impl Check<'_> {
     }
 
     /// Finds orphaned chunks of large documents.
-    fn pieces(&mut self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
+    fn pieces(&mut self, name: &CollectionName, documents: TableId) -> Result<()> {
         let Some(apart) = self
             .snapshot
             .find_table(&contents_name(name), Scope::Replicated)
@@ -118,7 +118,7 @@ impl Check<'_> {
     }
 
     /// Compares the id counter with the greatest stored ids.
-    fn greatest_id(&mut self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
+    fn greatest_id(&mut self, name: &CollectionName, documents: TableId) -> Result<()> {
         if let Some([noted, id]) = greater_id(self.snapshot, name, documents)? {
             let [id, noted] = [&id[..], &noted].map(|id| show_ids(self.snapshot, name, id, 1));
             let detail = format!(
@@ -137,7 +137,7 @@ pub fn greater_id(
     snapshot: &Snapshot,
     name: &CollectionName,
     documents: TableId,
-) -> Result<Option<[Vec<u8>; 2]>, Error> {
+) -> Result<Option<[Vec<u8>; 2]>> {
     let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {
         return Ok(None);
     };

@@ -24,7 +24,7 @@ use crate::description::show_ids;
 use crate::documents::lost;
 use crate::shards::{self, Part};
 
-use crate::{Database, DatabaseNonBlocking, Error, Storage};
+use crate::{Database, DatabaseNonBlocking, Error, Result, Storage};
 
 /// An integrity problem in a database.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ impl Storage {
     ///
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list and compact all
     /// databases; errors of reading the list of databases.
-    pub fn verify(&self) -> Result<Vec<Problem>, Error> {
+    pub fn verify(&self) -> Result<Vec<Problem>> {
         let mut problems = Vec::new();
         for database in self
             .catalog()
@@ -107,7 +107,7 @@ impl Database {
     ///
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may compact the database;
     /// [`Error::Store`] if it is closed or deleted. Damage is not an error here.
-    pub fn verify(&self) -> Result<Vec<Problem>, Error> {
+    pub fn verify(&self) -> Result<Vec<Problem>> {
         check_permission(self, self.name())?;
         self.storage.catalog().check_local(self.name())?;
         let data = self.here()?.state;
@@ -124,7 +124,7 @@ impl Database {
     }
 }
 
-fn check_permission(handle: &impl HasSession, database: &str) -> Result<(), Error> {
+fn check_permission(handle: &impl HasSession, database: &str) -> Result<()> {
     let needs = Needs::action(DatabaseAction::Compact, Resource::Database);
     Ok(needs.check(handle.session(), database)?)
 }
@@ -147,7 +147,7 @@ fn verify(
     stored: &store::Database,
     schematic: Option<&Schematic>,
     listener: &ProgressListener<VerificationProgress>,
-) -> Result<Vec<Problem>, Error> {
+) -> Result<Vec<Problem>> {
     let mut reporter = listener.reporter();
     reporter.check()?;
     let progress = |rows, is_complete| VerificationProgress::new(name, rows, is_complete);
@@ -181,7 +181,7 @@ fn verify(
 }
 
 impl Check<'_> {
-    fn all(&mut self) -> Result<(), Error> {
+    fn all(&mut self) -> Result<()> {
         let tables = self.snapshot.tables();
         let collections = tables.filter_map(|(name, _)| collection_of(name));
         for name in collections.collect::<Vec<_>>() {
@@ -204,8 +204,8 @@ impl Check<'_> {
         &mut self,
         collection: Option<&CollectionName>,
         view: Option<&ViewName>,
-        checked: Result<(), Error>,
-    ) -> Result<(), Error> {
+        checked: Result<()>,
+    ) -> Result<()> {
         use store::Error::{Cancelled, Closed, Damaged, DatabaseDeleted};
         match checked {
             Ok(()) | Err(Error::Store(Damaged { .. })) => {}
@@ -236,7 +236,7 @@ impl Check<'_> {
     }
 
     /// Counts rows and reports progress. Fails if the check was cancelled.
-    fn read(&mut self, rows: u64) -> Result<(), Error> {
+    fn read(&mut self, rows: u64) -> Result<()> {
         let before = self.rows;
         self.rows += rows;
         if before / PROGRESS_ROWS != self.rows / PROGRESS_ROWS {
@@ -270,7 +270,7 @@ impl Check<'_> {
         });
     }
 
-    fn view(&mut self, view: &dyn StoredIndex) -> Result<(), Error> {
+    fn view(&mut self, view: &dyn StoredIndex) -> Result<()> {
         let (name, mut problems) = (view.name(), Vec::new());
         let verified = view.verify(
             self.snapshot,

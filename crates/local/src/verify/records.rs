@@ -4,17 +4,17 @@ use bonsaidb_engine::tables::{changes_name, collection_of};
 use bonsaidb_store::{Scope, Snapshot, TableId};
 
 use super::Check;
-use crate::Error;
 use crate::documents::changes::{self, ChangePosition};
 use crate::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use crate::transactions::{self, TRANSACTIONS_TABLE};
+use crate::{Error, Result};
 use bonsaidb_engine::write::idempotency::{self, IDEMPOTENCY_TABLE};
 
-type Verify = fn(&Snapshot, TableId) -> Result<(), Error>;
+type Verify = fn(&Snapshot, TableId) -> Result<()>;
 
 impl Check<'_> {
     /// Checks all records.
-    pub(super) fn records(&mut self) -> Result<(), Error> {
+    pub(super) fn records(&mut self) -> Result<()> {
         let snapshot = self.snapshot;
         let table = |name| snapshot.find_table(name, Scope::Replicated);
         if let (Some(keys), Some(expirations)) = (table(KEYS_TABLE), table(EXPIRATIONS_TABLE)) {
@@ -45,7 +45,7 @@ impl Check<'_> {
     }
 
     /// Records a malformed row as a problem. The store has already reported checksum failures.
-    fn note(&mut self, checked: Result<(), Error>) -> Result<(), Error> {
+    fn note(&mut self, checked: Result<()>) -> Result<()> {
         match checked {
             Err(Error::Damaged { what }) => {
                 self.add(None, None, format!("{what}: a record is damaged"));

@@ -7,7 +7,7 @@ use bonsaidb_core::transaction::Changes;
 use bonsaidb_engine::changeset::{KEYS, key_of};
 use bonsaidb_engine::kv::row_key_of;
 use bonsaidb_engine::transactions;
-use bonsaidb_local::Error;
+use bonsaidb_local::Result;
 use bonsaidb_local::internal::Source;
 use bonsaidb_store::{Reservation, Usage};
 
@@ -43,7 +43,7 @@ impl ChangedKeys {
     }
 
     /// Adds the keys of one transaction.
-    fn add_changes(&mut self, changes: &Changes) -> Result<bool, Error> {
+    fn add_changes(&mut self, changes: &Changes) -> Result<bool> {
         match changes {
             Changes::Documents(documents) => {
                 for (collection, document) in documents {
@@ -66,7 +66,7 @@ impl ChangedKeys {
 }
 
 /// Returns the keys that changed after transaction `id`, or `None` if the log was trimmed or they exceed the budget.
-pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>, Error> {
+pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>> {
     let snapshot = source.snapshot();
     let mut changed = ChangedKeys::new(source);
     while id < snapshot.sequence().as_u64() {
@@ -89,7 +89,7 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>,
 }
 
 /// Returns the keys that one transaction changed, unless its record is damaged or trimmed.
-pub(super) fn by(source: &Source, id: u64) -> Result<Option<ChangedKeys>, Error> {
+pub(super) fn by(source: &Source, id: u64) -> Result<Option<ChangedKeys>> {
     let table = source.data().transaction_log.table;
     let executed = match transactions::list(source.snapshot(), table, Some(id), Some(1)) {
         Err(error) if error.is_damaged_value() => return Ok(None),

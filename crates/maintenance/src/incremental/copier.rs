@@ -10,9 +10,9 @@ use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_engine::changeset::{KEYS, State, key_of, split_key};
 use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::progress::ProgressReporter;
-use bonsaidb_local::Error;
 use bonsaidb_local::config::BackupProgress;
 use bonsaidb_local::internal::{Omissions, PAGE_BYTES, Source};
+use bonsaidb_local::{Error, Result};
 use bonsaidb_store as store;
 
 use super::changed::ChangedKeys;
@@ -46,7 +46,7 @@ pub(super) struct CopyResult {
 
 impl Copier<'_, '_> {
     /// Copies the current values of the changed keys, or everything.
-    pub fn copy(mut self, changed: Option<ChangedKeys>) -> Result<CopyResult, Error> {
+    pub fn copy(mut self, changed: Option<ChangedKeys>) -> Result<CopyResult> {
         match changed {
             Some(changed) => self.copy_changed(changed)?,
             None => self.copy_all()?,
@@ -59,7 +59,7 @@ impl Copier<'_, '_> {
         })
     }
 
-    fn copy_all(&mut self) -> Result<(), Error> {
+    fn copy_all(&mut self) -> Result<()> {
         let collections = self.source.collections().into_iter();
         // Keys begin with the encoded names, which sort differently.
         let collections = collections.map(|collection| (collection.encoded(), collection));
@@ -73,11 +73,7 @@ impl Copier<'_, '_> {
         })
     }
 
-    fn copy_documents(
-        &mut self,
-        container: &str,
-        collection: &CollectionName,
-    ) -> Result<(), Error> {
+    fn copy_documents(&mut self, container: &str, collection: &CollectionName) -> Result<()> {
         // The ids on a damaged page are unknown, so its documents cannot fall back one by one.
         let mut pages = if self.fallback.has_any() {
             self.source.known_documents(collection)?
@@ -100,7 +96,7 @@ impl Copier<'_, '_> {
         Ok(())
     }
 
-    fn copy_changed(&mut self, changed: ChangedKeys) -> Result<(), Error> {
+    fn copy_changed(&mut self, changed: ChangedKeys) -> Result<()> {
         for key in changed.keys {
             let Some((container, id)) = split_key(&key) else {
                 continue;
@@ -120,11 +116,7 @@ impl Copier<'_, '_> {
         Ok(())
     }
 
-    fn push_found(
-        &mut self,
-        key: &[u8],
-        value: Result<Option<Vec<u8>>, Error>,
-    ) -> Result<(), Error> {
+    fn push_found(&mut self, key: &[u8], value: Result<Option<Vec<u8>>>) -> Result<()> {
         match value {
             Err(error @ Error::Store(store::Error::DamagedPage { .. }))
                 if self.fallback.has_any() =>
@@ -137,7 +129,7 @@ impl Copier<'_, '_> {
     }
 
     /// Copies the last backup's version of a damaged value.
-    fn carry_forward(&mut self, key: &[u8], why: &dyn Display) -> Result<(), Error> {
+    fn carry_forward(&mut self, key: &[u8], why: &dyn Display) -> Result<()> {
         self.missing.add(why);
         self.fits &= self.damaged.add(key.to_vec());
         match self.fallback.find(key, self.collections)? {
@@ -148,7 +140,7 @@ impl Copier<'_, '_> {
         }
     }
 
-    fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), Error> {
+    fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<()> {
         self.run.push(key, value)?;
         self.copied += 1;
         if self.copied.is_multiple_of(PROGRESS_INTERVAL) {

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use bonsaidb_local::Error;
+use bonsaidb_local::Result;
 
 use super::archive::{Archive, ObjectId};
 use super::run::Run;
@@ -17,7 +17,7 @@ pub(super) struct DedupWriter<'a> {
 }
 
 impl<'a> DedupWriter<'a> {
-    pub fn new(archive: Archive<'a>) -> Result<Self, Error> {
+    pub fn new(archive: Archive<'a>) -> Result<Self> {
         Ok(Self {
             archive,
             found: archive.names()?,
@@ -38,7 +38,7 @@ impl<'a> DedupWriter<'a> {
     }
 
     /// Stores an object, unless an intact copy exists.
-    pub fn store(&mut self, content: &[u8]) -> Result<ObjectId, Error> {
+    pub fn store(&mut self, content: &[u8]) -> Result<ObjectId> {
         let name = self.archive.keys.name(content);
         if !self.complete.contains(&name) {
             let exists = self.found.contains(&name) && self.archive.load(name).is_ok();

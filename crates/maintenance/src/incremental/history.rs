@@ -5,7 +5,7 @@
 
 use bonsaidb_engine::changeset::{KEYS, State, key_of};
 use bonsaidb_engine::transactions::history;
-use bonsaidb_local::Error;
+use bonsaidb_local::Result;
 use bonsaidb_local::internal::{Omissions, Source};
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +31,7 @@ pub(super) fn copy(
     source: &Source,
     dedup: &mut DedupWriter<'_>,
     missing: &mut Omissions,
-) -> Result<Option<History>, Error> {
+) -> Result<Option<History>> {
     let Some(table) = source.data().transaction_log.history else {
         return Ok(None);
     };
@@ -103,18 +103,14 @@ impl Batch {
     }
 
     /// Adds the changeset of a transaction.
-    fn push_all(&mut self, transaction: u64, changes: &[u8]) -> Result<(), Error> {
+    fn push_all(&mut self, transaction: u64, changes: &[u8]) -> Result<()> {
         for (key, before) in history::read(changes)? {
             self.push(key, transaction, before);
         }
         Ok(())
     }
 
-    fn store(
-        &mut self,
-        transaction: u64,
-        dedup: &mut DedupWriter<'_>,
-    ) -> Result<Option<Run>, Error> {
+    fn store(&mut self, transaction: u64, dedup: &mut DedupWriter<'_>) -> Result<Option<Run>> {
         let mut changes = std::mem::take(self).changes;
         // The sort is stable, so the changes of one key stay in order.
         changes.sort_by(|(a, _), (b, _)| a.cmp(b));

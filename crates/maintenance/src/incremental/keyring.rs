@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use bonsaidb_local::internal::{self, ObjectStore, Vault};
-use bonsaidb_local::{Error, Storage, StorageId};
+use bonsaidb_local::{Error, Result, Storage, StorageId};
 use bonsaidb_store::{DecryptError, MasterKeys};
 use zeroize::Zeroizing;
 
@@ -42,7 +42,7 @@ struct ActiveKey {
 
 impl Keyring {
     /// Loads the keys that the storage's vault can unwrap.
-    pub fn open(objects: &dyn ObjectStore, storage: &Storage) -> Result<Self, Error> {
+    pub fn open(objects: &dyn ObjectStore, storage: &Storage) -> Result<Self> {
         let mut found = Self::default();
         let Some(vault) = internal::backup_vault(storage) else {
             return Ok(found);
@@ -69,7 +69,7 @@ impl Keyring {
         storage: &Storage,
         is_plain: bool,
         backup: u32,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let vault = match internal::backup_vault(storage) {
             Some(vault) if !is_plain && internal::encrypts_backups(storage)? => vault,
             _ => {
@@ -141,7 +141,7 @@ impl Keyring {
 }
 
 /// Loads a key, or returns `None` if the vault cannot unwrap it.
-fn read(objects: &dyn ObjectStore, vault: &Vault, number: u32) -> Result<Option<Key>, Error> {
+fn read(objects: &dyn ObjectStore, vault: &Vault, number: u32) -> Result<Option<Key>> {
     let object = objects.load(at(KEYS), &name_of(number))?;
     let Some((id, encrypted)) = object.split_first_chunk() else {
         return Ok(None);

@@ -7,7 +7,7 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::SchemaName;
 use bonsaidb_engine::write::IdCounters;
 use bonsaidb_local::internal::{self, shard_name};
-use bonsaidb_local::{Error, Storage};
+use bonsaidb_local::{Result, Storage};
 use serde::{Deserialize, Serialize};
 
 use super::archive::{Archive, Damage, ObjectId, failed};
@@ -89,7 +89,7 @@ impl StoredDatabase {
 }
 
 impl Manifest {
-    pub fn load(archive: Archive<'_>, number: u32) -> Result<Self, Error> {
+    pub fn load(archive: Archive<'_>, number: u32) -> Result<Self> {
         let name = archive.manifest(number)?;
         let manifest = serde_json::from_slice::<Self>(&archive.load(name)?);
         // The hash matched, so a parse error means a newer format.
@@ -104,7 +104,7 @@ impl Manifest {
     }
 
     /// Stores the manifest, and returns its id.
-    pub fn store(&self, dedup: &mut DedupWriter<'_>) -> Result<ObjectId, Error> {
+    pub fn store(&self, dedup: &mut DedupWriter<'_>) -> Result<ObjectId> {
         dedup.store(&serde_json::to_vec(self).map_err(std::io::Error::from)?)
     }
 

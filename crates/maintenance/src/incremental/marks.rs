@@ -10,7 +10,7 @@ use std::io;
 
 use bonsaidb_core::hex;
 use bonsaidb_engine::Engine;
-use bonsaidb_local::Error;
+use bonsaidb_local::{Error, Result};
 use bonsaidb_store::{Read, Scope, Snapshot};
 
 use super::manifest::StoredDatabase;
@@ -19,7 +19,7 @@ use super::manifest::StoredDatabase;
 const MARKS_TABLE: &str = "backups";
 
 /// Returns a random mark or repository id.
-pub(super) fn random() -> Result<String, Error> {
+pub(super) fn random() -> Result<String> {
     let mut random = [0; 16];
     getrandom::fill(&mut random).map_err(|error| Error::Io(io::Error::other(error)))?;
     Ok(hex::encode(&random))
@@ -30,7 +30,7 @@ pub(super) fn is_successor(
     snapshot: &Snapshot,
     repository: &str,
     state: &StoredDatabase,
-) -> Result<bool, Error> {
+) -> Result<bool> {
     let (Some(table), Some(mark)) = (snapshot.find_table(MARKS_TABLE, Scope::Node), &state.mark)
     else {
         return Ok(false);
@@ -54,7 +54,7 @@ pub(super) fn make(
     snapshot: &Snapshot,
     repository: &str,
     last: Option<&StoredDatabase>,
-) -> Result<String, Error> {
+) -> Result<String> {
     // The backup includes buffered entries. After a crash without the mark, the next backup reads all entries.
     data.key_value.flush()?;
     let former = last.and_then(|last| Some((last.mark.clone()?, last.transaction)));

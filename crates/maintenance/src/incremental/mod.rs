@@ -28,7 +28,7 @@ use std::time::SystemTime;
 
 use archive::Archive;
 use bonsaidb_local::internal::{self, AnyBackupLocation};
-use bonsaidb_local::{Error, RestoreOptions, Storage};
+use bonsaidb_local::{Error, RestoreOptions, Result, Storage};
 use keyring::Keyring;
 use manifest::Manifest;
 pub use verify::UnreadableBackup;
@@ -142,7 +142,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
         self
     }
 
-    fn read<T>(&self, read: impl FnOnce(Archive<'_>) -> Result<T, Error>) -> Result<T, Error> {
+    fn read<T>(&self, read: impl FnOnce(Archive<'_>) -> Result<T>) -> Result<T> {
         let objects = self.location.erased();
         let objects = &*objects;
         let keys = &Keyring::open(objects, &self.storage)?;
@@ -166,7 +166,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// - [`Error::IncompleteBackup`] if the storage is damaged. The backup is made, with the previous backup's version
     ///   of the damaged data. Every backup reports this until that data is rewritten.
     /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything.
-    pub fn add(&self) -> Result<BackupInfo, Error> {
+    pub fn add(&self) -> Result<BackupInfo> {
         let objects = self.location.erased();
         let _guard = internal::lock_backup_location(&self.storage, objects.identity())?;
         let objects = &*objects;
@@ -191,7 +191,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// [`core::Error::InvalidRequest`](bonsaidb_core::Error) if another storage made the last backup; [`Error::Backup`]
     /// if the location fails.
-    pub fn check_lineage(&self) -> Result<(), Error> {
+    pub fn check_lineage(&self) -> Result<()> {
         self.read(|archive| claim::expect_descendant(&self.storage, archive, &archive.backups()?))
     }
 
@@ -200,7 +200,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// # Errors
     ///
     /// [`Error::Backup`] if the location cannot list them.
-    pub fn list(&self) -> Result<Vec<Result<BackupInfo, UnreadableBackup>>, Error> {
+    pub fn list(&self) -> Result<Vec<Result<BackupInfo, UnreadableBackup>>> {
         self.read(|archive| {
             let backups = archive.backups()?.into_iter();
             let backups = backups.map(|number| {
@@ -217,7 +217,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// # Errors
     ///
     /// Those of [`restore_backup`](Self::restore_backup).
-    pub fn restore(&self) -> Result<(), Error> {
+    pub fn restore(&self) -> Result<()> {
         let last = self.read(|archive| Ok(archive.backups()?.last().copied()))?;
         self.restore_backup(last.ok_or(Error::NoBackup)?, &RestoreOptions::default())
     }
@@ -228,7 +228,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// Those of [`Storage::restore_with`], and [`Error::ChangedPrimaryKey`]. [`Error::IncompleteBackup`] names the databases that were on
     /// other nodes of a cluster, unless the options say what to restore: all others are restored.
-    pub fn restore_backup(&self, number: u32, options: &RestoreOptions) -> Result<(), Error> {
+    pub fn restore_backup(&self, number: u32, options: &RestoreOptions) -> Result<()> {
         self.read(|archive| restore::restore(&self.storage, archive, number, options))
     }
 
@@ -242,7 +242,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// [`Error::StateNotInBackups`], [`core::Error::DatabaseNameAlreadyTaken`](bonsaidb_core::Error), and those of [`restore_backup`](Self::restore_backup).
     /// [`Error::IncompleteBackup`] if documents were damaged when they were replaced: the database is restored without them.
-    pub fn restore_until(&self, database: &str, transaction: u64, name: &str) -> Result<(), Error> {
+    pub fn restore_until(&self, database: &str, transaction: u64, name: &str) -> Result<()> {
         self.read(|archive| {
             restore::restore_until(&self.storage, archive, database, transaction, name)
         })
@@ -257,7 +257,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// # Errors
     ///
     /// [`Error::Backup`] if the location cannot list the backups.
-    pub fn verify(&self) -> Result<Vec<UnreadableBackup>, Error> {
+    pub fn verify(&self) -> Result<Vec<UnreadableBackup>> {
         self.read(verify::verify)
     }
 
@@ -270,7 +270,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// # Errors
     ///
     /// [`Error::Backup`] if the location cannot list or remove something.
-    pub fn keep_last(&self, count: usize) -> Result<Vec<UnreadableBackup>, Error> {
+    pub fn keep_last(&self, count: usize) -> Result<Vec<UnreadableBackup>> {
         let _guard =
             internal::lock_backup_location(&self.storage, self.location.erased().identity())?;
         self.read(|archive| {

@@ -1,7 +1,7 @@
 //! The no-op keyring of builds without the feature `encryption`.
 
 use bonsaidb_local::internal::{self, ObjectStore};
-use bonsaidb_local::{Error, Storage};
+use bonsaidb_local::{Result, Storage};
 
 use super::archive::{Damage, ObjectId};
 
@@ -10,7 +10,7 @@ pub(super) struct Keyring;
 
 #[allow(clippy::unused_self, clippy::unnecessary_wraps)] // mirrors the real keyring
 impl Keyring {
-    pub fn open(_: &dyn ObjectStore, _: &Storage) -> Result<Self, Error> {
+    pub fn open(_: &dyn ObjectStore, _: &Storage) -> Result<Self> {
         Ok(Self)
     }
 
@@ -21,7 +21,7 @@ impl Keyring {
         storage: &Storage,
         is_plain: bool,
         _: u32,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if !is_plain && internal::encrypts_backups(storage)? {
             let text = "backups of an encrypted storage need the feature `encryption` of `bonsaidb-maintenance`";
             return Err(bonsaidb_core::Error::unsupported(text).into());

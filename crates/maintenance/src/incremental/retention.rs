@@ -2,17 +2,14 @@
 
 use std::collections::HashSet;
 
-use bonsaidb_local::Error;
+use bonsaidb_local::Result;
 
 use super::UnreadableBackup;
 use super::archive::{Archive, ObjectId};
 use super::manifest::Manifest;
 
 /// Retains backups from the newest on, until `count` are readable. Returns the unreadable ones among them.
-pub(super) fn keep_last(
-    archive: Archive<'_>,
-    count: usize,
-) -> Result<Vec<UnreadableBackup>, Error> {
+pub(super) fn keep_last(archive: Archive<'_>, count: usize) -> Result<Vec<UnreadableBackup>> {
     let mut first_kept = u32::MAX;
     let mut readable = 0;
     let mut unreadable = Vec::new();
@@ -38,11 +35,7 @@ pub(super) fn keep_last(
 }
 
 /// Adds the ids of all objects that a backup references.
-fn add_needed(
-    archive: Archive<'_>,
-    number: u32,
-    needed: &mut HashSet<ObjectId>,
-) -> Result<(), Error> {
+fn add_needed(archive: Archive<'_>, number: u32, needed: &mut HashSet<ObjectId>) -> Result<()> {
     needed.insert(archive.manifest(number)?);
     for run in Manifest::load(archive, number)?.runs() {
         if !needed.contains(&run.list) {

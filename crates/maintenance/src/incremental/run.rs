@@ -7,7 +7,7 @@ use std::vec;
 
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_engine::changeset::{self, Changeset, KEYS, State, split_key};
-use bonsaidb_local::Error;
+use bonsaidb_local::{Error, Result};
 use bonsaidb_store::varint;
 use serde::{Deserialize, Serialize};
 
@@ -36,7 +36,7 @@ pub(super) struct Run {
 
 impl Run {
     /// Returns the ids of the data objects.
-    pub fn objects(&self, archive: Archive<'_>) -> Result<Vec<ObjectId>, Error> {
+    pub fn objects(&self, archive: Archive<'_>) -> Result<Vec<ObjectId>> {
         let list = archive.load(self.list)?;
         let (names, rest) = list.as_chunks::<32>();
         if !rest.is_empty() {
@@ -74,7 +74,7 @@ impl<'a, 'b> RunWriter<'a, 'b> {
     }
 
     /// Adds a change, whose key is not less than the last one.
-    pub fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<(), Error> {
+    pub fn push(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<()> {
         self.object.push(key, value);
         self.changes += 1;
         let value_bytes = value.map_or(0, <[u8]>::len);
@@ -84,7 +84,7 @@ impl<'a, 'b> RunWriter<'a, 'b> {
         Ok(())
     }
 
-    fn store(&mut self) -> Result<(), Error> {
+    fn store(&mut self) -> Result<()> {
         let name = self.dedup.store(&self.object.bytes)?;
         self.list.extend_from_slice(&name.0);
         self.bytes += self.object.bytes.len() as u64;
@@ -93,7 +93,7 @@ impl<'a, 'b> RunWriter<'a, 'b> {
     }
 
     /// Finishes the run. Returns `None` if it is empty.
-    pub fn finish(mut self, transaction: u64) -> Result<Option<Run>, Error> {
+    pub fn finish(mut self, transaction: u64) -> Result<Option<Run>> {
         if self.changes == 0 {
             return Ok(None);
         }
@@ -127,7 +127,7 @@ pub(super) struct RunReader<'a> {
 }
 
 impl<'a> RunReader<'a> {
-    pub fn new(archive: Archive<'a>, run: &Run) -> Result<Self, Error> {
+    pub fn new(archive: Archive<'a>, run: &Run) -> Result<Self> {
         Ok(Self {
             archive,
             run: run.clone(),
@@ -140,7 +140,7 @@ impl<'a> RunReader<'a> {
         })
     }
 
-    pub fn next(&mut self) -> Result<Option<Change>, Error> {
+    pub fn next(&mut self) -> Result<Option<Change>> {
         while self.read == self.object.len() {
             let Some(name) = self.objects.next() else {
                 let is_complete = self.changes == self.run.changes;
@@ -194,7 +194,7 @@ struct Layer<'a> {
 }
 
 impl Layer<'_> {
-    fn advance(&mut self) -> Result<(), Error> {
+    fn advance(&mut self) -> Result<()> {
         self.next = None;
         while let Some((key, value)) = self.reader.next()? {
             let Some((until, last)) = &mut self.until else {
@@ -232,7 +232,7 @@ impl<'a> MergeReader<'a> {
         archive: Archive<'a>,
         database: &StoredDatabase,
         until: Option<u64>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let runs = database.runs.iter().map(|run| (run, None));
         let history = database.history.iter().flat_map(|history| &history.runs);
         let history = history.rev().map(|run| (run, until));
@@ -241,7 +241,7 @@ impl<'a> MergeReader<'a> {
     }
 
     /// Reads some runs of a database.
-    pub fn of(archive: Archive<'a>, runs: &[Run], has_revisions: bool) -> Result<Self, Error> {
+    pub fn of(archive: Archive<'a>, runs: &[Run], has_revisions: bool) -> Result<Self> {
         Self::of_layers(archive, runs.iter().map(|run| (run, None)), has_revisions)
     }
 
@@ -249,7 +249,7 @@ impl<'a> MergeReader<'a> {
         archive: Archive<'a>,
         layers: impl Iterator<Item = (&'b Run, Option<u64>)>,
         has_revisions: bool,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let layers = layers.map(|(run, until)| {
             let mut layer = Layer {
                 has_revisions: has_revisions && until.is_none(),
@@ -265,7 +265,7 @@ impl<'a> MergeReader<'a> {
     }
 
     /// Returns the next key, which may have been deleted.
-    pub fn next(&mut self) -> Result<Option<Row>, Error> {
+    pub fn next(&mut self) -> Result<Option<Row>> {
         let next = self
             .layers
             .iter()

@@ -57,7 +57,7 @@ use bonsaidb_engine::tables::{collection_of, table_name};
 use bonsaidb_engine::views::{StoredView, stored_views};
 use bonsaidb_engine::{json, stored_indexes, stored_schema};
 use bonsaidb_local::internal;
-use bonsaidb_local::{Error, Storage, UnreadableDocument};
+use bonsaidb_local::{Error, Result, Storage, UnreadableDocument};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 use serde_json::Value;
 
@@ -161,7 +161,7 @@ impl Inspection {
     /// # Errors
     ///
     /// [`core::Error::DatabaseNotFound`](bonsaidb_core::Error), [`Error::MissingDatabase`].
-    pub fn new(storage: &Storage, database: &str) -> Result<Self, Error> {
+    pub fn new(storage: &Storage, database: &str) -> Result<Self> {
         let open = |stored: bonsaidb_store::Database| {
             Ok::<_, Error>(Self {
                 storage: storage.clone(),
@@ -184,7 +184,7 @@ impl Inspection {
     /// # Errors
     ///
     /// Those of [`Database::unreadable_documents`](bonsaidb_local::Database::unreadable_documents).
-    pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>, Error> {
+    pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>> {
         let snapshots = self
             .shards
             .iter()
@@ -199,7 +199,7 @@ impl Inspection {
     ///
     /// [`Error::Damaged`], and [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the
     /// storage's handle may list schemas.
-    pub fn schema(&self) -> Result<Option<SchemaName>, Error> {
+    pub fn schema(&self) -> Result<Option<SchemaName>> {
         self.check_may_describe()?;
         stored_schema(&self.snapshot, &self.name)
     }
@@ -209,7 +209,7 @@ impl Inspection {
     /// # Errors
     ///
     /// As [`schema`](Self::schema).
-    pub fn collections(&self) -> Result<Vec<Collection>, Error> {
+    pub fn collections(&self) -> Result<Vec<Collection>> {
         self.check_may_describe()?;
         let tables = self.snapshot.tables();
         let names = tables.filter_map(|(table, _)| collection_of(table));
@@ -225,7 +225,7 @@ impl Inspection {
                     version: version.unwrap_or(1),
                 })
             })
-            .collect::<Result<Vec<_>, Error>>()?;
+            .collect::<Result<Vec<_>>>()?;
         bonsaidb_engine::sort::sort_by(&mut collections, |a, b| a.name.cmp(&b.name));
         Ok(collections)
     }
@@ -235,7 +235,7 @@ impl Inspection {
     /// # Errors
     ///
     /// As [`schema`](Self::schema).
-    pub fn views(&self) -> Result<Vec<View>, Error> {
+    pub fn views(&self) -> Result<Vec<View>> {
         self.check_may_describe()?;
         let describe = |view: StoredView| {
             let (key, format) = parts(view.description);
@@ -257,7 +257,7 @@ impl Inspection {
     /// # Errors
     ///
     /// As [`schema`](Self::schema).
-    pub fn documents_behind(&self, view: &ViewName) -> Result<Option<u64>, Error> {
+    pub fn documents_behind(&self, view: &ViewName) -> Result<Option<u64>> {
         if !self.shards.is_empty() {
             return self
                 .shards
@@ -277,7 +277,7 @@ impl Inspection {
     /// # Errors
     ///
     /// As [`schema`](Self::schema).
-    pub fn index_bytes(&self, view: &ViewName) -> Result<u64, Error> {
+    pub fn index_bytes(&self, view: &ViewName) -> Result<u64> {
         if !self.shards.is_empty() {
             return self
                 .shards
@@ -296,7 +296,7 @@ impl Inspection {
     /// # Errors
     ///
     /// As [`schema`](Self::schema).
-    pub fn file_bytes(&self) -> Result<u64, Error> {
+    pub fn file_bytes(&self) -> Result<u64> {
         self.check_may_describe()?;
         let shards = self
             .shards
@@ -320,7 +320,7 @@ impl Inspection {
         collection: &CollectionName,
         from: Bound<&DocumentId>,
         limit: usize,
-    ) -> Result<Vec<Document>, Error> {
+    ) -> Result<Vec<Document>> {
         if !self.shards.is_empty() {
             let read = |shard: &Self| shard.documents(collection, from, limit);
             return self.first_of_shards(limit, read, |one| one.header.id.clone());
@@ -365,7 +365,7 @@ impl Inspection {
         view: &ViewName,
         from: Bound<(&[u8], &DocumentId)>,
         limit: usize,
-    ) -> Result<Vec<Mapping>, Error> {
+    ) -> Result<Vec<Mapping>> {
         if !self.shards.is_empty() {
             let read = |shard: &Self| shard.mappings(view, from, limit);
             return self.first_of_shards(limit, read, |one| {
@@ -393,9 +393,9 @@ impl Inspection {
     fn first_of_shards<T, K: Ord>(
         &self,
         limit: usize,
-        read: impl Fn(&Self) -> Result<Vec<T>, Error>,
+        read: impl Fn(&Self) -> Result<Vec<T>>,
         position: fn(&T) -> K,
-    ) -> Result<Vec<T>, Error> {
+    ) -> Result<Vec<T>> {
         let mut first = Vec::new();
         for shard in &self.shards {
             first.extend(read(shard)?);
@@ -405,12 +405,12 @@ impl Inspection {
         Ok(first)
     }
 
-    fn check_may_describe(&self) -> Result<(), Error> {
+    fn check_may_describe(&self) -> Result<()> {
         let list = ServerAction::ListAvailableSchemas;
         self.check(Needs::storage(list, Resource::Storage))
     }
 
-    fn check(&self, needs: Needs<'_>) -> Result<(), Error> {
+    fn check(&self, needs: Needs<'_>) -> Result<()> {
         Ok(needs.check(self.storage.session(), &self.name)?)
     }
 }

@@ -22,8 +22,8 @@ use bonsaidb_engine::transactions::history::HISTORY_TABLE;
 use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE};
 use bonsaidb_engine::views::stored_views;
 use bonsaidb_engine::write::idempotency::IDEMPOTENCY_TABLE;
-use bonsaidb_local::Error;
 use bonsaidb_local::internal::greater_id;
+use bonsaidb_local::{Error, Result};
 use bonsaidb_store::{Database, Direction, Read, Salvaged, Scope, Snapshot, TableId, TableKey};
 
 use super::{RecoveredCollection, RecoveredDatabase, UNFINISHED};
@@ -36,7 +36,7 @@ const IDS_MAX: usize = 10_000;
 const ALL: (Bound<&[u8]>, Bound<&[u8]>) = (Bound::Unbounded, Bound::Unbounded);
 
 /// Repairs a salvaged database, and reports the recovered and the lost data.
-pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<RecoveredDatabase, Error> {
+pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<RecoveredDatabase> {
     let snapshot = database.snapshot()?;
     let repair = Repair {
         database,
@@ -117,8 +117,8 @@ impl Repair<'_> {
     fn change(
         &self,
         table: TableId,
-        mut visit: impl FnMut(&[u8], &[u8], &mut Vec<Change>) -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        mut visit: impl FnMut(&[u8], &[u8], &mut Vec<Change>) -> Result<()>,
+    ) -> Result<()> {
         let mut rows = self.snapshot.range(table, ALL, Direction::Ascending)?;
         loop {
             let mut changes = Vec::new();
@@ -149,8 +149,8 @@ impl Repair<'_> {
     fn keep(
         &self,
         table: TableId,
-        mut is_wanted: impl FnMut(&[u8], &[u8]) -> Result<bool, Error>,
-    ) -> Result<u64, Error> {
+        mut is_wanted: impl FnMut(&[u8], &[u8]) -> Result<bool>,
+    ) -> Result<u64> {
         let mut kept = 0;
         self.change(table, |key, value, changes| {
             if is_wanted(key, value)? {
@@ -163,11 +163,7 @@ impl Repair<'_> {
         Ok(kept)
     }
 
-    fn collection(
-        &self,
-        name: &CollectionName,
-        documents: TableId,
-    ) -> Result<RecoveredCollection, Error> {
+    fn collection(&self, name: &CollectionName, documents: TableId) -> Result<RecoveredCollection> {
         let mut lost = LostDocuments::default();
         let (documents_name, contents_name) = (table_name(name), contents_name(name));
         for TableKey { table, key } in &self.salvaged.damaged {
@@ -214,12 +210,7 @@ impl Repair<'_> {
     }
 
     /// Records a document as lost if it is missing.
-    fn note_missing(
-        &self,
-        documents: TableId,
-        id: &[u8],
-        lost: &mut LostDocuments,
-    ) -> Result<(), Error> {
+    fn note_missing(&self, documents: TableId, id: &[u8], lost: &mut LostDocuments) -> Result<()> {
         if !self.snapshot.visit_value(documents, id, &mut |_| ())? {
             lost.add(id);
         }
@@ -232,7 +223,7 @@ impl Repair<'_> {
         name: &CollectionName,
         documents: TableId,
         lost: &mut LostDocuments,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if self.salvaged.is_uncertain {
             return Ok(()); // They may reference deleted documents.
         }
@@ -250,7 +241,7 @@ impl Repair<'_> {
     }
 
     /// Whether a document matches its revision hash. Chunks may be missing, or belong to another revision.
-    fn is_intact(&self, packing: &Packing, id: &[u8], value: &[u8]) -> Result<bool, Error> {
+    fn is_intact(&self, packing: &Packing, id: &[u8], value: &[u8]) -> Result<bool> {
         let document = packed::document(self.snapshot, packing, value, DocumentId::try_from(id)?);
         match document {
             Ok(document) => {
@@ -263,7 +254,7 @@ impl Repair<'_> {
     }
 
     /// Advances the id counter past all stored documents.
-    fn advance_id_counter(&self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
+    fn advance_id_counter(&self, name: &CollectionName, documents: TableId) -> Result<()> {
         let Some([_, greatest]) = greater_id(self.snapshot, name, documents)? else {
             return Ok(());
         };
@@ -276,7 +267,7 @@ impl Repair<'_> {
     }
 
     /// Removes unreadable entries, and rebuilds missing expiration rows. Returns the numbers of kept and lost entries.
-    fn keys(&self) -> Result<(u64, u64), Error> {
+    fn keys(&self) -> Result<(u64, u64)> {
         let (Some(keys), Some(expirations)) = (self.find(KEYS_TABLE), self.find(EXPIRATIONS_TABLE))
         else {
             return Ok((0, 0));
@@ -311,7 +302,7 @@ impl Repair<'_> {
 
     /// Drops the transaction log and the history, which makes change-feed readers resynchronize. Drops the idempotency
     /// records too, since no client is retrying now.
-    fn drop_records(&self) -> Result<(), Error> {
+    fn drop_records(&self) -> Result<()> {
         if let Some(transactions) = self.find(TRANSACTIONS_TABLE) {
             // Consume one id, so that readers that are up to date see a gap too.
             self.database.transact(|plan| {
@@ -331,7 +322,7 @@ impl Repair<'_> {
     }
 
     /// Removes the marker of an unfinished recovery.
-    fn finish(&self) -> Result<(), Error> {
+    fn finish(&self) -> Result<()> {
         let Some(meta) = self.find(UNFINISHED.table) else {
             return Ok(());
         };
@@ -342,7 +333,7 @@ impl Repair<'_> {
         Ok(())
     }
 
-    fn drop_indexes(&self, collections: &[&CollectionName]) -> Result<(), Error> {
+    fn drop_indexes(&self, collections: &[&CollectionName]) -> Result<()> {
         self.database
             .transact(|plan| bonsaidb_engine::drop_indexes(plan, Scope::Replicated))?;
         self.database.derive(|plan| {

@@ -5,13 +5,13 @@ use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::server::ClientHello;
 use rustls::sign::CertifiedKey;
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// The ALPN name of validation connections.
 pub(crate) const PROTOCOL: &[u8] = b"acme-tls/1";
 
 /// Returns the certificate that presents the key authorization `digest` for the host `name`.
-pub(super) fn certificate(name: &str, digest: &[u8]) -> Result<CertifiedKey, Error> {
+pub(super) fn certificate(name: &str, digest: &[u8]) -> Result<CertifiedKey> {
     let failed = |error: rcgen::Error| Error::AcmeOrder(error.to_string());
     let key = rcgen::KeyPair::generate().map_err(failed)?;
     let mut parameters = CertificateParams::new([name.to_owned()]).map_err(failed)?;

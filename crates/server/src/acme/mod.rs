@@ -21,8 +21,8 @@ use rustls::server::ClientHello;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
-use crate::Error;
 use crate::certificates::{CertificateSlot, Certificates, Origin, tls_configuration};
+use crate::{Error, Result};
 
 /// The directory of Let's Encrypt.
 pub const LETS_ENCRYPT_PRODUCTION_DIRECTORY: &str =
@@ -106,7 +106,7 @@ impl Acme {
         configuration: AcmeConfiguration,
         certificates: Arc<Certificates>,
         database: AsyncDatabase,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let challenge = Arc::<CertificateSlot>::default();
         Ok(Self {
             configuration,
@@ -152,7 +152,7 @@ impl Acme {
     }
 
     /// Orders a certificate if one is due. Returns the time until the next renewal.
-    async fn renew(&self) -> Result<Duration, Error> {
+    async fn renew(&self) -> Result<Duration> {
         let renewal_in = self.renewal_in().await?;
         if !renewal_in.is_zero() {
             return Ok(renewal_in);
@@ -175,7 +175,7 @@ impl Acme {
         Ok(renewal_in)
     }
 
-    async fn renewal_in(&self) -> Result<Duration, Error> {
+    async fn renewal_in(&self) -> Result<Duration> {
         let info = self.certificates.info().await?;
         let (directory, now) = (&self.configuration.directory, SystemTime::now());
         Ok(timing::renewal_in(info.as_ref(), directory, now))

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use super::https::Https;
 use super::{AcmeConfiguration, challenge};
-use crate::Error;
 use crate::certificates::{CertificateSlot, chain_from_pem};
+use crate::{Error, Result};
 
 /// The error type for an unknown account. Staging CAs delete accounts from time to time.
 const ACCOUNT_UNKNOWN: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
@@ -36,7 +36,7 @@ pub(super) async fn certificate(
     configuration: &AcmeConfiguration,
     challenge: &CertificateSlot,
     database: &AsyncDatabase,
-) -> Result<KeyPair, Error> {
+) -> Result<KeyPair> {
     let account = account(configuration, database).await?;
     let identifiers = [Identifier::Dns(name.to_owned())];
     let order = account.new_order(&NewOrder::new(&identifiers)).await;
@@ -51,10 +51,7 @@ pub(super) async fn certificate(
 }
 
 /// Returns the account of this server, or makes one.
-async fn account(
-    configuration: &AcmeConfiguration,
-    database: &AsyncDatabase,
-) -> Result<Account, Error> {
+async fn account(configuration: &AcmeConfiguration, database: &AsyncDatabase) -> Result<Account> {
     let failed = |error| Error::Acme(with_causes(&error));
     let https = Https::new().map_err(|error| Error::Acme(with_causes(&error)))?;
     let builder = Account::builder_with_http(Box::new(https));
@@ -84,10 +81,7 @@ async fn account(
     Ok(account)
 }
 
-async fn forget_account(
-    configuration: &AcmeConfiguration,
-    database: &AsyncDatabase,
-) -> Result<(), Error> {
+async fn forget_account(configuration: &AcmeConfiguration, database: &AsyncDatabase) -> Result<()> {
     let accounts = database.collection::<AcmeAccount>();
     if let Some(account) = accounts.get(&configuration.directory).await? {
         accounts.delete(&account).await?;
@@ -96,7 +90,7 @@ async fn forget_account(
 }
 
 /// Completes the order's authorizations.
-async fn prove(order: &mut Order, name: &str, challenge: &CertificateSlot) -> Result<(), Error> {
+async fn prove(order: &mut Order, name: &str, challenge: &CertificateSlot) -> Result<()> {
     let mut authorizations = order.authorizations();
     while let Some(authorization) = authorizations.next().await {
         let mut authorization = authorization.map_err(refused)?;
@@ -135,7 +129,7 @@ async fn reason(order: &mut Order) -> String {
 }
 
 /// Finalizes the order with a new key, and downloads the certificate.
-async fn finish(order: &mut Order, name: &str) -> Result<KeyPair, Error> {
+async fn finish(order: &mut Order, name: &str) -> Result<KeyPair> {
     let (key, request) =
         signing_request(name).map_err(|error| Error::AcmeOrder(error.to_string()))?;
     order.finalize_csr(&request).await.map_err(refused)?;

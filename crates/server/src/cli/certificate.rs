@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 
-use crate::{Backend, BackendError, CustomServer, Error};
+use crate::{Backend, BackendError, CustomServer, Error, Result};
 
 /// Commands for the certificate of a server.
 #[derive(Subcommand, Debug)]
@@ -60,7 +60,7 @@ impl Command {
     }
 }
 
-async fn read(path: &Path) -> Result<Vec<u8>, Error> {
+async fn read(path: &Path) -> Result<Vec<u8>> {
     let read = tokio::fs::read(path).await;
     read.map_err(|error| {
         let named = format!("{}: {error}", path.display());

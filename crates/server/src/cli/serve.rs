@@ -21,7 +21,8 @@ use super::redirect::Redirect;
 use crate::certificates::Origin;
 use crate::service::{AnyTcpService, BoxedStream};
 use crate::{
-    Backend, BackendError, BonsaiListenConfig, CustomServer, Error, NoBackend, Server, TcpService,
+    Backend, BackendError, BonsaiListenConfig, CustomServer, Error, NoBackend, Result, Server,
+    TcpService,
 };
 
 /// The default client port.
@@ -68,16 +69,13 @@ pub struct Serve<B: Backend = NoBackend> {
 pub trait Extension: std::fmt::Debug + Send + Sync {
     /// Runs before the listeners start. Returns the service for connections that the application declines, and a task that
     /// runs beside the listeners.
-    async fn start(
-        &self,
-        serve: &Serve,
-        server: &Server,
-    ) -> Result<(Arc<dyn AnyTcpService>, Task), Error>;
+    async fn start(&self, serve: &Serve, server: &Server)
+    -> Result<(Arc<dyn AnyTcpService>, Task)>;
 }
 
 /// A task that ends at shutdown. Its error stops the server.
 #[doc(hidden)]
-pub type Task = std::pin::Pin<Box<dyn Future<Output = Result<(), Error>> + Send>>;
+pub type Task = std::pin::Pin<Box<dyn Future<Output = Result<()>> + Send>>;
 
 /// The application's service, followed by the one for the connections that it declines.
 struct Chain(Arc<dyn AnyTcpService>, Arc<dyn AnyTcpService>);
@@ -173,7 +171,7 @@ impl<B: Backend> Serve<B> {
 
 impl Serve {
     #[boxed]
-    async fn run(&self, server: &Server, mut service: Arc<dyn AnyTcpService>) -> Result<(), Error> {
+    async fn run(&self, server: &Server, mut service: Arc<dyn AnyTcpService>) -> Result<()> {
         self.log.install();
         server
             .state()
@@ -222,7 +220,7 @@ impl Serve {
     }
 
     /// Selects the certificate. Creates a self-signed one if there is none and ACME is not used.
-    async fn prepare_certificate(&self, server: &Server) -> Result<(), Error> {
+    async fn prepare_certificate(&self, server: &Server) -> Result<()> {
         let certificates = &server.state().certificates;
         if let Some(domain) = self.domain() {
             certificates.set_host(domain).await?;
@@ -272,11 +270,7 @@ impl Serve {
     }
 
     /// Listens by QUIC as soon as there is a certificate.
-    async fn listen_by_quic(
-        &self,
-        server: &Server,
-        address: BonsaiListenConfig,
-    ) -> Result<(), Error> {
+    async fn listen_by_quic(&self, server: &Server, address: BonsaiListenConfig) -> Result<()> {
         while self.orders_certificate(server) && server.certificate_chain().await.is_err() {
             tokio::select! {
                 () = sleep(Duration::from_secs(1)) => {}
@@ -286,11 +280,7 @@ impl Serve {
         server.listen_on(address).await
     }
 
-    async fn listen_by_http(
-        &self,
-        server: &Server,
-        service: Arc<dyn AnyTcpService>,
-    ) -> Result<(), Error> {
+    async fn listen_by_http(&self, server: &Server, service: Arc<dyn AnyTcpService>) -> Result<()> {
         if let (Some(domain), Some(https)) = (self.domain(), self.https()) {
             let every = || (Ipv6Addr::UNSPECIFIED, 80).into();
             let address = self.http_port.unwrap_or_else(every);
@@ -311,7 +301,7 @@ impl Serve {
         &self,
         server: &Server,
         service: Arc<dyn AnyTcpService>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let Some(address) = self.https() else {
             return Ok(());
         };

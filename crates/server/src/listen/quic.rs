@@ -18,13 +18,13 @@ use tokio::time::timeout;
 use super::half_open::HalfOpen;
 use super::{BonsaiListenConfig, HANDSHAKE_TIMEOUT};
 use crate::handle::ServerHandle;
-use crate::{Error, Transport, connection};
+use crate::{Error, Result, Transport, connection};
 
 /// The time for delivering the last packets at shutdown.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[boxed]
-pub(crate) async fn listen(server: &ServerHandle, config: BonsaiListenConfig) -> Result<(), Error> {
+pub(crate) async fn listen(server: &ServerHandle, config: BonsaiListenConfig) -> Result<()> {
     server.state.check_serving()?;
     server.state.open_databases();
     let read_secret = || async {

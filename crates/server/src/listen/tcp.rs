@@ -14,10 +14,10 @@ use tokio_rustls::LazyConfigAcceptor;
 
 use super::HANDSHAKE_TIMEOUT;
 use super::half_open::{HalfOpen, Progress};
-use crate::Error;
 use crate::certificates::tls_configuration;
 use crate::handle::ServerHandle;
 use crate::service::{AnyTcpService, BoxedStream};
+use crate::{Error, Result};
 
 /// The delay after a failed `accept`, which usually means that file descriptors have run out.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -29,7 +29,7 @@ pub(crate) async fn listen(
     listener: TcpListener,
     service: Arc<dyn AnyTcpService>,
     with_tls: bool,
-) -> Result<(), Error> {
+) -> Result<()> {
     let names = service.alpn_names();
     if names.is_empty() {
         return Err(Error::configuration("the service speaks no protocol"));

@@ -10,10 +10,10 @@ use bonsaidb_core::boxed;
 use crate::handle::ServerHandle;
 use crate::service::BoxedStream;
 use crate::unix_socket::bind;
-use crate::{Error, Transport, connection};
+use crate::{Result, Transport, connection};
 
 #[boxed]
-pub(crate) async fn listen(server: &ServerHandle, path: PathBuf, mode: u32) -> Result<(), Error> {
+pub(crate) async fn listen(server: &ServerHandle, path: PathBuf, mode: u32) -> Result<()> {
     server.state.check_serving()?;
     let listener = bind(&path, mode)
         .await

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
-use bonsaidb_core::Error;
+use bonsaidb_core::{Error, Result};
 use bonsaidb_local::statistics::Histogram;
 use bonsaidb_wire::Fault;
 
@@ -111,8 +111,8 @@ impl Outcome {
     }
 }
 
-impl<T> From<&Result<T, Error>> for Outcome {
-    fn from(result: &Result<T, Error>) -> Self {
+impl<T> From<&Result<T>> for Outcome {
+    fn from(result: &Result<T>) -> Self {
         result.as_ref().err().map_or(Self::Ok, Self::of_error)
     }
 }

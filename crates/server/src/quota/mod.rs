@@ -17,8 +17,8 @@ use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use std::time::Duration;
 
-use bonsaidb_core::Error;
 use bonsaidb_core::connection::Identity;
+use bonsaidb_core::{Error, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep};
 
@@ -297,7 +297,7 @@ impl Quota {
         (PENDING_BYTES / self.connections.load(Ordering::Relaxed).max(1)).max(UNSENT_UNIT)
     }
 
-    pub fn admit_connection(self: &Arc<Self>) -> Result<ConnectionPermit, Error> {
+    pub fn admit_connection(self: &Arc<Self>) -> Result<ConnectionPermit> {
         let before = self.connections.fetch_add(1, Ordering::Relaxed);
         let permit = ConnectionPermit(Arc::clone(self));
         if before >= CONNECTIONS_MAX {

@@ -10,7 +10,7 @@ use rustls::sign::CertifiedKey;
 use crate::certificates::Origin;
 #[cfg(feature = "pem")]
 use crate::certificates::chain_from_pem;
-use crate::{Backend, CustomServer, Error};
+use crate::{Backend, CustomServer, Error, Result};
 
 impl<B: Backend> CustomServer<B> {
     /// Returns the name of the host that the certificate is for.
@@ -31,7 +31,7 @@ impl<B: Backend> CustomServer<B> {
     /// # Errors
     ///
     /// [`Error::Core`] if a certificate exists and `overwrite` is false.
-    pub async fn install_self_signed_certificate(&self, overwrite: bool) -> Result<(), Error> {
+    pub async fn install_self_signed_certificate(&self, overwrite: bool) -> Result<()> {
         self.state()
             .certificates
             .install_self_signed(overwrite, Origin::Installed)
@@ -47,7 +47,7 @@ impl<B: Backend> CustomServer<B> {
         &self,
         certificate_chain: &CertificateChain,
         private_key: &PrivateKey,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let pair = KeyPair::unchecked_from_parts(certificate_chain.clone(), private_key.clone());
         self.state().certificates.install(pair).await
     }
@@ -62,7 +62,7 @@ impl<B: Backend> CustomServer<B> {
         &self,
         certificate_chain: &[u8],
         private_key: &[u8],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         use rustls::pki_types::PrivateKeyDer;
         use rustls::pki_types::pem::PemObject;
 
@@ -85,7 +85,7 @@ impl<B: Backend> CustomServer<B> {
     /// # Errors
     ///
     /// Those of the storage.
-    pub async fn remove_certificate(&self) -> Result<(), Error> {
+    pub async fn remove_certificate(&self) -> Result<()> {
         self.state().certificates.remove().await
     }
 
@@ -94,7 +94,7 @@ impl<B: Backend> CustomServer<B> {
     /// # Errors
     ///
     /// [`Error::Core`] if there is none.
-    pub async fn certificate_chain(&self) -> Result<CertificateChain, Error> {
+    pub async fn certificate_chain(&self) -> Result<CertificateChain> {
         self.state().certificates.chain().await
     }
 }

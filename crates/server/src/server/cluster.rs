@@ -5,7 +5,7 @@ use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
 
 use crate::cluster::Node;
-use crate::{Backend, CustomServer, Error};
+use crate::{Backend, CustomServer, Result};
 
 impl<B: Backend> CustomServer<B> {
     /// Returns the node of this server if it is one of a cluster, unless the handle acts for a session.
@@ -21,7 +21,7 @@ impl<B: Backend> CustomServer<B> {
     /// # Errors
     ///
     /// Those of [`Node::bootstrap`]. No session may do it.
-    pub async fn init_cluster(&self, address: &str) -> Result<&Node, Error> {
+    pub async fn init_cluster(&self, address: &str) -> Result<&Node> {
         if self.session().is_some() {
             let action = BonsaiAction::Server(ServerAction::CreateDatabase);
             Permissions::default().check(bonsaidb_resource_name(), &action)?;

@@ -9,7 +9,7 @@ use tokio::net::{TcpListener, ToSocketAddrs};
 
 use crate::service::{AnyTcpService, ByteStream};
 use crate::{
-    Backend, BonsaiListenConfig, CustomServer, Error, TcpService, Transport, connection, listen,
+    Backend, BonsaiListenConfig, CustomServer, Result, TcpService, Transport, connection, listen,
 };
 
 impl<B: Backend> CustomServer<B> {
@@ -17,11 +17,8 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::Core`] if there is no certificate, or the port is taken.
-    pub async fn listen_on(
-        &self,
-        config: impl Into<BonsaiListenConfig> + Send,
-    ) -> Result<(), Error> {
+    /// [`Error::Core`](crate::Error::Core) if there is no certificate, or the port is taken.
+    pub async fn listen_on(&self, config: impl Into<BonsaiListenConfig> + Send) -> Result<()> {
         listen::quic::listen(&self.handle, config.into()).await
     }
 
@@ -29,13 +26,13 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] if the port is taken.
+    /// [`Error::Io`](crate::Error::Io) if the port is taken.
     #[cfg(feature = "websockets")]
     pub async fn listen_for_websockets_on<T: ToSocketAddrs + Send + Sync>(
         &self,
         address: T,
         with_tls: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.listen_for_streams_on(address, Arc::new(()), with_tls)
             .await
     }
@@ -44,12 +41,12 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] if the port is taken.
+    /// [`Error::Io`](crate::Error::Io) if the port is taken.
     pub async fn listen_for_tcp_on<S: TcpService, T: ToSocketAddrs + Send + Sync>(
         &self,
         address: T,
         service: S,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.listen_for_streams_on(address, Arc::new(service), false)
             .await
     }
@@ -59,12 +56,12 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] if the port is taken.
+    /// [`Error::Io`](crate::Error::Io) if the port is taken.
     pub async fn listen_for_secure_tcp_on<S: TcpService, T: ToSocketAddrs + Send + Sync>(
         &self,
         address: T,
         service: S,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.listen_for_streams_on(address, Arc::new(service), true)
             .await
     }
@@ -74,7 +71,7 @@ impl<B: Backend> CustomServer<B> {
         address: impl ToSocketAddrs,
         service: Arc<dyn AnyTcpService>,
         with_tls: bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.state().check_serving()?;
         let listener = TcpListener::bind(address).await?;
         listen::tcp::listen(&self.handle, listener, service, with_tls).await
@@ -85,13 +82,13 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] if there is another file, or another process listens there.
+    /// [`Error::Io`](crate::Error::Io) if there is another file, or another process listens there.
     #[cfg(unix)]
     pub async fn listen_on_socket(
         &self,
         path: impl AsRef<std::path::Path> + Send,
         mode: u32,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         listen::unix::listen(&self.handle, path.as_ref().to_owned(), mode).await
     }
 

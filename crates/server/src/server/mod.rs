@@ -22,7 +22,7 @@ use crate::connected_client::encode_message;
 use crate::handle::ServerHandle;
 use crate::state::{Options, ServerState};
 use crate::{
-    Backend, BackendError, ConnectedClient, Error, NoBackend, ServerConfiguration, ServerDatabase,
+    Backend, BackendError, ConnectedClient, NoBackend, Result, ServerConfiguration, ServerDatabase,
     signals,
 };
 
@@ -96,7 +96,7 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// Those of closing the storage.
     #[doc(hidden)]
-    pub async fn close(self) -> Result<(), Error> {
+    pub async fn close(self) -> Result<()> {
         drop(self.backend); // It may hold storage handles.
         self.handle.close().await
     }
@@ -174,7 +174,7 @@ impl<B: Backend> CustomServer<B> {
     /// # Errors
     ///
     /// None at present.
-    pub async fn shutdown(&self, timeout: Option<Duration>) -> Result<(), Error> {
+    pub async fn shutdown(&self, timeout: Option<Duration>) -> Result<()> {
         self.state().shutdown.end(timeout).await;
         Ok(())
     }
@@ -184,8 +184,8 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] if signals cannot be received.
-    pub async fn listen_for_shutdown(&self) -> Result<(), Error> {
+    /// [`Error::Io`](crate::Error::Io) if signals cannot be received.
+    pub async fn listen_for_shutdown(&self) -> Result<()> {
         Ok(signals::listen(&self.state().shutdown).await?)
     }
 }

@@ -2,7 +2,7 @@
 //! it serves.
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{Authentication, IdentityReference};
 use bonsaidb_core::handle::AsyncStorageHandle;
 use bonsaidb_core::request::{Response, StorageRequest};
@@ -14,7 +14,7 @@ use crate::{Backend, CustomServer, ServerDatabase};
 impl<B: Backend> AsyncStorageHandle for CustomServer<B> {
     type Child = ServerDatabase<B>;
 
-    async fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
+    async fn execute(&self, request: StorageRequest) -> Result<Response> {
         self.handle.storage.execute(request).await
     }
 
@@ -22,16 +22,16 @@ impl<B: Backend> AsyncStorageHandle for CustomServer<B> {
         ServerDatabase::new(self.clone(), self.handle.storage.admin_handle())
     }
 
-    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child, Error> {
+    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child> {
         let database = self.handle.storage.database_handle::<DB>(name).await?;
         Ok(ServerDatabase::new(self.clone(), database))
     }
 
-    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
+    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self> {
         Ok(self.acting_as(self.handle.storage.assumed(identity).await?))
     }
 
-    async fn authenticated(&self, authentication: Authentication) -> Result<Self, Error> {
+    async fn authenticated(&self, authentication: Authentication) -> Result<Self> {
         Ok(self.acting_as(self.handle.storage.authenticated(authentication).await?))
     }
 }

@@ -20,7 +20,7 @@ use bonsaidb_core::connection::{
     AsyncStorageConnection, HasSession, Identity, IdentityReference, ReadLevel,
 };
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
-use bonsaidb_core::{Error, boxed};
+use bonsaidb_core::{Error, Result, boxed};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage, Proof, run_blocking};
 use bonsaidb_wire::Secret;
 
@@ -91,7 +91,7 @@ impl SessionStore {
         storage: &AsyncStorage,
         records: &AsyncDatabase,
         node: Option<u64>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let stored = StoredSession::all_async(records).await?.into_iter();
         let own = stored.filter(|record| node.is_none() || record.contents.node == node);
         let own = own.map(|record| (record.header.id, Resumable::detached(record.contents)));
@@ -108,7 +108,7 @@ impl SessionStore {
         &self,
         identity: IdentityReference<'static>,
         proof: Proof,
-    ) -> Result<AsyncStorage, Error> {
+    ) -> Result<AsyncStorage> {
         let storage = self.storage.to_blocking();
         let restored = run_blocking(move || storage.resume_session(&identity, proof));
         Ok(restored.await?.into_async())
@@ -121,7 +121,7 @@ impl SessionStore {
         node: Option<u64>,
         connection: u64,
         storage: &AsyncStorage,
-    ) -> Result<Secret, Error> {
+    ) -> Result<Secret> {
         let mut secret = Secret::default();
         let Some(identity) = identity_of(storage) else {
             return Ok(secret);
@@ -165,7 +165,7 @@ impl SessionStore {
         node: Option<u64>,
         connection: u64,
         secret: &Secret,
-    ) -> Result<AsyncStorage, Error> {
+    ) -> Result<AsyncStorage> {
         if let Some(node) = node {
             self.take_over(node, fingerprint(secret)).await?;
         }
@@ -185,7 +185,7 @@ impl SessionStore {
     }
 
     /// Takes a session over from the node that owns it, or forgets one that has ended there.
-    async fn take_over(&self, node: u64, key: u128) -> Result<(), Error> {
+    async fn take_over(&self, node: u64, key: u128) -> Result<()> {
         let records = self.records.clone();
         let current = records.with_read_level(ReadLevel::Current);
         let found = match StoredSession::get_async(&key, &current).await {
@@ -228,7 +228,7 @@ impl SessionStore {
 
     /// Deletes expired sessions, so that no other node resumes them, and starts the resume window for those of lost nodes.
     #[cfg(feature = "cluster")]
-    pub(crate) async fn sweep(&self, own: u64, is_lost: impl Fn(u64) -> bool) -> Result<(), Error> {
+    pub(crate) async fn sweep(&self, own: u64, is_lost: impl Fn(u64) -> bool) -> Result<()> {
         for record in StoredSession::all_async(&self.records).await? {
             let (key, record) = (record.header.id, record.contents);
             let mut all = lock(&self.resumable);
@@ -270,7 +270,7 @@ impl SessionStore {
 
     /// Stores an HTTP session for the user of `login`. Returns its secret, which contains the unguessable text `random`.
     #[boxed]
-    pub async fn create_bearer(&self, login: &AsyncStorage, random: &str) -> Result<String, Error> {
+    pub async fn create_bearer(&self, login: &AsyncStorage, random: &str) -> Result<String> {
         let Some(IdentityReference::User(user)) = identity_of(login) else {
             return Err(Error::InvalidCredentials);
         };
@@ -297,7 +297,7 @@ impl SessionStore {
         &self,
         anonymous: &AsyncStorage,
         secret: &str,
-    ) -> Result<Option<BearerSession>, Error> {
+    ) -> Result<Option<BearerSession>> {
         let key = fingerprint(secret);
         let cached = lock(&self.bearers).get(&key).cloned();
         if let Some(session) = cached {
@@ -319,11 +319,7 @@ impl SessionStore {
         Ok(Some(session))
     }
 
-    async fn load_bearer(
-        &self,
-        anonymous: &AsyncStorage,
-        secret: &str,
-    ) -> Result<BearerSession, Error> {
+    async fn load_bearer(&self, anonymous: &AsyncStorage, secret: &str) -> Result<BearerSession> {
         let record = secret.starts_with(WEB_PREFIX).then(|| fingerprint(secret));
         let storage = if let Some(key) = &record {
             let mut found = WebSession::get_async(key, &self.records).await?;
@@ -346,7 +342,7 @@ impl SessionStore {
 
     /// Returns whether a session is neither revoked, expired nor logged out.
     #[boxed]
-    pub async fn is_valid(&self, session: &BearerSession) -> Result<bool, Error> {
+    pub async fn is_valid(&self, session: &BearerSession) -> Result<bool> {
         let storage = session.storage.as_blocking();
         if let Some(key) = &session.record {
             let record = WebSession::get_async(key, &self.records).await?;
@@ -361,7 +357,7 @@ impl SessionStore {
     }
 
     /// In a cluster, waits until this node has the current users and tokens. Any read of their database is such a barrier.
-    async fn await_accounts(&self) -> Result<(), Error> {
+    async fn await_accounts(&self) -> Result<()> {
         if self.storage.as_blocking().is_node() {
             User::get_async(&0, &self.storage.admin().await).await?;
         }
@@ -369,7 +365,7 @@ impl SessionStore {
     }
 
     /// Ends an HTTP session. An authentication token stays valid.
-    pub async fn log_out_bearer(&self, session: &BearerSession) -> Result<(), Error> {
+    pub async fn log_out_bearer(&self, session: &BearerSession) -> Result<()> {
         match session.record {
             Some(key) => self.delete_web(key).await,
             None => Ok(()),
@@ -377,7 +373,7 @@ impl SessionStore {
     }
 
     #[boxed]
-    async fn delete_web(&self, key: u128) -> Result<(), Error> {
+    async fn delete_web(&self, key: u128) -> Result<()> {
         let _cached = lock(&self.bearers).remove(&key);
         let Some(found) = WebSession::get_async(&key, &self.records).await? else {
             return Ok(());

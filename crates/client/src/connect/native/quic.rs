@@ -12,7 +12,7 @@ use quinn::{ClientConfig, ConnectionError, Endpoint};
 use url::Url;
 
 use super::{Connect, Stream, host, tls, to_host};
-use crate::Error;
+use crate::{Error, Result};
 
 /// The default port.
 const PORT: u16 = 5645;
@@ -31,7 +31,7 @@ pub(super) struct Quic {
 }
 
 impl Quic {
-    pub fn new(url: &Url, certificate: Option<&Certificate>) -> Result<Self, Error> {
+    pub fn new(url: &Url, certificate: Option<&Certificate>) -> Result<Self> {
         Ok(Self {
             host: host(url)?,
             port: url.port().unwrap_or(PORT),
@@ -39,7 +39,7 @@ impl Quic {
         })
     }
 
-    fn configuration(&self) -> Result<ClientConfig, Error> {
+    fn configuration(&self) -> Result<ClientConfig> {
         let tls = tls::configuration(self.certificate.as_ref(), Some(CURRENT_PROTOCOL_VERSION))?;
         let tls = QuicClientConfig::try_from(tls).map_err(Error::quic)?;
         let mut configuration = ClientConfig::new(Arc::new(tls));
@@ -52,7 +52,7 @@ async fn connect_to(
     address: SocketAddr,
     host: String,
     configuration: ClientConfig,
-) -> Result<QuicStream, Error> {
+) -> Result<QuicStream> {
     let any: SocketAddr = match address {
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
@@ -66,7 +66,7 @@ async fn connect_to(
 
 #[async_trait]
 impl Connect for Quic {
-    async fn connect(&self) -> Result<Box<dyn Stream>, Error> {
+    async fn connect(&self) -> Result<Box<dyn Stream>> {
         let configuration = self.configuration()?;
         let connect = |address| connect_to(address, self.host.clone(), configuration.clone());
         let stream = to_host(&self.host, self.port, connect).await?;

@@ -11,14 +11,14 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
 };
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// Returns a configuration that accepts exactly the pinned certificate, or without one, those of the system's
 /// authorities.
 pub(super) fn configuration(
     certificate: Option<&Certificate>,
     protocol: Option<&str>,
-) -> Result<ClientConfig, Error> {
+) -> Result<ClientConfig> {
     let provider = Arc::new(default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
     let builder = builder
@@ -43,7 +43,7 @@ pub(super) fn configuration(
 }
 
 /// Loads the system's root certificates.
-fn roots() -> Result<Arc<RootCertStore>, Error> {
+fn roots() -> Result<Arc<RootCertStore>> {
     static ROOTS: OnceLock<Arc<RootCertStore>> = OnceLock::new();
     if let Some(roots) = ROOTS.get() {
         return Ok(Arc::clone(roots));

@@ -8,7 +8,7 @@ use tokio::net::UnixStream;
 use url::Url;
 
 use super::{Connect, Stream};
-use crate::Error;
+use crate::{Error, Result};
 
 #[derive(Debug)]
 pub(super) struct Unix {
@@ -16,7 +16,7 @@ pub(super) struct Unix {
 }
 
 impl Unix {
-    pub fn new(url: &Url) -> Result<Self, Error> {
+    pub fn new(url: &Url) -> Result<Self> {
         let path = percent_decode_str(url.path()).decode_utf8_lossy();
         if url.host_str().is_some_and(|host| !host.is_empty()) || path.len() < 2 {
             let text = format!(
@@ -32,7 +32,7 @@ impl Unix {
 
 #[async_trait]
 impl Connect for Unix {
-    async fn connect(&self) -> Result<Box<dyn Stream>, Error> {
+    async fn connect(&self) -> Result<Box<dyn Stream>> {
         let stream = UnixStream::connect(&self.path).await;
         let stream = stream.map_err(|error| {
             Error::transport("unix socket", format!("{}: {error}", self.path.display()))

@@ -15,7 +15,7 @@ use tokio_tungstenite::tungstenite::{self, Message};
 use url::Url;
 
 use super::{Connect, Stream, host, tls, to_host};
-use crate::Error;
+use crate::{Error, Result};
 
 #[derive(Debug)]
 pub(super) struct WebSocket {
@@ -25,7 +25,7 @@ pub(super) struct WebSocket {
 }
 
 impl WebSocket {
-    pub fn new(url: &Url) -> Result<Self, Error> {
+    pub fn new(url: &Url) -> Result<Self> {
         let port = url.port_or_known_default();
         Ok(Self {
             host: host(url)?,
@@ -34,7 +34,7 @@ impl WebSocket {
         })
     }
 
-    async fn upgrade(&self, stream: impl Stream + 'static) -> Result<Box<dyn Stream>, Error> {
+    async fn upgrade(&self, stream: impl Stream + 'static) -> Result<Box<dyn Stream>> {
         let mut request = self.url.as_str().into_client_request()?;
         let version = HeaderValue::from_static(CURRENT_PROTOCOL_VERSION);
         request
@@ -48,7 +48,7 @@ impl WebSocket {
 
 #[async_trait]
 impl Connect for WebSocket {
-    async fn connect(&self) -> Result<Box<dyn Stream>, Error> {
+    async fn connect(&self) -> Result<Box<dyn Stream>> {
         let connect = |address| async move {
             let stream = TcpStream::connect(address).await;
             Ok(stream.map_err(tungstenite::Error::from)?)

@@ -7,7 +7,7 @@ use bonsaidb_macros::twin;
 #[cfg(feature = "async")]
 use super::AsyncView;
 use super::View;
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::connection::{AsyncLowLevelConnection, AsyncStream};
 use crate::connection::{LowLevelConnection, QueryKey, Stream, ViewQuery, stream};
@@ -41,7 +41,7 @@ where
     /// # Errors
     ///
     /// The errors of [`query`](Self::query).
-    pub async fn stream(self) -> Result<AsyncStream<ViewMapping<V>>, Error> {
+    pub async fn stream(self) -> Result<AsyncStream<ViewMapping<V>>> {
         self.stream_of(false, stream::mapping::<V>).await
     }
 
@@ -50,7 +50,7 @@ where
     /// # Errors
     ///
     /// The errors of [`query`](Self::query).
-    pub async fn stream_with_docs(self) -> Result<AsyncStream<MappingWithDocument<V>>, Error> {
+    pub async fn stream_with_docs(self) -> Result<AsyncStream<MappingWithDocument<V>>> {
         self.stream_of(true, stream::mapping_with_document::<V>)
             .await
     }
@@ -91,7 +91,7 @@ where
     /// The errors of [`query`](Self::query).
     pub async fn stream_with_collection_docs(
         self,
-    ) -> Result<AsyncStream<MappingWithCollectionDocument<V>>, Error>
+    ) -> Result<AsyncStream<MappingWithCollectionDocument<V>>>
     where
         V::Collection: SerializedCollection,
     {
@@ -99,17 +99,13 @@ where
             .await
     }
 
-    async fn stream_of<T>(
-        self,
-        with_documents: bool,
-        take: NextItem<T>,
-    ) -> Result<AsyncStream<T>, Error> {
+    async fn stream_of<T>(self, with_documents: bool, take: NextItem<T>) -> Result<AsyncStream<T>> {
         let query = self.to_query()?;
         let selection = query.select(self.sort, self.limit, with_documents);
         stream::open_async(self.connection, selection, self.after, take).await
     }
 
-    pub(super) fn to_query(&self) -> Result<ViewQuery, Error> {
+    pub(super) fn to_query(&self) -> Result<ViewQuery> {
         let key = self.key.as_ref().map(QueryKey::serialized).transpose()?;
         let view = self.connection.schematic().view::<V>()?.view_name();
         let after = match &*self.after {
@@ -128,7 +124,7 @@ where
     }
 
     /// Returns the query for an unpaged operation, and checks the token's epoch.
-    pub(super) async fn checked_query(&self) -> Result<ViewQuery, Error> {
+    pub(super) async fn checked_query(&self) -> Result<ViewQuery> {
         let query = self.to_query()?;
         if query.after.is_some() {
             let first = query.clone().select(self.sort, Some(1), false);
@@ -137,10 +133,7 @@ where
         Ok(query)
     }
 
-    pub(super) async fn read_all(
-        self,
-        with_documents: bool,
-    ) -> Result<MappedSerializedDocuments, Error> {
+    pub(super) async fn read_all(self, with_documents: bool) -> Result<MappedSerializedDocuments> {
         let query = self.to_query()?;
         let selection = query.select(self.sort, self.limit, with_documents);
         let (mut next, mut pages) =

@@ -7,7 +7,7 @@ use std::{pin::Pin, task::Context, task::Poll};
 #[cfg(feature = "async")]
 use super::AsyncStream;
 use super::Stream;
-use crate::Error;
+use crate::Result;
 
 /// A filtered stream, from [`Stream::filter`] or [`AsyncStream::filter`].
 #[must_use]
@@ -23,7 +23,7 @@ impl<S, F> Filtered<S, F> {
 }
 
 /// Returns whether `item` passes the filter. Errors always do.
-fn passes<T>(item: &Result<T, Error>, filter: &mut impl FnMut(&T) -> bool) -> bool {
+fn passes<T>(item: &Result<T>, filter: &mut impl FnMut(&T) -> bool) -> bool {
     item.as_ref().map_or(true, filter)
 }
 
@@ -36,7 +36,7 @@ impl<T, F> Filtered<Stream<T>, F> {
 }
 
 impl<T, F: FnMut(&T) -> bool> Iterator for Filtered<Stream<T>, F> {
-    type Item = Result<T, Error>;
+    type Item = Result<T>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.stream.find(|item| passes(item, &mut self.filter))
@@ -55,7 +55,7 @@ impl<T, F> Filtered<AsyncStream<T>, F> {
 #[cfg(feature = "async")]
 impl<T, F: FnMut(&T) -> bool> Filtered<AsyncStream<T>, F> {
     /// Returns the next item that passes the filter. This method is cancel safe.
-    pub async fn next(&mut self) -> Option<Result<T, Error>> {
+    pub async fn next(&mut self) -> Option<Result<T>> {
         std::future::poll_fn(|context| futures_core::Stream::poll_next(Pin::new(self), context))
             .await
     }
@@ -66,7 +66,7 @@ impl<S, F> Unpin for Filtered<S, F> {}
 
 #[cfg(feature = "async")]
 impl<T, F: FnMut(&T) -> bool> futures_core::Stream for Filtered<AsyncStream<T>, F> {
-    type Item = Result<T, Error>;
+    type Item = Result<T>;
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();

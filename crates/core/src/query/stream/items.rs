@@ -7,7 +7,7 @@ use std::fmt::{self, Debug};
 
 use super::token::{Source, Token};
 use super::{DamagedDocument, FlatDocuments, Page, Position};
-use crate::Error;
+use crate::Result;
 use crate::mapping::Serialized;
 use crate::record::{Header, OwnedDocument};
 
@@ -15,7 +15,7 @@ use crate::record::{Header, OwnedDocument};
 pub(crate) type NextItem<T> = fn(&mut PageCursor) -> PositionedItem<T>;
 
 /// An item and its position, or `None` at the end of the page.
-pub(crate) type PositionedItem<T> = Option<(Token, Result<T, Error>)>;
+pub(crate) type PositionedItem<T> = Option<(Token, Result<T>)>;
 
 /// The unread part of a page.
 #[derive(Debug, Default)]
@@ -33,7 +33,7 @@ impl PageCursor {
     #[inline]
     pub fn document<T>(
         &mut self,
-        decode: impl FnOnce(&Header, Cow<'_, [u8]>) -> Result<T, Error>,
+        decode: impl FnOnce(&Header, Cow<'_, [u8]>) -> Result<T>,
     ) -> PositionedItem<T> {
         let owned =
             |document: OwnedDocument| (document.header, Cow::Owned(document.contents.into_vec()));
@@ -57,7 +57,7 @@ impl PageCursor {
     }
 
     /// Takes the next mapping whose document exists, with the document's index, or its error if it is damaged.
-    pub fn mapping_with_document(&mut self) -> Option<(Serialized, Result<usize, Error>)> {
+    pub fn mapping_with_document(&mut self) -> Option<(Serialized, Result<usize>)> {
         loop {
             let mapping = self.mappings.pop_front()?;
             let id = &mapping.source.id;
@@ -111,7 +111,7 @@ impl<T> Items<T> {
         };
     }
 
-    pub fn next(&mut self) -> Option<Result<T, Error>> {
+    pub fn next(&mut self) -> Option<Result<T>> {
         let (mut token, item) = (self.take)(&mut self.rest)?;
         if let (Token::Mapping(position), Some(Token::Mapping(previous))) = (&mut token, &self.last)
         {

@@ -23,7 +23,7 @@ pub use self::pages::AsyncPages;
 pub use self::pages::{DamagedDocument, Page, Pages, Selection};
 pub use self::token::Position;
 pub(crate) use self::token::{Source, Token, check_epoch, ids_after, position};
-use crate::Error;
+use crate::Result;
 
 /// The items of a list or a query, read from one MVCC snapshot.
 ///
@@ -143,7 +143,7 @@ impl<T> AsyncStream<T> {
 }
 
 impl<T> Iterator for Stream<T> {
-    type Item = Result<T, Error>;
+    type Item = Result<T>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {

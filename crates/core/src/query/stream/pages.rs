@@ -10,12 +10,12 @@ use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
 use super::Source;
-use crate::Error;
 use crate::key::range::Range;
 use crate::mapping::{MappedSerializedDocuments, Serialized};
 use crate::names::CollectionName;
 use crate::query::{Sort, ViewQuery};
 use crate::record::{DocumentId, Header, OwnedDocument};
+use crate::{Error, Result};
 
 /// The target of a paged read.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -142,7 +142,7 @@ impl Page {
     /// # Errors
     ///
     /// That of the first damaged document.
-    pub fn into_documents(self) -> Result<Vec<OwnedDocument>, Error> {
+    pub fn into_documents(self) -> Result<Vec<OwnedDocument>> {
         match self.damaged.into_iter().next() {
             Some(damaged) => Err(damaged.error),
             None => Ok(self.documents),
@@ -164,7 +164,7 @@ impl TryFrom<Page> for MappedSerializedDocuments {
     type Error = Error;
 
     /// Fails if one of the documents is damaged.
-    fn try_from(mut page: Page) -> Result<Self, Error> {
+    fn try_from(mut page: Page) -> Result<Self> {
         let mappings = mem::take(&mut page.mappings);
         let documents = page.into_documents()?.into_iter();
         Ok(Self {
@@ -185,12 +185,12 @@ pub trait AsyncPages: Send {
     /// # Errors
     ///
     /// The errors of the list or query.
-    async fn next_page(&mut self) -> Result<Option<Page>, Error>;
+    async fn next_page(&mut self) -> Result<Option<Page>>;
 
     /// The same for a caller that takes [flat](Page::flat) documents, in this page and all later ones.
     #[doc(hidden)]
     #[only(blocking)]
-    fn next_flat_page(&mut self) -> Result<Option<Page>, Error> {
+    fn next_flat_page(&mut self) -> Result<Option<Page>> {
         self.next_page()
     }
 }

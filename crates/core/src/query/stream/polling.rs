@@ -5,11 +5,11 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use super::{AsyncPages, AsyncStream, Page};
-use crate::Error;
+use crate::Result;
 
 /// The future of the next page. The stream owns it, which makes `next` cancel safe.
 pub(super) type Reading =
-    Pin<Box<dyn Future<Output = Result<Option<(Page, Box<dyn AsyncPages>)>, Error>> + Send>>;
+    Pin<Box<dyn Future<Output = Result<Option<(Page, Box<dyn AsyncPages>)>>> + Send>>;
 
 pub(super) fn read(mut pages: Box<dyn AsyncPages>) -> Reading {
     Box::pin(async move {
@@ -20,14 +20,11 @@ pub(super) fn read(mut pages: Box<dyn AsyncPages>) -> Reading {
 
 impl<T> AsyncStream<T> {
     /// Returns the next item, or `None` after the last one. This method is cancel safe.
-    pub async fn next(&mut self) -> Option<Result<T, Error>> {
+    pub async fn next(&mut self) -> Option<Result<T>> {
         poll_fn(|context| self.poll_item(context)).await
     }
 
-    pub(super) fn poll_item(
-        &mut self,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<T, Error>>> {
+    pub(super) fn poll_item(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<T>>> {
         loop {
             if let Some(item) = self.items.next() {
                 return Poll::Ready(Some(item));
@@ -50,7 +47,7 @@ impl<T> AsyncStream<T> {
 }
 
 impl<T> futures_core::Stream for AsyncStream<T> {
-    type Item = Result<T, Error>;
+    type Item = Result<T>;
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         self.get_mut().poll_item(context)

@@ -16,7 +16,7 @@ use crate::key::range::{Bound, Range};
 use crate::mapping::Serialized;
 use crate::query::Sort;
 use crate::record::DocumentId;
-use crate::{Error, hex};
+use crate::{Error, Result, hex};
 
 /// The position of a mapping in its view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,7 +104,7 @@ pub(crate) fn ids_after(
     source: Source,
     ids: Range<DocumentId>,
     order: Sort,
-) -> Result<Range<DocumentId>, Error> {
+) -> Result<Range<DocumentId>> {
     if token.is_empty() {
         return Ok(ids);
     }
@@ -122,7 +122,7 @@ pub(crate) fn ids_after(
 }
 
 /// Returns the position of the token's mapping.
-pub(crate) fn position(token: &str, source: Source) -> Result<Position, Error> {
+pub(crate) fn position(token: &str, source: Source) -> Result<Position> {
     let parse = || {
         let (id, rest) = source.strip(token)?.strip_prefix('m')?.split_once('.')?;
         let (key, count) = rest.split_once('.')?;
@@ -136,7 +136,7 @@ pub(crate) fn position(token: &str, source: Source) -> Result<Position, Error> {
 }
 
 /// Fails if the token was made in another epoch of the database. The empty token fits all.
-pub(crate) fn check_epoch(token: &str, epoch: u64) -> Result<(), Error> {
+pub(crate) fn check_epoch(token: &str, epoch: u64) -> Result<()> {
     match token.rsplit('.').nth(1) {
         Some(made_in) if u64::from_str_radix(made_in, 16) != Ok(epoch) => Err(Error::expired(
             "the token is of another database, or of this one before it was restored or created again: begin with the first page",

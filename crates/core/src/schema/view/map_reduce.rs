@@ -1,19 +1,17 @@
 //! The traits for a view's `map` and `reduce` functions.
 
-use crate::Error;
+use crate::Result;
 use crate::document::{BorrowedDocument, CollectionDocument};
 use crate::schema::view::map::{MappedValue, Mappings, ViewMappedValue};
 use crate::schema::view::{View, ViewSchema};
 use crate::schema::{SerializedCollection, SerializedView};
 
 /// The result of a map function.
-pub type ViewMapResult<'doc, V> = Result<
-    Mappings<<V as ViewSchema>::MappedKey<'doc>, <<V as ViewSchema>::View as View>::Value>,
-    Error,
->;
+pub type ViewMapResult<'doc, V> =
+    Result<Mappings<<V as ViewSchema>::MappedKey<'doc>, <<V as ViewSchema>::View as View>::Value>>;
 
 /// The result of a reduce function.
-pub type ReduceResult<V> = Result<<V as View>::Value, Error>;
+pub type ReduceResult<V> = Result<<V as View>::Value>;
 
 /// The functions of a view over documents as bytes.
 ///
@@ -57,7 +55,7 @@ pub trait MapReduce: ViewSchema {
     /// The decoding error. The default accepts every document. A `map` that uses
     /// [`Document::contents`](crate::document::Document::contents) need not override it: those failures are recognized.
     #[allow(unused_variables)]
-    fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<(), Error> {
+    fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<()> {
         Ok(())
     }
 
@@ -65,13 +63,13 @@ pub trait MapReduce: ViewSchema {
     ///
     /// # Errors
     ///
-    /// [`Error::ReduceUnimplemented`] unless implemented, here or by the [values](View::reduce_values).
+    /// [`Error::ReduceUnimplemented`](crate::Error::ReduceUnimplemented) unless implemented, here or by the [values](View::reduce_values).
     #[allow(unused_variables)]
     fn reduce(
         &self,
         mappings: &[MappedValue<Self::MappedKey<'_>, <Self::View as View>::Value>],
         rereduce: bool,
-    ) -> Result<<Self::View as View>::Value, Error> {
+    ) -> Result<<Self::View as View>::Value> {
         <Self::View as View>::reduce_values(mappings.iter().map(|mapping| &mapping.value))
     }
 }
@@ -163,7 +161,7 @@ where
     ///
     /// # Errors
     ///
-    /// [`Error::ReduceUnimplemented`] unless implemented, here or by the [values](View::reduce_values).
+    /// [`Error::ReduceUnimplemented`](crate::Error::ReduceUnimplemented) unless implemented, here or by the [values](View::reduce_values).
     #[allow(unused_variables)]
     fn reduce(
         &self,
@@ -184,7 +182,7 @@ where
         T::map(self, CollectionDocument::try_from(document)?)
     }
 
-    fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<(), Error> {
+    fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<()> {
         CollectionDocument::<<T::View as View>::Collection>::try_from(document).map(drop)
     }
 
@@ -192,7 +190,7 @@ where
         &self,
         mappings: &[MappedValue<Self::MappedKey<'_>, <Self::View as View>::Value>],
         rereduce: bool,
-    ) -> Result<<Self::View as View>::Value, Error> {
+    ) -> Result<<Self::View as View>::Value> {
         T::reduce(self, mappings, rereduce)
     }
 }

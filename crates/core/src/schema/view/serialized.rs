@@ -4,12 +4,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transmog::{Format, OwnedDeserializer};
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::{self, Connection};
 use crate::schema::view::View;
 use crate::serialization::DefaultFormat;
+use crate::{Error, Result};
 
 /// A view whose values can be stored.
 #[diagnostic::on_unimplemented(
@@ -29,7 +29,7 @@ pub trait SerializedView: View {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization`.
-    fn deserialize(data: &[u8]) -> Result<Self::Value, Error> {
+    fn deserialize(data: &[u8]) -> Result<Self::Value> {
         Self::format()
             .deserialize_owned(data)
             .map_err(Error::serialization)
@@ -40,7 +40,7 @@ pub trait SerializedView: View {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization`.
-    fn serialize(item: &Self::Value) -> Result<Vec<u8>, Error> {
+    fn serialize(item: &Self::Value) -> Result<Vec<u8>> {
         Self::format().serialize(item).map_err(Error::serialization)
     }
 

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::sync::{Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::AsyncConnection;
 use tokio::io::AsyncWrite;
 use tokio::runtime::Handle;
@@ -17,7 +17,7 @@ use crate::direct::{Async, File, changes};
 use crate::layout::FileLayout;
 
 /// The bytes come back, so that nothing is lost if they could not be appended.
-type Appending = Pin<Box<dyn Future<Output = (Vec<u8>, Result<(), Error>)> + Send>>;
+type Appending = Pin<Box<dyn Future<Output = (Vec<u8>, Result<()>)> + Send>>;
 
 /// The async counterpart of [`BufferedAppend`](super::BufferedAppend).
 ///

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::{Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::document::OwnedDocument;
 use futures_core::Stream;
@@ -16,7 +16,7 @@ use super::{Contents, ids};
 use crate::direct::Async;
 use crate::layout::FileLayout;
 
-type Fetched = (Range<u32>, Result<Vec<OwnedDocument>, Error>);
+type Fetched = (Range<u32>, Result<Vec<OwnedDocument>>);
 
 /// The fetch in flight. The mutex is never locked; it only provides `Sync`.
 #[derive(Default)]

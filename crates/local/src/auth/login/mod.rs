@@ -11,7 +11,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::Authentication;
 
 use super::{Accounts, Auth, SessionHandle};
-use crate::Error;
+use crate::Result;
 use crate::host::Host;
 use crate::sync::lock;
 
@@ -29,7 +29,7 @@ impl Login {
     pub fn begin(
         accounts: &Accounts<'_, impl Host>,
         authentication: Authentication,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         match authentication {
             #[cfg(feature = "password-hashing")]
             Authentication::Password { user, password } => {
@@ -68,7 +68,7 @@ impl Login {
     }
 
     /// Starts the session if the credentials are valid.
-    pub fn finish(self, accounts: &Accounts<'_, impl Host>) -> Result<SessionHandle, Error> {
+    pub fn finish(self, accounts: &Accounts<'_, impl Host>) -> Result<SessionHandle> {
         match self {
             #[cfg(feature = "token-authentication")]
             Self::Token(authentication, proof) => {

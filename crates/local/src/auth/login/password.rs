@@ -1,11 +1,11 @@
 //! Password logins, password changes, and the first administrator.
 
 use super::Login;
-use crate::Error;
 use crate::auth::Accounts;
 use crate::auth::{Proof, SessionHandle};
 use crate::host::Host;
 use crate::sync::lock;
+use crate::{Error, Result};
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{
     AuthenticationMethod, HasSession, Identity, SessionAuthentication,
@@ -36,9 +36,9 @@ const DECOY_USERS_MAX: u32 = 100;
 pub struct PasswordLogin {
     user: Option<CollectionDocument<User>>,
     attempt: Attempt,
-    pub checked: Receiver<Result<Verification, Error>>,
+    pub checked: Receiver<Result<Verification>>,
     /// The result, if an async caller has received it already.
-    pub result: Option<Result<Verification, Error>>,
+    pub result: Option<Result<Verification>>,
 }
 
 /// A login attempt in flight. It counts as failed unless it succeeds, even if the caller abandons it.
@@ -66,7 +66,7 @@ pub fn begin(
     accounts: &Accounts<'_, impl Host>,
     user: &NamedReference<'_, u64>,
     password: SensitiveString,
-) -> Result<Login, Error> {
+) -> Result<Login> {
     static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
     let admin = accounts.host.internal_admin();
     let found = User::load(user, &admin)?;
@@ -114,7 +114,7 @@ pub fn begin(
 pub fn finish(
     accounts: &Accounts<'_, impl Host>,
     mut login: PasswordLogin,
-) -> Result<SessionHandle, Error> {
+) -> Result<SessionHandle> {
     let checked = login.result.take().or_else(|| login.checked.recv().ok());
     let checked = checked.ok_or(Error::TooManyLogins)??;
     let denied = || core::Error::InvalidCredentials;
@@ -153,7 +153,7 @@ pub fn create_first_administrator(
     accounts: &Accounts<'_, impl Host>,
     username: &str,
     password: SensitiveString,
-) -> Result<Option<u64>, Error> {
+) -> Result<Option<u64>> {
     if accounts.session().is_some() {
         let create = BonsaiAction::Server(ServerAction::CreateUser);
         Permissions::default().check(bonsaidb_resource_name(), &create)?;
@@ -187,7 +187,7 @@ pub fn set_password(
     accounts: &Accounts<'_, impl Host>,
     user: &NamedReference<'_, u64>,
     password: SensitiveString,
-) -> Result<(), Error> {
+) -> Result<()> {
     let id = accounts.user_id(user)?;
     let hash = accounts.auth.passwords.hash(password)?.recv();
     let hash = hash.map_err(|_| Error::TooManyLogins)??;

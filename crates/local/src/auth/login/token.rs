@@ -1,6 +1,6 @@
 //! Token logins, by a single-use challenge and response.
 
-use crate::Error;
+use crate::Result;
 use crate::auth::Accounts;
 use crate::auth::proof::{Proof, has_passed};
 use crate::host::Host;
@@ -26,7 +26,7 @@ pub fn challenge(
     time: TimestampAsNanoseconds,
     time_hash: &[u8],
     algorithm: TokenChallengeAlgorithm,
-) -> Result<SessionAuthentication, Error> {
+) -> Result<SessionAuthentication> {
     let action = ServerAction::Authenticate(AuthenticationMethod::Token);
     accounts.check(authentication_token_resource_name(id), action)?;
     let now = TimestampAsNanoseconds::now();
@@ -53,7 +53,7 @@ pub fn challenge(
 pub fn verify_response(
     accounts: &Accounts<'_, impl Host>,
     response: &[u8],
-) -> Result<(SessionAuthentication, Proof), Error> {
+) -> Result<(SessionAuthentication, Proof)> {
     let denied = || core::Error::InvalidCredentials;
     let session = accounts.session.as_ref().ok_or_else(denied)?;
     let SessionAuthentication::TokenChallenge {

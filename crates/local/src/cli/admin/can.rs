@@ -9,7 +9,7 @@ use bonsaidb_core::schema::NamedCollection;
 use bonsaidb_macros::twin;
 use clap::Args;
 
-use crate::Error;
+use crate::Result;
 
 /// Checks a user's permission.
 #[derive(Args, Debug)]
@@ -31,10 +31,7 @@ impl Can {
     /// # Errors
     ///
     /// [`core::Error::PermissionDenied`] if there are none, [`core::Error::UserNotFound`].
-    pub async fn execute_async<SC: AsyncStorageConnection>(
-        self,
-        storage: &SC,
-    ) -> Result<(), Error> {
+    pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
         let (action, resource) = (
             &self.action,
             &self.resource.with_typed_id_async(storage).await,

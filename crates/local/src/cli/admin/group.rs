@@ -9,7 +9,7 @@ use bonsaidb_macros::twin;
 use clap::{ArgGroup, Subcommand};
 
 use super::{missing, taken};
-use crate::Error;
+use crate::Result;
 
 /// Commands for groups.
 #[derive(Subcommand, Debug)]
@@ -56,10 +56,7 @@ impl GroupCommand {
     /// # Errors
     ///
     /// Those of reading and storing groups.
-    pub async fn execute_async<SC: AsyncStorageConnection>(
-        self,
-        storage: &SC,
-    ) -> Result<(), Error> {
+    pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
         let admin = storage.admin().await;
         match self {
             Self::List => {

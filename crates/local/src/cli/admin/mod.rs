@@ -18,7 +18,7 @@ pub use self::role::RoleCommand;
 #[cfg(feature = "token-authentication")]
 pub use self::token::TokenCommand;
 pub use self::user::UserCommand;
-use crate::Error;
+use crate::{Error, Result};
 
 /// Commands for accounts and permissions.
 #[derive(Subcommand, Debug)]
@@ -61,10 +61,7 @@ impl Command {
     /// # Errors
     ///
     /// Those of the connection, and of reading a password.
-    pub async fn execute_async<SC: AsyncStorageConnection>(
-        self,
-        storage: &SC,
-    ) -> Result<(), Error> {
+    pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
         match self {
             Self::User(command) => command.execute_async(storage).await,
             Self::Group(command) => command.execute_async(storage).await,

@@ -9,7 +9,7 @@ use bonsaidb_macros::twin;
 use clap::Subcommand;
 
 use super::{missing, taken};
-use crate::Error;
+use crate::Result;
 
 /// Commands for roles.
 #[derive(Subcommand, Debug)]
@@ -49,10 +49,7 @@ impl RoleCommand {
     /// # Errors
     ///
     /// Those of reading and storing roles.
-    pub async fn execute_async<SC: AsyncStorageConnection>(
-        self,
-        storage: &SC,
-    ) -> Result<(), Error> {
+    pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
         let admin = storage.admin().await;
         match self {
             Self::List => {
@@ -94,7 +91,7 @@ async fn set_group_async<C: AsyncConnection>(
     role_name: &str,
     group_name: &str,
     is_member: bool,
-) -> Result<(), Error> {
+) -> Result<()> {
     let role = Role::load_async(role_name, admin).await?;
     let mut role = role.ok_or_else(|| missing("role", role_name))?;
     let group = PermissionGroup::load_async(group_name, admin).await?;

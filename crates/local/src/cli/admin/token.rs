@@ -12,7 +12,7 @@ use bonsaidb_macros::twin;
 use clap::Subcommand;
 
 use super::missing;
-use crate::Error;
+use crate::Result;
 
 fn parse_id(text: &str) -> Result<u64, String> {
     let id = AuthenticationToken::from_text(text)
@@ -53,10 +53,7 @@ impl TokenCommand {
     /// # Errors
     ///
     /// Those of reading and storing tokens.
-    pub async fn execute_async<SC: AsyncStorageConnection>(
-        self,
-        storage: &SC,
-    ) -> Result<(), Error> {
+    pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
         let admin = storage.admin().await;
         match self {
             Self::List => {

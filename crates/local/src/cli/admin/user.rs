@@ -7,7 +7,7 @@ use bonsaidb_macros::twin;
 use clap::Subcommand;
 
 use super::taken;
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "password-hashing")]
 use crate::cli::read_password_from_stdin;
 
@@ -73,10 +73,7 @@ impl UserCommand {
     /// # Errors
     ///
     /// Those of the connection, and of reading a password.
-    pub async fn execute_async<SC: AsyncStorageConnection>(
-        self,
-        storage: &SC,
-    ) -> Result<(), Error> {
+    pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
         match self {
             Self::List => {
                 let admin = storage.admin().await;
@@ -149,6 +146,6 @@ impl UserCommand {
 }
 
 #[cfg(feature = "password-hashing")]
-fn new_password() -> Result<bonsaidb_core::connection::SensitiveString, Error> {
+fn new_password() -> Result<bonsaidb_core::connection::SensitiveString> {
     Ok(read_password_from_stdin(true)?)
 }

@@ -8,7 +8,7 @@ use crate::schema::view::map::{
     CollectionMap, Map, MappedDocuments, MappedValue, ViewMapping, ViewMappings,
 };
 use crate::schema::{SerializedCollection, SerializedView, view};
-use crate::{Error, display};
+use crate::{Error, Result, display};
 
 impl Serialized {
     /// Decodes key and value.
@@ -29,7 +29,7 @@ impl Serialized {
     /// Decodes all of `mappings`.
     pub(crate) fn deserialized_mappings<View: SerializedView>(
         mappings: &[Self],
-    ) -> Result<ViewMappings<View>, Error> {
+    ) -> Result<ViewMappings<View>> {
         let mut decoded = Vec::with_capacity(mappings.len());
         for mapping in mappings {
             decoded.push(mapping.deserialized_mapping::<View>()?);
@@ -38,9 +38,7 @@ impl Serialized {
     }
 
     /// Decodes key, value and the id of the document.
-    pub(crate) fn deserialized_mapping<View: SerializedView>(
-        &self,
-    ) -> Result<ViewMapping<View>, Error> {
+    pub(crate) fn deserialized_mapping<View: SerializedView>(&self) -> Result<ViewMapping<View>> {
         let decode = || {
             Ok(CollectionMap {
                 source: (&self.source).try_into()?,
@@ -58,7 +56,7 @@ fn decoded_key<View: SerializedView>(key: &[u8]) -> Result<View::Key, view::Erro
 }
 
 /// Deserializes a view's value. An error names the view's Rust type, since its name requires an instance.
-pub(crate) fn decoded_value<View: SerializedView>(value: &[u8]) -> Result<View::Value, Error> {
+pub(crate) fn decoded_value<View: SerializedView>(value: &[u8]) -> Result<View::Value> {
     View::deserialize(value).map_err(|error| {
         error.context(|| {
             let view = std::any::type_name::<View>();
@@ -78,14 +76,14 @@ impl MappedSerializedDocuments {
     /// [`Error::Other`] of origin `view`, `key serialization` or `serialization`.
     pub fn deserialized<View: SerializedView>(
         self,
-    ) -> Result<MappedDocuments<OwnedDocument, View>, Error> {
+    ) -> Result<MappedDocuments<OwnedDocument, View>> {
         Ok(MappedDocuments {
             mappings: Serialized::deserialized_mappings::<View>(&self.mappings)?,
             documents: self
                 .documents
                 .into_iter()
                 .map(|(id, document)| Ok((id.deserialize()?, document)))
-                .collect::<Result<_, Error>>()?,
+                .collect::<Result<_>>()?,
         })
     }
 }
@@ -94,7 +92,7 @@ impl MappedSerializedValue {
     /// Decodes key and value.
     pub(crate) fn deserialized<View: SerializedView>(
         &self,
-    ) -> Result<MappedValue<View::Key, View::Value>, Error> {
+    ) -> Result<MappedValue<View::Key, View::Value>> {
         Ok(MappedValue::new(
             decoded_key::<View>(&self.key)?,
             decoded_value::<View>(&self.value)?,
@@ -110,14 +108,14 @@ where
     /// Deserializes the documents.
     pub(crate) fn into_collection_documents(
         self,
-    ) -> Result<MappedDocuments<CollectionDocument<V::Collection>, V>, Error> {
+    ) -> Result<MappedDocuments<CollectionDocument<V::Collection>, V>> {
         Ok(MappedDocuments {
             mappings: self.mappings,
             documents: self
                 .documents
                 .into_iter()
                 .map(|(id, document)| Ok((id, CollectionDocument::try_from(&document)?)))
-                .collect::<Result<_, Error>>()?,
+                .collect::<Result<_>>()?,
         })
     }
 }
