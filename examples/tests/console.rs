@@ -98,7 +98,7 @@ const GROUPS: &str =
 
 #[tokio::test]
 #[ignore = "needs Chromium and axe-core, which `.ci/ignored` installs"]
-async fn people_use_the_console() -> anyhow::Result<()> {
+async fn the_console_works_end_to_end() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (_server, link) = Server::start(folder.path())?;
     let mut browser = Browser(Chromium::start().await?);

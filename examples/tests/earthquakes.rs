@@ -94,7 +94,7 @@ fn an_empty_feed_gives_an_empty_database() {
 }
 
 #[test]
-fn unknown_things_are_left_out() {
+fn unknown_values_are_omitted() {
     let folder = Folder::new();
     let printed = folder.import_features(&[
         json!({ "id": "bare" }),
@@ -175,7 +175,7 @@ fn a_report_given_twice_counts_once() {
 }
 
 #[test]
-fn a_later_feed_updates_what_it_revises() {
+fn a_later_feed_updates_revised_reports() {
     let folder = Folder::new();
     folder.import_features(&[report("a", 1.0), report("b", 2.0)]);
     let mut revised = report("a", 3.5);
@@ -190,7 +190,7 @@ fn a_later_feed_updates_what_it_revises() {
 }
 
 #[test]
-fn an_earlier_feed_takes_nothing_back() {
+fn an_earlier_feed_reverts_nothing() {
     let folder = Folder::new();
     folder.import_features(&[report("a", 1.0)]);
     let mut earlier = report("a", 3.5);

@@ -132,7 +132,7 @@ fn check(name: &str, page: &str) {
 
 #[test]
 #[ignore = "needs curl and bash"]
-fn commands_print_what_the_guide_says() {
+fn command_output_matches_the_guide() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/guide");
     let mut pages = fs::read_dir(folder)
         .unwrap()

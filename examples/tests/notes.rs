@@ -317,7 +317,7 @@ fn commands_go_to_the_server_that_has_the_folder_open() {
 }
 
 #[test]
-fn an_import_names_the_first_bad_line_and_goes_on_from_there() {
+fn an_import_names_the_first_bad_line_and_continues_from_there() {
     let folder = Folder::new();
     let line = |number: usize| json!({"text": number.to_string(), "color": "red"}).to_string();
     let mut lines = (1..=2_500).map(line).collect::<Vec<_>>();
@@ -366,7 +366,7 @@ fn an_import_names_the_first_bad_line_and_goes_on_from_there() {
 }
 
 #[test]
-fn a_folder_that_is_named_is_the_one() {
+fn a_folder_argument_overrides_the_default() {
     let folder = Folder::new();
     folder.text(&["add", "notes", WATER]);
     fs::rename(
@@ -425,7 +425,7 @@ fn the_shell_runs_commands_that_take_no_database() {
 }
 
 #[test]
-fn a_login_is_kept_for_a_server_elsewhere() {
+fn a_login_to_a_remote_server_is_saved() {
     let folder = Folder::new();
     let create = folder.text_of(
         &["admin", "user", "create", "ada", "--password"],
@@ -502,7 +502,7 @@ fn a_login_is_kept_for_a_server_elsewhere() {
 }
 
 #[test]
-fn users_may_do_what_their_groups_allow() {
+fn groups_grant_permissions_to_users() {
     let folder = Folder::new();
     let admin = |words: &str| {
         let words = words.split(' ');

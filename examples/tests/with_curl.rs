@@ -125,7 +125,7 @@ fn notes(folder: &Path, arguments: &[&str]) -> Command {
 
 #[test]
 #[ignore = "needs curl and bash"]
-fn examples_answer_what_the_page_says() {
+fn responses_match_the_guide() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start(folder.path());
     let examples = examples();

@@ -49,7 +49,7 @@ async fn run(server: &AnyServerConnection<NoBackend>) -> u64 {
 }
 
 #[tokio::test]
-async fn the_same_program_runs_here_and_elsewhere() {
+async fn the_same_code_runs_in_process_and_remotely() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = ServerConfiguration::new(folder.path().join("server"))
         .default_permissions(Permissions::allow_all())

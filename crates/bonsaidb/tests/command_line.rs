@@ -156,7 +156,7 @@ fn certificates_are_installed_once() {
 }
 
 #[test]
-fn names_that_are_not_there_or_taken_have_statuses_of_their_own() {
+fn not_found_and_conflict_have_distinct_exit_codes() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let fails = |words: &str, status: i32, expected: &str| {
@@ -222,7 +222,7 @@ async fn custom_apis_are_called() {
 }
 
 #[test]
-fn mistakes_of_usage_have_a_status_of_their_own() {
+fn usage_errors_have_a_distinct_exit_code() {
     let folder = tempfile::tempdir().unwrap();
     assert_eq!(run(folder.path(), &["bakcup"], "").status.code(), Some(2));
 }
@@ -265,7 +265,7 @@ impl CommandLine for Program {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_of_a_program_work_here_and_over_a_network() {
+async fn custom_commands_work_locally_and_remotely() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = ServerConfiguration::new(folder.path())
         .server_name("localhost")
@@ -415,7 +415,7 @@ mod cluster {
 
     #[cfg(feature = "encryption")]
     #[tokio::test(flavor = "multi_thread")]
-    async fn the_folder_alone_gives_no_invitation_if_the_vault_key_is_elsewhere() {
+    async fn the_control_socket_refuses_invitations_with_an_external_vault_key() {
         use bonsaidb::local::vault::LocalVaultKeyStorage;
 
         let folder = tempfile::tempdir().unwrap();
@@ -444,7 +444,7 @@ mod cluster {
 }
 
 #[test]
-fn a_login_where_no_server_answers_names_the_address() {
+fn a_login_to_an_unreachable_server_names_the_address() {
     // Nothing answers by QUIC, so it takes the whole timeout.
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
     let url = format!("bonsaidb://{}", silent.local_addr().unwrap());
@@ -460,7 +460,7 @@ fn a_login_where_no_server_answers_names_the_address() {
 }
 
 #[test]
-fn the_binary_says_its_version() {
+fn the_binary_prints_its_version() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_bonsaidb"));
     let output = command.arg("--version").output().unwrap();
     let expected = format!("bonsaidb (BonsaiDb) {}\n", env!("CARGO_PKG_VERSION"));

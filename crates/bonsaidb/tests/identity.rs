@@ -42,7 +42,7 @@ fn used(folder: &TempDir) -> Storage {
 }
 
 #[test]
-fn both_kinds_of_backups_carry_counters_and_revisions_and_begin_another_history() {
+fn restores_keep_counters_and_revisions_and_start_a_new_epoch() {
     let folder = tempdir().unwrap();
     let (original, plain) = (used(&folder), folder.path().join("plain"));
     let db = notes(&original);
@@ -77,7 +77,7 @@ fn both_kinds_of_backups_carry_counters_and_revisions_and_begin_another_history(
 }
 
 #[test]
-fn a_database_that_is_created_again_refuses_positions_of_the_former_one() {
+fn a_recreated_database_rejects_old_cursors() {
     let folder = tempdir().unwrap();
     let storage = used(&folder);
     let last = notes(&storage).last_transaction_id().unwrap().unwrap();

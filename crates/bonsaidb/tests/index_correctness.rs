@@ -41,7 +41,7 @@ impl CollectionMapReduce for Balance {
 }
 
 #[test]
-fn a_key_that_is_emitted_twice_counts_twice_and_each_counts_it_once() {
+fn a_duplicate_emitted_key_counts_twice_in_a_view_and_once_in_an_each_index() {
     let folder = tempdir().unwrap();
     let db = open::<Booking>(&folder);
     let lines = [("food", 700), ("food", 300), ("bank", -1_000)];
@@ -124,7 +124,7 @@ fn a_new_variant_does_not_inherit_the_entries_of_a_merged_one() {
 }
 
 #[test]
-fn an_incomplete_index_names_what_it_lacks_unless_that_is_skipped() {
+fn an_incomplete_index_fails_queries_unless_they_skip_unreadable_documents() {
     use older::Bug;
     let folder = bugs_of_the_first_program();
     let db = open::<Bug>(&folder);
@@ -208,7 +208,7 @@ struct User {
 }
 
 #[test]
-fn an_incomplete_unique_index_takes_only_the_writes_that_mend_it() {
+fn an_incomplete_unique_index_accepts_only_repairing_writes() {
     let folder = tempdir().unwrap();
     let email = || "ada".to_owned();
     FormerUser { email: email() }

@@ -109,7 +109,7 @@ struct Task {
 }
 
 #[test]
-fn what_is_not_there_is_no_number_but_may_be_the_last() -> Result<(), Error> {
+fn none_is_skipped_by_numeric_reductions_but_not_by_last() -> Result<(), Error> {
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<Task>(StorageConfiguration::new(folder.path()))?;
     for hours in [Some(2.0), Some(4.0), None] {

@@ -172,7 +172,7 @@ fn view_filters_infer_their_key_types() {
 }
 
 #[test]
-fn view_builders_have_their_settings_in_the_open() {
+fn view_builders_expose_their_settings() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(&folder);
     let mut view = db.view::<ByNumber>();

@@ -174,7 +174,7 @@ fn data_survives_serialization() {
 }
 
 #[test]
-fn texts_name_what_they_are() {
+fn display_output_is_stable() {
     assert_eq!(
         header().to_string(),
         "7$2a@0-7692c3ad3540bb803c020b3aee66cd8887123234ea0c6e7143c0add73ff431ed"
@@ -243,7 +243,7 @@ fn texts_name_what_they_are() {
 }
 
 #[test]
-fn every_error_says_what_it_is_about() {
+fn every_error_message_names_its_subject() {
     let collection = Memo::collection_name();
     let view = ViewName {
         collection: collection.clone(),
@@ -375,7 +375,7 @@ fn ids_and_headers_convert() {
 }
 
 #[test]
-fn everything_that_names_a_document_is_nameable() {
+fn names_ids_and_documents_implement_nameable() {
     fn name<'a, Id: for<'k> Key<'k>>(
         nameable: impl Nameable<'a, Id>,
     ) -> NamedReference<'static, Id> {
@@ -448,7 +448,7 @@ fn ranges_and_query_keys_convert() {
 }
 
 #[test]
-fn permissions_speak_of_names() {
+fn permissions_use_resource_and_action_names() {
     let get = BonsaiAction::Database(DatabaseAction::Document(DocumentAction::Get));
     assert_eq!(get.name().to_string(), "Database.Document.Get");
     let authenticate = ServerAction::Authenticate(AuthenticationMethod::Token);
@@ -532,7 +532,7 @@ impl FromPrimitive for Kind {
 }
 
 #[test]
-fn keys_of_other_crates_are_reached_through_core() {
+fn core_reexports_third_party_key_types() {
     assert_eq!(&*EnumKey(Kind::Large).as_ord_bytes().unwrap(), [1]);
     let mut number = VarInt(7_i32);
     *number += 1;
@@ -556,7 +556,7 @@ fn keys_of_other_crates_are_reached_through_core() {
 }
 
 #[test]
-fn identities_are_told_apart_by_kind_and_id() {
+fn identities_compare_by_kind_and_id() {
     let role = |id, name: &str| Identity::Role {
         id,
         name: name.to_owned(),

@@ -201,7 +201,7 @@ fn open(folder: &tempfile::TempDir) -> Database {
 }
 
 #[test]
-fn names_and_views_are_what_the_attributes_say() {
+fn attributes_determine_names_and_views() {
     assert_eq!(Split::collection_name().to_string(), "constant.split");
     assert_eq!(Marked::collection_name().to_string(), "called.marked");
     assert_eq!(Tuple::collection_name().encoded(), "a_20name.tuple");
@@ -233,7 +233,7 @@ fn names_and_views_are_what_the_attributes_say() {
 }
 
 #[test]
-fn documents_take_the_ids_their_attributes_ask_for() {
+fn attributes_determine_document_ids() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(&folder);
     let marked = Marked {

@@ -67,7 +67,7 @@ fn plain_boxed(db: &Database) -> Result<(), Box<dyn StdError>> {
 }
 
 #[test]
-fn question_marks_convert_in_every_direction() {
+fn errors_convert_in_every_direction() {
     let folder = tempfile::tempdir().unwrap();
     assert_eq!(local_result(&folder).unwrap(), 1);
     let db = Database::open::<Thing>(StorageConfiguration::new(folder.path().join("t"))).unwrap();
@@ -146,7 +146,7 @@ fn local_errors_become_core_errors_without_loss() {
 }
 
 #[tokio::test]
-async fn a_lost_task_is_an_error() {
+async fn a_join_error_converts() {
     let task = tokio::spawn(async { panic!("on purpose") });
     let lost: LocalError = task.await.unwrap_err().into();
     assert!(matches!(lost, LocalError::TaskJoin(_)));

@@ -283,7 +283,7 @@ impl<C: Connection> Repository<C> {
 }
 
 #[test]
-fn blocking_helpers_know_only_the_traits() {
+fn blocking_helpers_need_only_the_traits() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path().join("s"))
         .with_schema::<Item>()
@@ -434,7 +434,7 @@ where
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn async_helpers_know_only_the_traits() {
+async fn async_helpers_need_only_the_traits() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path().join("s"))
         .with_schema::<Item>()
@@ -486,7 +486,7 @@ async fn handles_convert_both_ways() {
 }
 
 #[test]
-fn blocking_helpers_keep_to_their_thread() {
+fn blocking_helpers_need_no_send_bound() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path().join("s"))
         .with_schema::<Item>()
@@ -508,7 +508,7 @@ fn encoded<K: for<'k> Key<'k>, E: KeyEncoding<K> + ?Sized>(key: &E) -> Vec<u8> {
 }
 
 #[test]
-fn prefixes_and_references_encode_for_their_owners() {
+fn prefixes_and_references_encode_as_their_owned_key_type() {
     assert_eq!(encoded::<String, str>("a"), b"a");
     assert_eq!(encoded::<String, &str>(&"a"), b"a");
     let range: RangeRef<'_, String, str> = "a\u{10ffff}".to_prefix_range();

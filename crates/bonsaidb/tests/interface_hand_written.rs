@@ -461,7 +461,7 @@ fn contents_of_another_type_go_through_their_own_format() {
 }
 
 #[test]
-fn views_written_by_hand_answer_by_their_keys() {
+fn manual_views_are_queried_by_key() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(&folder);
     Songs::push(song(&["one", "two", "three"]), &db).unwrap();
@@ -554,7 +554,7 @@ fn bytes_are_stored_as_they_are() {
 }
 
 #[test]
-fn natural_ids_by_hand_are_used_by_every_push() {
+fn every_push_uses_a_manual_natural_id() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(&folder);
     let setting = |value| Setting {

@@ -43,7 +43,7 @@ fn configuration(folder: &TempDir) -> StorageConfiguration {
 }
 
 #[test]
-fn a_storage_in_use_is_named_and_can_be_opened_later() {
+fn a_locked_storage_fails_with_its_path_and_opens_later() {
     let folder = tempfile::tempdir().unwrap();
     let first = Database::open::<Number>(configuration(&folder)).unwrap();
     let text = Database::open::<Number>(configuration(&folder))
@@ -58,7 +58,7 @@ fn a_storage_in_use_is_named_and_can_be_opened_later() {
 }
 
 #[test]
-fn a_path_that_is_no_folder_is_named() {
+fn a_non_directory_path_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("storage"), "a file").unwrap();
     let error = Storage::open(configuration(&folder)).unwrap_err();
@@ -70,7 +70,7 @@ fn a_path_that_is_no_folder_is_named() {
 }
 
 #[test]
-fn databases_cannot_be_named_as_the_files_beside_them() {
+fn reserved_file_names_are_invalid_database_names() {
     let folder = tempfile::tempdir().unwrap();
     let open = || Storage::open(configuration(&folder).with_schema::<Number>().unwrap()).unwrap();
     let storage = open();
@@ -119,7 +119,7 @@ impl Collection for Secret {
 }
 
 #[test]
-fn what_must_be_encrypted_is_not_stored_in_the_clear() {
+fn an_encrypted_collection_is_never_stored_in_plaintext() {
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<Secret>(configuration(&folder)).unwrap();
     let secrets = db.collection::<Secret>();
@@ -239,7 +239,7 @@ fn documents_that_cannot_be_read_are_named() {
 }
 
 #[test]
-fn panics_of_user_code_do_not_break_what_they_leave() {
+fn a_panic_in_user_code_leaves_the_database_usable() {
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<Number>(configuration(&folder)).unwrap();
     let mut thirteen = Number(13).push_into(&db).unwrap();

@@ -165,7 +165,7 @@ fn plant(name: &str) -> Plant {
 }
 
 #[test]
-fn every_message_says_what_happened_and_what_to_do() {
+fn the_error_reference_matches_the_messages() {
     let folder = tempfile::tempdir().unwrap();
     let mut page = Page {
         text: "# Errors\n\nWhat programs are told when something goes wrong. This page is made by a test, of errors that happened, and of some that seldom do.\n"

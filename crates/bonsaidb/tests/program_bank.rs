@@ -141,7 +141,7 @@ async fn watch(db: AsyncDatabase) -> Result<(), Error> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn no_money_is_lost_or_made() -> Result<(), Box<dyn std::error::Error>> {
+async fn transfers_preserve_the_total_balance() -> Result<(), Box<dyn std::error::Error>> {
     let folder = tempfile::tempdir()?;
     let configuration = StorageConfiguration::new(folder.path()).with_schema::<Bank>()?;
     let storage = AsyncStorage::open(configuration).await?;

@@ -73,7 +73,7 @@ fn check_contents(storage: &Storage) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_takes_over_the_certificate_the_users_and_the_files() {
+async fn a_server_restores_the_certificate_users_and_files() {
     let (backup, folder) = (unpack(), tempdir().unwrap());
     let configuration = ServerConfiguration::new(folder.path()).server_name("db.example.com");
     let server = Server::open(configuration.with_schema::<Office>().unwrap())

@@ -136,7 +136,7 @@ impl Machine {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_goes_on_with_its_session_and_its_subscriber() {
+async fn a_client_keeps_its_session_and_subscriber_after_failover() {
     let mut first = Machine::new(None).await;
     let (second, third) = (
         Machine::new(Some(&first)).await,

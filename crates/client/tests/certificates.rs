@@ -35,7 +35,7 @@ async fn a_missing_file_of_a_self_signed_certificate_is_written_at_opening() {
 }
 
 #[tokio::test]
-async fn a_pinned_certificate_is_the_only_one_that_counts() {
+async fn only_the_pinned_certificate_is_trusted() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::open(open_to_all(&folder)).await.unwrap();
     let missing = server.certificate_chain().await.unwrap_err();
@@ -105,7 +105,7 @@ async fn a_certificate_needs_its_key() {
 }
 
 #[tokio::test]
-async fn a_client_of_another_version_is_told_so() {
+async fn a_protocol_version_mismatch_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::open(open_to_all(&folder)).await.unwrap();
     let client = reach(&server, TestTransport::WebSocket).await;
@@ -128,7 +128,7 @@ async fn a_client_of_another_version_is_told_so() {
 }
 
 #[tokio::test]
-async fn addresses_that_lead_nowhere_are_told_by_name() {
+async fn connection_errors_name_the_address() {
     for (url, part) in [
         ("http://localhost", "`http:`"),
         ("bonsaidb:///path", "no host"),
@@ -151,7 +151,7 @@ async fn addresses_that_lead_nowhere_are_told_by_name() {
 const CLIENT_OF: &str = "BONSAIDB_TEST_CLIENT_OF";
 
 #[tokio::test]
-async fn without_a_pinned_certificate_the_authorities_of_the_system_count() {
+async fn system_roots_are_trusted_without_a_pinned_certificate() {
     if let Ok(url) = std::env::var(CLIENT_OF) {
         let client = AsyncClient::new(Url::parse(&url).unwrap()).unwrap();
         client.list_databases().await.unwrap();

@@ -19,7 +19,7 @@ struct Note {
 }
 
 #[tokio::test]
-async fn changes_are_awaited_for_longer_than_an_answer() {
+async fn the_change_feed_outlasts_the_request_timeout() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = open_to_all(&folder).memory_only();
     let configuration = configuration.with_schema::<Note>().unwrap();

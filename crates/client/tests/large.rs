@@ -36,7 +36,7 @@ async fn notes(folder: &tempfile::TempDir) -> (Server, ServerDatabase) {
 }
 
 #[tokio::test]
-async fn results_are_whole_however_many_pages_they_take() {
+async fn multi_page_results_are_complete() {
     let folder = tempfile::tempdir().unwrap();
     let (server, here) = notes(&folder).await;
     let mut transaction = Transaction::new();

@@ -38,7 +38,7 @@ async fn everywhere(server: &Server) -> [SocketAddr; 3] {
 }
 
 #[tokio::test]
-async fn garbage_at_any_port_harms_nobody() {
+async fn garbage_on_any_port_does_not_affect_other_clients() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::open(open_to_all(&folder)).await.unwrap();
     let [plain, secure, quic] = everywhere(&server).await;
@@ -81,7 +81,7 @@ fn open_files() -> usize {
 }
 
 #[test]
-fn intruders_that_say_nothing_do_not_keep_others_out() {
+fn idle_connections_do_not_lock_out_other_clients() {
     #[tokio::main(flavor = "current_thread")]
     async fn test() {
         let folder = tempfile::tempdir().unwrap();
@@ -111,7 +111,7 @@ fn intruders_that_say_nothing_do_not_keep_others_out() {
 }
 
 #[tokio::test]
-async fn a_flood_of_logins_does_not_hold_up_those_who_are_in() {
+async fn a_login_flood_does_not_delay_authenticated_clients() {
     let folder = tempfile::tempdir().unwrap();
     let mut configuration = open_to_all(&folder);
     let mut slow = ParamsBuilder::new();
@@ -148,7 +148,7 @@ async fn a_flood_of_logins_does_not_hold_up_those_who_are_in() {
 }
 
 #[tokio::test]
-async fn when_one_address_does_not_answer_the_next_one_does() {
+async fn the_client_falls_back_to_the_next_address() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::open(open_to_all(&folder)).await.unwrap();
     let [plain, ..] = everywhere(&server).await;
@@ -174,7 +174,7 @@ async fn when_one_address_does_not_answer_the_next_one_does() {
 
 /// With equal timeouts, as by default, it was told that its outcome is not known.
 #[tokio::test]
-async fn a_request_whose_time_ends_before_there_is_a_connection_says_so() {
+async fn a_timeout_while_connecting_is_reported_as_such() {
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let mute = Url::parse(&format!("ws://{}", silent.local_addr().unwrap())).unwrap();
     let time = Duration::from_millis(20);
@@ -190,7 +190,7 @@ async fn a_request_whose_time_ends_before_there_is_a_connection_says_so() {
 
 /// More than the server lets wait for a hello: as when it was started anew, and all clients come back.
 #[tokio::test]
-async fn many_clients_may_come_at_once() {
+async fn many_clients_connect_concurrently() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::open(open_to_all(&folder)).await.unwrap();
     let clients = (0..2_500).map(|_| {

@@ -160,7 +160,7 @@ impl Net {
 
 /// The connection is cut at each byte that a push, a count and a read take, hello included.
 #[tokio::test]
-async fn whatever_byte_is_the_last_one_a_write_is_done_once() {
+async fn a_write_applies_once_after_a_disconnect_at_any_byte() {
     let (net, client) = Net::new().await;
     let db = client.database::<Note>("notes").await.unwrap();
     let mut done = 0;
@@ -187,7 +187,7 @@ async fn whatever_byte_is_the_last_one_a_write_is_done_once() {
 }
 
 #[tokio::test]
-async fn a_session_goes_on_over_another_connection() {
+async fn a_session_resumes_on_a_new_connection() {
     let (net, client) = Net::new().await;
     client.create_user("ada").await.unwrap();
     client
@@ -225,7 +225,7 @@ async fn a_session_goes_on_over_another_connection() {
 }
 
 #[tokio::test]
-async fn without_resuming_a_lost_session_is_that_of_nobody() {
+async fn without_resumption_a_lost_session_becomes_anonymous() {
     let (net, _) = Net::new().await;
     let client = Builder::<Async>::over(Arc::new(net.transport.clone()));
     let client = client.resume_sessions(false).build().unwrap();
@@ -243,7 +243,7 @@ async fn without_resuming_a_lost_session_is_that_of_nobody() {
 
 /// Another connection cannot go on in the state of the moment when the stream began, so the program decides.
 #[tokio::test]
-async fn a_stream_tells_that_its_connection_was_lost_and_where_to_go_on() {
+async fn a_disconnected_stream_fails_and_has_a_continuation_token() {
     let (net, client) = Net::new().await;
     let db = client.database::<Note>("notes").await.unwrap();
     let notes = (0..1_000).map(|_| Note {
@@ -276,7 +276,7 @@ async fn a_stream_tells_that_its_connection_was_lost_and_where_to_go_on() {
 }
 
 #[tokio::test]
-async fn subscribers_hear_that_their_connection_was_lost() {
+async fn subscribers_are_notified_of_a_disconnect() {
     let (net, client) = Net::new().await;
     let db = client.database::<Note>("notes").await.unwrap();
     let subscriber = db.create_subscriber().await.unwrap();
@@ -297,7 +297,7 @@ async fn subscribers_hear_that_their_connection_was_lost() {
 
 /// Over each byte again, but the server is started anew before the client can ask again.
 #[tokio::test]
-async fn a_transaction_is_done_once_although_the_server_is_started_anew() {
+async fn a_transaction_applies_once_across_a_server_restart() {
     let (net, client) = Net::new().await;
     let db = client.database::<Note>("notes").await.unwrap();
     let mut done = 0;
@@ -329,7 +329,7 @@ async fn a_transaction_is_done_once_although_the_server_is_started_anew() {
 
 /// It did not say goodbye. The client would wait for half a minute if the next server did not tell it.
 #[test]
-fn a_client_notices_at_once_that_a_killed_server_was_started_anew() {
+fn a_client_detects_the_restart_of_a_killed_server_at_once() {
     let folder = tempfile::tempdir().unwrap();
     let port = std::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let address = port.local_addr().unwrap();
@@ -362,7 +362,7 @@ fn a_client_notices_at_once_that_a_killed_server_was_started_anew() {
 }
 
 #[tokio::test]
-async fn a_session_goes_on_although_the_server_is_started_anew() {
+async fn a_session_survives_a_server_restart() {
     let (net, client) = Net::new().await;
     client.create_user("ada").await.unwrap();
     let ada = core::admin::User::assume_identity_async("ada", &client)
@@ -409,7 +409,7 @@ fn a_client_that_outlives_its_runtime_has_errors() {
 }
 
 #[tokio::test]
-async fn clients_are_cut_off_when_nobody_has_the_server_any_more() {
+async fn dropping_the_last_server_handle_disconnects_clients() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::open(crate::remote::open_to_all(&folder))
         .await
@@ -430,7 +430,7 @@ async fn clients_are_cut_off_when_nobody_has_the_server_any_more() {
 
 /// A session outlived its token and its password, on its connection and on the next one.
 #[tokio::test]
-async fn a_session_ends_with_its_token_or_its_password_and_does_not_go_on() {
+async fn a_session_with_a_revoked_token_or_password_does_not_resume() {
     let (net, client) = Net::new().await;
     let server = net.transport.server.lock().unwrap().clone().unwrap();
     let created = server.create_first_administrator("ada", "secret".into());

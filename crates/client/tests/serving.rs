@@ -68,7 +68,7 @@ async fn desk(folder: &tempfile::TempDir) -> Server {
 }
 
 #[tokio::test]
-async fn an_api_answers_with_its_response_or_its_error() {
+async fn an_api_returns_its_response_or_its_error() {
     let folder = tempfile::tempdir().unwrap();
     let client = reach(&desk(&folder).await, TestTransport::Pipe)
         .await
@@ -83,7 +83,7 @@ async fn an_api_answers_with_its_response_or_its_error() {
 }
 
 #[tokio::test]
-async fn what_nobody_asked_for_comes_in_order() {
+async fn server_pushes_arrive_in_order() {
     let folder = tempfile::tempdir().unwrap();
     let heard = Arc::new(Mutex::new(Vec::new()));
     let hear = |number: u32, heard: Arc<Mutex<Vec<u32>>>| async move {
@@ -103,7 +103,7 @@ async fn what_nobody_asked_for_comes_in_order() {
 }
 
 #[tokio::test]
-async fn a_request_that_takes_too_long_is_given_up_and_others_go_on() {
+async fn a_request_timeout_does_not_affect_other_requests() {
     let folder = tempfile::tempdir().unwrap();
     let mut client = reach(&desk(&folder).await, TestTransport::WebSocket)
         .await
@@ -125,7 +125,7 @@ async fn a_request_that_takes_too_long_is_given_up_and_others_go_on() {
 }
 
 #[tokio::test]
-async fn an_orderly_end_answers_what_was_asked() {
+async fn a_graceful_shutdown_completes_requests_in_flight() {
     for transport in [
         TestTransport::Pipe,
         TestTransport::Quic,

@@ -78,7 +78,7 @@ const BYTES: usize = 1_000;
 const AHEAD: usize = (256 + 3 * 64) << 10;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_server_sends_what_is_taken_and_little_more() {
+async fn a_slow_reader_causes_back_pressure() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = crate::remote::open_to_all(&folder)
         .with_schema::<Note>()
@@ -127,7 +127,7 @@ async fn the_server_sends_what_is_taken_and_little_more() {
 
 /// The stream ended where a document was damaged, and its token led back to it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stream_goes_on_behind_a_damaged_document() {
+async fn a_stream_continues_after_a_damaged_document() {
     let folder = tempfile::tempdir().unwrap();
     let open = async || {
         let configuration = crate::remote::open_to_all(&folder)

@@ -58,7 +58,7 @@ fn null_bytes_can_be_denied() {
 }
 
 #[test]
-fn null_handlers_revert_themselves() {
+fn null_escaping_round_trips() {
     fn assert_reverts(handler: &impl CompositeKeyNullHandler, field: &[u8], expected: &[u8]) {
         let mut encoded = Cow::Borrowed(field);
         handler.handle_nulls(&mut encoded).unwrap();

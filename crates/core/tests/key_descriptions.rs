@@ -196,7 +196,7 @@ impl<const N: usize> KeyEncoding for Reports<N> {
 }
 
 #[test]
-fn a_key_that_reports_nothing_is_known_by_its_type() {
+fn a_key_without_a_description_falls_back_to_its_type_name() {
     let KeyDescription::Other(name) = KeyDescription::for_key::<Reports<NOTHING>>() else {
         panic!("not another kind");
     };

@@ -76,7 +76,7 @@ fn simple_keys() {
 }
 
 #[test]
-fn keys_made_of_others() {
+fn composite_keys() {
     reads_as_serde_writes::<Option<u32>>();
     reads_as_serde_writes::<Option<String>>();
     reads_as_serde_writes::<Result<u8, u32>>();
@@ -175,7 +175,7 @@ fn uuids_are_text() {
 }
 
 #[test]
-fn bytes_that_are_no_key_are_errors() {
+fn invalid_key_bytes_are_errors() {
     let fails = |layout: KeyLayout, bytes: &[u8]| {
         let error = layout.decode(bytes).unwrap_err().to_string();
         assert!(error.starts_with("invalid key: "), "{error}");
@@ -198,7 +198,7 @@ fn bytes_that_are_no_key_are_errors() {
 
 proptest! {
     #[test]
-    fn no_bytes_panic(bytes: Vec<u8>) {
+    fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
         let layouts = [
             Location::layout(), Shape::layout(), Wide::layout(), Color::layout(), Duration::layout(),
             SystemTime::layout(), TimestampAsDays::layout(), Timestamp::layout(), usize::layout(),
@@ -226,7 +226,7 @@ impl KeyEncoding for ByHand {
 }
 
 #[test]
-fn nothing_is_guessed_of_keys_written_by_hand() {
+fn manual_keys_have_no_inferred_layout() {
     assert!(matches!(ByHand::layout(), KeyLayout::Other(_)));
 }
 
@@ -275,7 +275,7 @@ struct Sides {
 }
 
 #[test]
-fn a_layout_says_whether_it_reads_former_keys() {
+fn a_layout_reports_compatibility_with_an_earlier_one() {
     #[track_caller]
     fn same<New: KeyEncoding, Former: KeyEncoding>() {
         assert!(New::layout().reads(&Former::layout()));

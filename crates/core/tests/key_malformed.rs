@@ -76,7 +76,7 @@ macro_rules! decode_lenient {
 
 proptest! {
     #[test]
-    fn only_the_own_bytes_of_a_simple_key_decode(bytes in noise()) {
+    fn simple_keys_decode_only_from_canonical_bytes(bytes in noise()) {
         decode_strict! { &bytes;
             u8, u16, u32, u64, u128, i8, i16, i32, i64, i128, usize, isize,
             NonZeroU8, NonZeroU64, NonZeroI16, NonZeroUsize, NonZeroIsize,
@@ -88,7 +88,7 @@ proptest! {
     }
 
     #[test]
-    fn only_the_own_bytes_of_a_time_decode(bytes in noise()) {
+    fn times_decode_only_from_canonical_bytes(bytes in noise()) {
         decode_strict! { &bytes;
             Duration, SystemTime, Timestamp, Days, Nanoseconds, SecondsSinceUnixEpoch,
             TimestampAsNanoseconds, TimestampAsWeeks,
@@ -96,7 +96,7 @@ proptest! {
     }
 
     #[test]
-    fn only_the_own_bytes_of_a_tuple_decode(bytes in noise()) {
+    fn tuples_decode_only_from_canonical_bytes(bytes in noise()) {
         decode_strict! { &bytes;
             (u8,), (Vec<u8>,), (String, u8), (usize, isize), (u16, Vec<u8>, Cow<'_, [u8]>),
             ((Vec<u8>, u8), Vec<u8>), ((Vec<u8>, u8),), (Duration, SystemTime),
@@ -113,7 +113,7 @@ proptest! {
     }
 
     #[test]
-    fn first_forms_decode_without_panic(bytes in noise()) {
+    fn v1_encodings_decode_without_panic(bytes in noise()) {
         decode_lenient! { &bytes;
             TupleEncodingV1<(u8,)>, TupleEncodingV1<(Vec<u8>, String)>,
             TupleEncodingV1<(u8, Vec<u8>, isize)>, TupleEncodingV1<(bool, Option<u8>)>,
@@ -279,7 +279,7 @@ fn composites_report_why_they_fail() {
 }
 
 #[test]
-fn first_forms_report_bytes_that_are_left() {
+fn v1_encodings_reject_trailing_bytes() {
     assert!(decode::<TupleEncodingV1<(u8, u8)>>(&[1, 2]).is_ok());
     let surplus = decode::<TupleEncodingV1<(u8, u8)>>(&[1, 2, 3]).unwrap_err();
     assert_eq!(io_kind(&surplus), ErrorKind::InvalidData);

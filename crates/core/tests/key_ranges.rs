@@ -275,7 +275,7 @@ fn prefixes_are_ranges() {
 }
 
 #[test]
-fn queries_survive_being_sent() {
+fn queries_survive_serialization() {
     let view = view::<u32>();
     let range = view.with_key_range(1..=5).serialized().unwrap();
     let QueryKey::Range(range) = range.deserialized::<u32>().unwrap() else {

@@ -180,7 +180,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_panics(text in "[0-9.+-]{0,30}", other in ".{0,10}") {
+    fn parsing_arbitrary_text_does_not_panic(text in "[0-9.+-]{0,30}", other in ".{0,10}") {
         let _ = text.parse::<TimestampAsNanoseconds>();
         let _ = text.parse::<TimestampAsWeeks>();
         let _ = other.parse::<TimestampAsSeconds>();

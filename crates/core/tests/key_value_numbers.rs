@@ -138,7 +138,7 @@ fn bytes_are_no_number() {
 }
 
 #[test]
-fn numbers_come_from_and_go_to_their_own_type() {
+fn numbers_convert_from_and_to_their_own_type() {
     assert_eq!(Numeric::from(-1_i64), int(-1));
     assert_eq!(Numeric::from(1_u64), unsigned(1));
     assert_eq!(Numeric::from(1.0_f64), float(1.0));
@@ -351,7 +351,7 @@ proptest! {
     }
 
     #[test]
-    fn numbers_come_back_from_their_serialized_form(number in any_number()) {
+    fn numbers_survive_serialization(number in any_number()) {
         let back: Numeric = bonsaidb_core::serialization::from_slice(&bonsaidb_core::serialization::to_vec(&number).unwrap()).unwrap();
         if let (Numeric::Float(back), Numeric::Float(float)) = (&back, &number) {
             prop_assert_eq!(back.to_bits(), float.to_bits());

@@ -34,7 +34,7 @@ fn assert_form<T: Serialize + DeserializeOwned>(value: &T, form: &str) {
 }
 
 #[test]
-fn operations_have_the_form_of_their_declaration() {
+fn operations_have_a_stable_serialized_form() {
     let set = SetCommand {
         value: Value::Bytes(vec![1].into()),
         expiration: Some(Timestamp {
@@ -68,7 +68,7 @@ fn operations_have_the_form_of_their_declaration() {
 }
 
 #[test]
-fn outputs_have_the_form_of_their_declaration() {
+fn outputs_have_a_stable_serialized_form() {
     for (status, form) in [
         (KeyStatus::Inserted, r#"{"Status":"Inserted"}"#),
         (KeyStatus::Updated, r#"{"Status":"Updated"}"#),

@@ -62,7 +62,7 @@ fn non_zero_integers_skip_zero() {
 }
 
 #[test]
-fn wrapped_keys_are_assigned_as_what_they_wrap() {
+fn wrapper_keys_auto_increment_like_their_inner_type() {
     assert_eq!(Option::<u8>::first_value().unwrap(), Some(0));
     assert_next(Some(1_u8), Some(2));
     assert_next(None::<u8>, None);
@@ -94,7 +94,7 @@ fn other_keys_are_not_assigned() {
 
 #[test]
 #[should_panic(expected = "no bytes")]
-fn the_first_form_of_options_cannot_hold_empty_values() {
+fn the_v1_option_encoding_rejects_empty_values() {
     let _ = OptionKeyV1(Some(String::new())).as_ord_bytes();
 }
 

@@ -240,7 +240,7 @@ fn composites_as_the_derive_writes_them() {
 }
 
 #[test]
-fn first_forms() {
+fn v1_encodings() {
     assert_bytes(&TupleEncodingV1((1_u8, text("ab"))), "01 02 61 62");
     assert_bytes(
         &TupleEncodingV1((text(&"a".repeat(20)),)),

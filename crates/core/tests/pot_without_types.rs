@@ -64,7 +64,7 @@ impl KeyValue for Echo {
 }
 
 #[test]
-fn values_of_keys_are_read_without_their_type() {
+fn kv_values_are_read_without_their_type() {
     let value = Echo.set_key("shades", &shades()).returning_previous();
     let Some(Value::Bytes(bytes)) = value.unwrap() else {
         panic!("the value is not serialized");

@@ -74,7 +74,7 @@ fn appender() {
 }
 
 #[test]
-fn a_killed_program_leaves_what_it_had_appended() {
+fn appended_data_survives_a_process_kill() {
     if is_child() {
         return appender();
     }

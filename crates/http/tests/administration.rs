@@ -78,7 +78,7 @@ impl World {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn users_have_what_was_set_last() {
+async fn user_updates_are_stored() {
     let world = World::with_ada().await;
     let ada = json!({"name": "ada", "groups": [], "roles": ["clerk"], "password": true});
     assert_eq!(world.get("/users").await, json!([ada]));
@@ -242,7 +242,7 @@ async fn a_permission_check_lists_its_grants() {
 
 /// Setting a password needs no permission to read users.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_takes_the_permission_to_set_it_alone() {
+async fn setting_a_password_needs_only_its_own_permission() {
     let world = World::with_ada().await;
     let setting = BonsaiAction::Server(ServerAction::SetPassword);
     let permissions = Permissions::from(Statement::for_any().allowing(&setting));
@@ -261,7 +261,7 @@ async fn a_password_takes_the_permission_to_set_it_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_that_is_too_long_is_a_fault_of_the_request() {
+async fn an_oversized_password_is_a_client_error() {
     let world = World::new().await;
     let fields = json!({"name": "ben", "password": "p".repeat(4_097)});
     let (status, problem) = ask(&world.storage, Method::Post, "/users", fields).await;

@@ -11,7 +11,7 @@ use crate::streams::{CARTS, ORDERS, World, request, stream};
 const CHANGES: &str = "/db/shop/events?changes=orders";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn changes_have_numbers_and_messages_have_none() {
+async fn changes_have_event_ids_and_messages_have_none() {
     let world = World::new().await;
     let both = "/db/shop/events?changes=orders&changes=carts&topics=chat";
     let mut events = world.stream(both).await;
@@ -41,7 +41,7 @@ async fn changes_have_numbers_and_messages_have_none() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_that_comes_back_misses_nothing_and_gets_nothing_twice() {
+async fn a_resumed_stream_has_no_gaps_or_duplicates() {
     const WRITERS: u64 = 4;
     const ORDERS_EACH: u64 = 100;
     let world = World::new().await;

@@ -154,7 +154,7 @@ async fn documents_are_written_with_their_revisions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mistakes_are_named() {
+async fn invalid_requests_get_specific_errors() {
     let world = World::new().await;
     let wrong = docs(Method::Post, ["notes"]).with_body(r#"{"text": "a", "size": "b"}"#);
     let (status, problem) = world.ask(wrong).await;
@@ -383,7 +383,7 @@ async fn transactions_change_all_or_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_have_values_of_json() {
+async fn kv_entries_have_json_values() {
     let world = World::new().await;
     let key = |method| Request::new(method, ["db", "home", "kv", "a/b"]);
     for value in [
@@ -525,7 +525,7 @@ async fn maintenance_routes_work() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hidden_databases_are_not_there() {
+async fn hidden_databases_are_not_found() {
     let world = World::new().await;
     let databases = |name| world.storage.create_database::<Home>(name, false);
     databases("hidden").await.unwrap();
@@ -541,7 +541,7 @@ async fn hidden_databases_are_not_there() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_mean_what_other_languages_write() {
+async fn requests_accept_the_conventions_of_other_languages() {
     let world = World::new().await;
     let dark = json!({"text": "a", "color": "dark red"});
     let add = || docs(Method::Post, ["notes"]);

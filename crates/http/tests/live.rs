@@ -122,7 +122,7 @@ async fn different_permissions_are_evaluated_separately() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_document_may_go_and_come_back() {
+async fn a_live_document_survives_deletion_and_recreation() {
     let world = World::new().await;
     let target = "/db/shop/docs/orders/7";
     assert_eq!(
@@ -145,7 +145,7 @@ async fn a_document_may_go_and_come_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_may_go_and_come_back() {
+async fn a_live_query_survives_the_recreation_of_its_database() {
     let world = World::new().await;
     world.add_order(1).await;
     world.write(Method::Put, "/db/shop/kv/a", &json!(1)).await;
@@ -174,7 +174,7 @@ async fn a_database_may_go_and_come_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_are_live() {
+async fn kv_entries_support_live_queries() {
     let world = World::new().await;
     let target = "/db/shop/kv/a";
     world.write(Method::Put, target, &json!("one")).await;
@@ -221,7 +221,7 @@ async fn a_slow_listener_gets_only_the_latest_result() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_not_live_says_so() {
+async fn routes_without_live_queries_are_rejected() {
     let world = World::new().await;
     assert_eq!(
         world

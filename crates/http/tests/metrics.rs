@@ -33,7 +33,7 @@ async fn moved(server: &Server) -> BTreeMap<String, String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_documented_metric_moves() {
+async fn each_documented_metric_changes() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = ServerConfiguration::new(folder.path().join("db"))
         .default_permissions(DefaultPermissions::AllowAll);

@@ -38,7 +38,7 @@ pub async fn get(server: &Server, path: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn requests_are_counted_and_printed_for_those_who_may_list_databases() {
+async fn request_metrics_need_the_permission_to_list_databases() {
     let (folder, disk) = (tempfile::tempdir().unwrap(), FaultyFolder::new(0));
     let server = open(&folder, &disk, Permissions::allow_all()).await;
     get(&server, "/api/db").await;
@@ -73,7 +73,7 @@ async fn anonymous_clients_get_only_health_checks() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_with_a_full_disk_lives_and_is_not_ready() {
+async fn a_server_with_a_full_disk_is_live_but_not_ready() {
     let (folder, disk) = (tempfile::tempdir().unwrap(), FaultyFolder::new(0));
     let server = open(&folder, &disk, Permissions::allow_all()).await;
     disk.set_faults(Faults {

@@ -235,7 +235,7 @@ async fn a_405_lists_the_allowed_methods() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_ends_with_its_token_its_password_and_by_hand() {
+async fn a_session_ends_on_token_deletion_password_change_and_logout() {
     let world = World::new().await;
     let http = world.server.http();
     let who = async |token: &str| {
@@ -273,7 +273,7 @@ async fn a_login_ends_with_its_token_its_password_and_by_hand() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn users_change_their_own_password_by_the_present_one() {
+async fn a_password_change_needs_the_current_password() {
     let world = World::new().await;
     let http = world.server.http();
     // This one has no permission for anything.
@@ -469,7 +469,7 @@ async fn credentials_need_a_private_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ticket_stands_for_a_login_once() {
+async fn a_ticket_is_single_use() {
     let world = World::new().await;
     let http = world.server.http();
     let token = world.log_in(&http).await;
@@ -519,7 +519,7 @@ async fn a_body_has_a_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_outlives_the_server() {
+async fn a_session_survives_a_server_restart() {
     let world = World::new().await;
     let token = world.log_in(&world.server.http()).await;
     let World {
@@ -544,7 +544,7 @@ async fn a_session_outlives_the_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_console_can_be_shown_by_no_other_page_and_loads_nothing_from_elsewhere() {
+async fn the_console_forbids_framing_and_external_resources() {
     let world = World::new().await;
     let page = "/admin/";
     let off = ask(&world.server.http(), &Method::GET, page).answer().await;
@@ -571,7 +571,7 @@ async fn the_console_can_be_shown_by_no_other_page_and_loads_nothing_from_elsewh
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn long_bodies_that_do_not_come_hold_up_no_login() {
+async fn stalled_request_bodies_do_not_block_logins() {
     let world = World::new().await;
     let http = world.server.http();
     let mut waiting = Vec::new();
@@ -629,7 +629,7 @@ async fn a_token_ends_with_its_user() {
 
 /// Any page could connect to a server on the machine of the one who looked at it.
 #[tokio::test(flavor = "multi_thread")]
-async fn pages_of_other_sites_get_a_websocket_only_if_they_are_allowed() {
+async fn cross_origin_websockets_need_an_allowed_origin() {
     let world = World::new().await;
     let site = "https://notes.example.org";
     let http = world.server.http().allow_origin(site);
@@ -692,7 +692,7 @@ async fn user_with(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_login_every_route_answers_401_before_it_reads_anything() {
+async fn anonymous_requests_get_401_before_their_body_is_read() {
     let world = World::new().await;
     let http = world.server.http();
     let is_public = |path: &str| {
@@ -742,7 +742,7 @@ async fn without_a_login_every_route_answers_401_before_it_reads_anything() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ticket_ends_with_its_login_and_buys_no_other() {
+async fn a_ticket_ends_with_its_session_and_cannot_create_tickets() {
     let world = World::new().await;
     let http = world.server.http();
     let token = world.log_in(&http).await;
@@ -836,7 +836,7 @@ async fn a_token_ends_when_it_expires_or_gets_another_secret() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn behind_a_proxy_and_below_a_router_only_the_guesser_waits() {
+async fn login_throttling_is_per_client_behind_a_proxy_or_router() {
     use tower_service::Service;
 
     let world = World::new().await;

@@ -136,7 +136,7 @@ async fn backups_are_full_with_a_path_and_incremental_without() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tasks_are_cancelled_and_forgotten() {
+async fn tasks_are_cancelled_and_removed() {
     let world = World::new(20_000).await;
     let path = world.folder.path().join("copy");
     let order = json!({"name": "backup", "path": path});

@@ -161,7 +161,7 @@ async fn export_and_import_get_and_put_and_patch_keep_every_value() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_come_back_as_they_were_set() {
+async fn kv_values_round_trip() {
     let world = World::new().await;
     for value in [
         r#"{"bytes":1073741824.0}"#,
@@ -239,7 +239,7 @@ async fn no_route_changes_a_natural_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_refuses_what_it_would_ignore_before_it_does_anything() {
+async fn every_route_rejects_unsupported_parameters_before_it_runs() {
     let world = World::new().await;
     for route in ROUTES {
         world

@@ -21,7 +21,7 @@ fn open(folder: &tempfile::TempDir) -> Storage {
 
 /// The hash was read when the login began, which may be long before it is answered.
 #[test]
-fn a_login_that_waits_does_not_outlive_its_password() {
+fn a_pending_login_fails_after_a_password_change() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder);
     storage.create_user("ada").unwrap();
@@ -44,7 +44,7 @@ fn a_login_that_waits_does_not_outlive_its_password() {
 
 /// The resource of the database `user` would be that of all users.
 #[test]
-fn limited_handles_do_not_create_databases_that_are_called_like_other_resources() {
+fn restricted_handles_cannot_create_databases_with_reserved_resource_names() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder);
     let limited = storage.with_effective_permissions(Permissions::allow_all());

@@ -38,7 +38,7 @@ impl CollectionMapReduce for Held {
 }
 
 #[test]
-fn a_runtime_that_ends_with_the_last_handle_in_a_task_closes_the_storage() {
+fn runtime_shutdown_closes_a_storage_held_by_a_task() {
     let folder = tempfile::tempdir().unwrap();
     for count in 0..5 {
         let runtime = Runtime::new().unwrap();
@@ -59,8 +59,7 @@ fn a_runtime_that_ends_with_the_last_handle_in_a_task_closes_the_storage() {
 /// The storage was closed in the thread of the runtime, which waited for the disk and for background work; all other
 /// tasks stood still.
 #[tokio::test]
-async fn closing_does_not_hold_up_the_task_that_drops_the_last_handle_and_is_waited_for_by_opening()
-{
+async fn the_last_drop_does_not_block_and_reopening_waits_for_the_close() {
     let folder = tempfile::tempdir().unwrap();
     let open = || {
         let configuration = StorageConfiguration::new(folder.path()).lock_wait(Duration::ZERO);

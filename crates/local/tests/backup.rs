@@ -57,7 +57,7 @@ fn texts(db: &Database) -> Vec<String> {
 }
 
 #[test]
-fn everything_comes_back() {
+fn a_restore_recovers_all_data() {
     let folder = tempfile::tempdir().unwrap();
     let backup = folder.path().join("backup");
     // Nothing of the key-value store is written before it is closed.
@@ -172,7 +172,7 @@ fn a_folder_has_a_file_for_each_document() {
 
 /// Each transaction has a note and a tag with the same number, in two databases one after the other.
 #[test]
-fn a_backup_is_of_one_moment_while_writes_go_on() {
+fn a_backup_is_a_snapshot_under_concurrent_writes() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let names = ["a", "b"];
@@ -247,7 +247,7 @@ fn restoring_over_documents_changes_nothing() {
 }
 
 #[test]
-fn a_schema_that_is_not_registered_is_named_before_anything_is_restored() {
+fn an_unregistered_schema_fails_before_anything_is_restored() {
     let folder = tempfile::tempdir().unwrap();
     let backup = Memory::default();
     let storage = open(&folder.path().join("one"));
@@ -324,7 +324,7 @@ fn a_database_can_be_restored_alone_and_under_another_name() {
 }
 
 #[test]
-fn objects_that_are_no_documents_are_passed_and_damaged_keys_are_named() {
+fn foreign_objects_are_skipped_and_damaged_kv_entries_are_reported() {
     let folder = tempfile::tempdir().unwrap();
     let backup = Memory::default();
     let storage = open(&folder.path().join("one"));
@@ -367,7 +367,7 @@ fn fill(db: &Database) {
 }
 
 #[test]
-fn a_failing_place_is_named_and_nothing_is_half_restored() {
+fn a_location_failure_is_reported_and_leaves_no_partial_restore() {
     let folder = tempfile::tempdir().unwrap();
     let backup = Memory::default();
     let storage = open(&folder.path().join("one"));
@@ -404,7 +404,7 @@ fn a_failing_place_is_named_and_nothing_is_half_restored() {
 }
 
 #[test]
-fn a_database_is_not_there_before_all_of_it_is_and_a_crash_leaves_none() {
+fn a_restore_is_atomic_even_across_a_crash() {
     let folder = tempfile::tempdir().unwrap();
     let backup = Memory::default();
     let storage = open(&folder.path().join("one"));
@@ -441,7 +441,7 @@ fn a_database_is_not_there_before_all_of_it_is_and_a_crash_leaves_none() {
 }
 
 #[test]
-fn progress_is_told() {
+fn progress_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     let told = Arc::<Mutex<Vec<_>>>::default();
     let teller = Arc::clone(&told);
@@ -472,7 +472,7 @@ fn progress_is_told() {
 }
 
 #[test]
-fn copying_and_restoring_need_permissions() {
+fn backup_and_restore_need_permissions() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
@@ -507,7 +507,7 @@ fn copying_and_restoring_need_permissions() {
 }
 
 #[test]
-fn a_backup_that_was_cut_short_leaves_a_whole_one_or_is_not_restored() {
+fn an_interrupted_backup_keeps_the_previous_one_or_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let backup = folder.path().join("backup");
     let storage = open(&folder.path().join("one"));
@@ -548,7 +548,7 @@ fn a_backup_that_was_cut_short_leaves_a_whole_one_or_is_not_restored() {
 }
 
 #[test]
-fn empty_databases_come_back_and_deleted_ones_do_not() {
+fn empty_databases_are_restored_and_deleted_ones_are_not() {
     let folder = tempfile::tempdir().unwrap();
     let backup = Memory::default();
     let storage = open(&folder.path().join("one"));
@@ -584,7 +584,7 @@ fn empty_databases_come_back_and_deleted_ones_do_not() {
 
 /// A damaged document or key must not keep the others from being copied, nor take the place of what an earlier backup has of it.
 #[test]
-fn what_is_damaged_is_left_out_and_named() {
+fn damaged_data_is_skipped_and_reported() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("one");
     let backup = Memory::default();
@@ -629,8 +629,7 @@ fn what_is_damaged_is_left_out_and_named() {
 
 #[cfg(feature = "encryption")]
 #[test]
-fn encrypted_and_compressed_databases_are_copied_in_the_clear_and_restored_as_the_configuration_says()
- {
+fn backups_are_plaintext_and_restores_follow_the_configuration() {
     use bonsaidb_core::document::KeyId;
 
     let folder = tempfile::tempdir().unwrap();
@@ -666,7 +665,7 @@ fn encrypted_and_compressed_databases_are_copied_in_the_clear_and_restored_as_th
 
 #[cfg(feature = "async")]
 #[tokio::test(flavor = "multi_thread")]
-async fn async_programs_have_the_same() {
+async fn the_async_api_backs_up_and_restores() {
     use bonsaidb_core::connection::AsyncStorageConnection;
     use bonsaidb_local::AsyncStorage;
 
@@ -729,7 +728,7 @@ fn documents_that_an_eager_view_cannot_read_are_restored() {
 }
 
 #[test]
-fn a_database_that_cannot_be_opened_keeps_no_other_from_being_copied() {
+fn an_unopenable_database_does_not_stop_the_backup_of_others() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("one");
     let backup = folder.path().join("backup");
@@ -760,7 +759,7 @@ fn a_database_that_cannot_be_opened_keeps_no_other_from_being_copied() {
 }
 
 #[test]
-fn keys_of_a_database_that_is_there_change_with_its_documents_or_not_at_all() {
+fn kv_entries_and_documents_restore_atomically_into_an_existing_database() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
@@ -786,7 +785,7 @@ fn keys_of_a_database_that_is_there_change_with_its_documents_or_not_at_all() {
 }
 
 #[test]
-fn a_place_without_a_backup_and_names_that_are_not_in_it_are_errors() {
+fn an_empty_location_and_unknown_database_names_are_errors() {
     let folder = tempfile::tempdir().unwrap();
     let backups = folder.path().join("backups");
     let storage = open(&folder.path().join("one"));
@@ -807,7 +806,7 @@ fn a_place_without_a_backup_and_names_that_are_not_in_it_are_errors() {
 
 /// One after the other, 100,000 documents took an hour from a place that is far away.
 #[test]
-fn several_objects_are_loaded_at_once() {
+fn objects_are_loaded_concurrently() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
@@ -834,7 +833,7 @@ fn several_objects_are_loaded_at_once() {
 }
 
 #[test]
-fn documents_and_keys_that_change_together_are_copied_together() {
+fn documents_and_kv_entries_share_one_snapshot() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();

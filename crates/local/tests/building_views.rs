@@ -110,7 +110,7 @@ fn check<const VERSION: u64, const EAGER: bool>(folder: &std::path::Path) {
 }
 
 #[test]
-fn views_are_built_from_existing_documents_and_tell_how_far_they_are() {
+fn views_are_built_from_existing_documents_and_report_progress() {
     let folder = tempfile::tempdir().unwrap();
     let (db, told) = release::<0, false>(folder.path());
     let numbers = (1..=DOCUMENTS).map(|number| Numbers { number });

@@ -113,7 +113,7 @@ fn sentences(folder: &Path) -> usize {
 }
 
 #[test]
-fn data_is_compressed_and_reads_the_same_whatever_the_configuration_says_later() {
+fn compressed_data_is_readable_under_any_later_configuration() {
     let folder = tempfile::tempdir().unwrap();
     let plain = || StorageConfiguration::new(folder.path());
     let compressed = || plain().default_compression(Compression::Lz4);

@@ -142,7 +142,7 @@ fn whole() -> Vec<u64> {
 }
 
 #[test]
-fn a_stream_goes_on_behind_damaged_documents() {
+fn a_stream_continues_after_damaged_documents() {
     let folder = damaged_notes::<NONE>(|_| ());
     let db = open::<NONE>(&folder);
     let notes = || Note::<NONE>::all(&db);
@@ -171,7 +171,7 @@ fn a_stream_goes_on_behind_damaged_documents() {
 }
 
 #[test]
-fn a_stream_of_mappings_with_documents_goes_on_behind_damaged_ones() {
+fn a_stream_of_mappings_with_documents_continues_after_damaged_ones() {
     let folder = damaged_notes::<LAZY>(|db| {
         db.view::<Ids<LAZY>>().query().unwrap();
     });
@@ -192,7 +192,7 @@ fn a_stream_of_mappings_with_documents_goes_on_behind_damaged_ones() {
 }
 
 #[test]
-fn a_migration_counts_damaged_documents_and_goes_on() {
+fn a_migration_counts_damaged_documents_and_continues() {
     let folder = damaged_notes::<NONE>(|_| ());
     let migrated = Note::<NONE>::migrate(&open::<NONE>(&folder)).run().unwrap();
     assert_eq!(migrated.current, COUNT - 4);
@@ -230,7 +230,7 @@ fn a_view_over_damaged_documents<const VIEW: u8>() {
 }
 
 #[test]
-fn a_view_leaves_out_damaged_documents_until_they_are_written_anew() {
+fn a_view_skips_damaged_documents_until_they_are_overwritten() {
     a_view_over_damaged_documents::<LAZY>();
     a_view_over_damaged_documents::<EAGER>();
 }

@@ -88,7 +88,7 @@ fn gap(text: &str) -> (u64, u64) {
 }
 
 #[test]
-fn damaged_pages_are_all_named_and_a_backup_has_everything_else() {
+fn damaged_pages_are_reported_and_the_rest_is_backed_up() {
     let folder = damaged_storage();
     let problems = problems(folder.path());
     assert_eq!(problems.len(), 3, "{problems:#?}");
@@ -155,7 +155,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 
 /// A database was in no backup of a series as long as one of its pages was damaged.
 #[test]
-fn a_series_begins_with_what_can_be_read_and_goes_on() {
+fn incremental_backups_store_the_readable_data_and_continue() {
     let folder = damaged_storage();
     let storage = open(folder.path());
     let db = storage.database::<Note>("work").unwrap();

@@ -151,7 +151,7 @@ fn duplicates_under_a_new_unique_view_can_be_changed() {
 
 /// A changed document could get the key of one that the index did not have yet.
 #[test]
-fn a_change_brings_no_new_duplicate_under_a_unique_view_that_old_ones_break() {
+fn a_violated_unique_view_rejects_new_duplicates() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = || StorageConfiguration::new(folder.path());
     let db = Database::open::<User<false>>(configuration()).unwrap();

@@ -111,7 +111,7 @@ fn nothing_can_be_read_without_keys() {
 }
 
 #[test]
-fn what_was_there_before_is_encrypted_when_it_is_opened() {
+fn existing_data_is_encrypted_on_open() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path();
     let storage = Storage::open(configuration(path)).unwrap();
@@ -128,7 +128,7 @@ fn what_was_there_before_is_encrypted_when_it_is_opened() {
 }
 
 #[test]
-fn a_collection_can_ask_for_it() {
+fn a_collection_can_require_encryption() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path();
     let storage = Storage::open(configuration(path)).unwrap();
@@ -147,7 +147,7 @@ fn a_collection_can_ask_for_it() {
 }
 
 #[test]
-fn only_the_master_key_can_be_asked_for() {
+fn only_the_master_key_is_supported() {
     #[derive(Debug, Serialize, Deserialize, Collection)]
     #[collection(name = "odd", encryption_key = Some(KeyId::Id(Cow::Borrowed("own"))))]
     struct Odd(u32);
@@ -169,7 +169,7 @@ fn only_the_master_key_can_be_asked_for() {
 }
 
 #[test]
-fn missing_and_wrong_keys_are_told_and_change_nothing() {
+fn missing_and_wrong_keys_fail_and_change_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let path = &folder.path().join("data");
     let keys = |name: &str| LocalVaultKeyStorage::new(folder.path().join(name)).unwrap();
@@ -221,7 +221,7 @@ fn missing_and_wrong_keys_are_told_and_change_nothing() {
 }
 
 #[test]
-fn former_keys_are_worthless_after_a_change() {
+fn old_keys_cannot_decrypt_after_rotation() {
     let folder = tempfile::tempdir().unwrap();
     let path = &folder.path().join("data");
     let encrypted = || {
@@ -289,7 +289,7 @@ fn a_read_only_storage_needs_its_keys_and_writes_none() {
 }
 
 #[test]
-fn turning_it_on_encrypts_databases_that_are_never_used() {
+fn enabling_encryption_covers_unused_databases() {
     let folder = tempfile::tempdir().unwrap();
     let storage = Storage::open(configuration(folder.path())).unwrap();
     write(

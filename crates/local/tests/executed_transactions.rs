@@ -55,7 +55,7 @@ fn open(path: &Path, recent: Duration) -> Database {
 
 /// A record of 32 MiB was one value, which was read again whenever something beside it was removed.
 #[test]
-fn a_record_of_many_pieces_is_listed_whole() {
+fn a_chunked_record_is_listed_whole() {
     let folder = tempfile::tempdir().unwrap();
     let database = Database::open::<Name>(StorageConfiguration::new(folder.path())).unwrap();
     write(&database, 1);
@@ -79,7 +79,7 @@ fn a_record_of_many_pieces_is_listed_whole() {
 
 /// Transactions were kept by their number alone: a million of them could take any space.
 #[test]
-fn what_is_listed_takes_as_much_space_as_it_may_also_after_reopening() {
+fn the_size_limit_holds_across_reopening() {
     let folder = tempfile::tempdir().unwrap();
     let database = open(folder.path(), Duration::ZERO);
     write(&database, 6);
@@ -96,7 +96,7 @@ fn what_is_listed_takes_as_much_space_as_it_may_also_after_reopening() {
 }
 
 #[test]
-fn recent_transactions_stay_for_a_while() {
+fn recent_transactions_are_retained() {
     let folder = tempfile::tempdir().unwrap();
     let database = open(folder.path(), Duration::from_secs(3_600));
     write(&database, 12);
@@ -113,7 +113,7 @@ fn recent_transactions_stay_for_a_while() {
 
 /// Who follows the changes is told that some are gone, instead of going on with the oldest that is kept.
 #[test]
-fn changes_from_before_the_oldest_kept_one_are_an_error() {
+fn reading_trimmed_changes_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path()).transactions_kept(10);
     let database = Database::open::<Name>(configuration).unwrap();
@@ -145,7 +145,7 @@ fn changes_from_before_the_oldest_kept_one_are_an_error() {
 
 /// One that began to wait again between the closing of its database and that of the storage waited for ever.
 #[test]
-fn who_waits_for_changes_hears_of_the_end() {
+fn closing_wakes_change_feed_waiters() {
     for _ in 0..20 {
         let folder = tempfile::tempdir().unwrap();
         let configuration = StorageConfiguration::new(folder.path()).with_schema::<Name>();

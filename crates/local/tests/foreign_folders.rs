@@ -47,7 +47,7 @@ impl FolderHooks for IgnoresCase {
 
 /// Creating `_Admin` once found the file of `_admin`, and removed it as what was left of something.
 #[test]
-fn a_name_that_differs_in_case_alone_is_taken() {
+fn names_that_differ_only_in_case_conflict() {
     let path = tempfile::tempdir().unwrap();
     let open = |folder: &Arc<HookedFolder<MemoryFolder, IgnoresCase>>| {
         let folder = Arc::clone(folder) as Arc<dyn Folder>;
@@ -83,7 +83,7 @@ fn a_name_that_differs_in_case_alone_is_taken() {
 
 /// Such a folder once opened as an empty storage; deleting a database of it then removed the old data.
 #[test]
-fn a_folder_of_the_published_version_is_refused_and_left_as_it_is() {
+fn a_v05_folder_is_rejected_and_unchanged() {
     let folder = tempfile::tempdir().unwrap();
     for database in ["_admin", "default"] {
         fs::create_dir(folder.path().join(database)).unwrap();

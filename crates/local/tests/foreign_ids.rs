@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 struct Item;
 
 #[test]
-fn an_id_that_is_no_key_does_not_end_the_assigning_of_ids() {
+fn an_undecodable_id_does_not_stop_id_assignment() {
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<Item>(StorageConfiguration::new(folder.path())).unwrap();
     assert_eq!(Item.push_into(&db).unwrap().header.id, 1);

@@ -78,7 +78,7 @@ fn check_sums(db: &Database, expected: u64) {
 
 /// On a full disk a reduce was refused, because the summary that it keeps could not be written.
 #[test]
-fn a_reduce_answers_although_its_summary_cannot_be_stored() {
+fn a_reduce_succeeds_when_its_tree_cannot_be_stored() {
     let folder = tempfile::tempdir().unwrap();
     let disk = FaultyFolder::new(0);
     let db = open(&disk, &folder);
@@ -98,7 +98,7 @@ fn a_reduce_answers_although_its_summary_cannot_be_stored() {
 
 /// What a view emits goes to the file of the database at once when there is much of it.
 #[test]
-fn a_view_that_there_was_no_room_for_is_built_when_there_is() {
+fn a_view_build_succeeds_after_space_is_freed() {
     let folder = tempfile::tempdir().unwrap();
     let disk = FaultyFolder::new(0);
     let db = open(&disk, &folder);

@@ -4,7 +4,7 @@
 //! WAL records to replay. This command writes the fixtures of the current build, named by `BONSAIDB_GOLDEN`:
 //!
 //! ```sh
-//! BONSAIDB_GOLDEN=vN cargo test -p bonsaidb-local golden::what_this_build_writes
+//! BONSAIDB_GOLDEN=vN cargo test -p bonsaidb-local golden::the_current_format
 //! ```
 //!
 //! A fixture is never changed or removed. The file is a list of files: the length of the name, 2
@@ -391,7 +391,7 @@ fn make(mut take: impl FnMut(&str, &Path)) {
 }
 
 #[test]
-fn storages_of_every_version_open_and_hold_what_they_held() {
+fn storages_of_every_format_version_open_with_their_data() {
     for (number, version) in VERSIONS.iter().chain(ENCRYPTED).enumerate() {
         for state in ["closed", "crashed"] {
             let name = format!("{version}-{state}");
@@ -405,7 +405,7 @@ fn storages_of_every_version_open_and_hold_what_they_held() {
 }
 
 #[test]
-fn a_conversion_goes_on_after_a_power_loss() {
+fn a_conversion_continues_after_a_power_loss() {
     let folder = tempfile::tempdir().unwrap();
     unpack(&fs::read(golden("v7-crashed")).unwrap(), folder.path());
     let open = |disk: &FaultyFolder| open_on(disk, folder.path());
@@ -470,7 +470,7 @@ fn open_on(disk: &FaultyFolder, folder: &Path) -> Result<Storage, bonsaidb_local
 
 /// The fixtures of this build would hold as well, and packing loses nothing.
 #[test]
-fn what_this_build_writes_is_what_is_expected() {
+fn the_current_format_has_the_expected_contents() {
     make(|name, folder| {
         let packed = pack(folder);
         assert!(packed.len() < 400_000, "{name}: {} bytes", packed.len());

@@ -82,7 +82,7 @@ fn everything(db: &Database) -> Transaction {
 }
 
 #[test]
-fn a_repetition_returns_the_first_results_and_changes_nothing() {
+fn a_retry_returns_the_first_results_and_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let mut db = open(folder.path());
     let transaction = everything(&db);
@@ -124,7 +124,7 @@ fn a_repetition_returns_the_first_results_and_changes_nothing() {
 }
 
 #[test]
-fn numbers_from_before_and_other_transactions_are_refused() {
+fn stale_numbers_and_reused_tokens_are_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
     db.with_token(token(0, 5))
@@ -149,7 +149,7 @@ fn numbers_from_before_and_other_transactions_are_refused() {
 }
 
 #[test]
-fn what_failed_may_be_tried_again_under_the_same_token() {
+fn a_failed_transaction_can_be_retried_under_the_same_token() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
     let id = DocumentId::from_u64(1);
@@ -169,7 +169,7 @@ fn what_failed_may_be_tried_again_under_the_same_token() {
 }
 
 #[test]
-fn of_two_attempts_at_once_one_is_applied_and_both_get_its_results() {
+fn concurrent_attempts_apply_once_and_share_the_results() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
     for number in 1..=300 {
@@ -193,7 +193,7 @@ fn of_two_attempts_at_once_one_is_applied_and_both_get_its_results() {
 
 /// The outcome of so many pushes does not fit into a row.
 #[test]
-fn long_transactions_are_repeated_as_well() {
+fn large_transactions_are_idempotent() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
     let mut long = Transaction::new();
@@ -216,7 +216,7 @@ fn long_transactions_are_repeated_as_well() {
 }
 
 #[test]
-fn a_repetition_gets_its_answer_from_a_release_that_could_not_apply_it() {
+fn a_retry_gets_its_stored_result_after_a_schema_change() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
     let first = db
@@ -237,7 +237,7 @@ fn a_repetition_gets_its_answer_from_a_release_that_could_not_apply_it() {
 }
 
 #[test]
-fn keys_that_change_with_documents_change_once() {
+fn kv_changes_with_documents_apply_once() {
     let folder = tempfile::tempdir().unwrap();
     let mut db = open(folder.path());
     let sale = KeyTransaction::new()
@@ -272,7 +272,7 @@ fn keys_that_change_with_documents_change_once() {
 
 #[cfg(feature = "async")]
 #[tokio::test]
-async fn async_programs_get_the_same_answers() {
+async fn async_retries_return_the_same_results() {
     use bonsaidb_core::connection::AsyncLowLevelConnection;
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path()).into_async();
@@ -297,7 +297,7 @@ async fn async_programs_get_the_same_answers() {
 }
 
 #[test]
-fn permissions_are_asked_for_as_without_a_token() {
+fn a_token_does_not_bypass_permissions() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
     db.with_token(token(0, 1))
@@ -384,7 +384,7 @@ fn lose_power(seed: u64) {
 }
 
 #[test]
-fn a_write_that_is_repeated_after_a_loss_of_power_is_there_once() {
+fn a_retry_after_a_power_loss_applies_once() {
     with_seeds(5, |seed| lose_power(seed * 100));
 }
 
@@ -476,6 +476,6 @@ fn compare_with_model(seed: u64) {
 }
 
 #[test]
-fn any_order_of_repetitions_and_reopenings_leaves_what_each_write_did_once() {
+fn random_retries_and_reopens_apply_each_write_once() {
     with_seeds(2, compare_with_model);
 }

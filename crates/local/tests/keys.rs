@@ -17,7 +17,7 @@ fn open(folder: &tempfile::TempDir) -> Database {
 }
 
 #[test]
-fn absurd_times_are_times() {
+fn extreme_expirations_are_accepted() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(&folder);
     let set = |key: &str, expiration| {
@@ -54,7 +54,7 @@ fn absurd_times_are_times() {
 }
 
 #[test]
-fn names_with_nul_and_empty_ones_are_names() {
+fn empty_names_and_names_with_nul_are_valid() {
     let folder = tempfile::tempdir().unwrap();
     let names = ["", "\0", "a", "a\0", "a\0b", "\0a"];
     for _ in 0..2 {
@@ -83,7 +83,7 @@ fn names_with_nul_and_empty_ones_are_names() {
 }
 
 #[test]
-fn more_entries_than_memory_has_room_for_are_there() {
+fn entries_can_exceed_the_memory_budget() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(&folder);
     // 150 MB, of which 64 may be in memory.
@@ -130,7 +130,7 @@ fn many_entries_expire_at_once() {
 }
 
 #[test]
-fn a_transaction_of_many_keys_is_one() {
+fn a_transaction_of_many_keys_is_atomic() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(&folder);
     let all = (0..10_000).fold(KeyTransaction::new(), |all, number| {
@@ -148,7 +148,7 @@ fn a_transaction_of_many_keys_is_one() {
 
 /// While others write without a pause, everything comes to an end: writing what has changed, and closing.
 #[test]
-fn busy_writers_hold_up_neither_compaction_nor_closing() {
+fn busy_writers_block_neither_compaction_nor_closing() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path()).with_schema::<()>();
     let storage = Storage::open(configuration.unwrap()).unwrap();
@@ -182,7 +182,7 @@ fn busy_writers_hold_up_neither_compaction_nor_closing() {
 }
 
 #[test]
-fn one_entry_that_expires_is_removed_without_another_change() {
+fn an_expired_entry_is_removed_without_further_writes() {
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<()>(StorageConfiguration::new(folder.path())).unwrap();
     let soon = db.set_numeric_key("soon", 1_u64);

@@ -119,7 +119,7 @@ fn writer() {
 }
 
 #[test]
-fn what_a_killed_process_acknowledged_is_there() {
+fn acknowledged_writes_survive_a_kill() {
     if process::is_child() {
         return writer();
     }

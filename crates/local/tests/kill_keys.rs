@@ -80,7 +80,7 @@ fn writer() {
 }
 
 #[test]
-fn keys_of_a_killed_process_are_as_they_were_at_one_moment() {
+fn kv_state_after_a_kill_is_a_consistent_snapshot() {
     if process::is_child() {
         return writer();
     }

@@ -235,7 +235,7 @@ fn change_some(db: &Database, random: &mut Random, next_receipt: &mut u64) -> Re
 }
 
 #[test]
-fn a_view_that_is_built_at_once_is_that_which_followed_every_document() {
+fn a_bulk_built_view_equals_an_incremental_one() {
     let mut random = Random::new(5);
     let (folder, disk) = (tempfile::tempdir().unwrap(), FaultyFolder::new(1));
     let db = open::<false>(folder.path(), &disk).unwrap();
@@ -262,7 +262,7 @@ fn a_view_that_is_built_at_once_is_that_which_followed_every_document() {
 
 /// Documents that came after the view, so many that following each is slower.
 #[test]
-fn a_view_that_is_first_asked_after_many_changes_is_built_at_once() {
+fn a_view_with_a_large_backlog_is_bulk_built() {
     let (folder, disk) = (tempfile::tempdir().unwrap(), FaultyFolder::new(1));
     let db = open::<true>(folder.path(), &disk).unwrap();
     push_all::<true>(&db, 0..9_000);
@@ -312,7 +312,7 @@ fn a_map_function_that_fails_leaves_a_view_that_can_be_built_later() {
 
 /// In one import, and in two of them.
 #[test]
-fn two_documents_with_one_key_of_a_new_unique_view_are_named() {
+fn a_new_unique_view_reports_both_duplicates() {
     for note_bytes in [1, 60_000] {
         let (folder, disk) = (tempfile::tempdir().unwrap(), FaultyFolder::new(1));
         let db = open::<false>(folder.path(), &disk).unwrap();
@@ -356,7 +356,7 @@ fn two_documents_with_one_key_of_a_new_unique_view_are_named() {
 }
 
 #[test]
-fn others_write_and_ask_while_a_view_is_built() {
+fn writes_and_queries_continue_during_a_build() {
     let (folder, disk) = (tempfile::tempdir().unwrap(), FaultyFolder::new(1));
     let db = open::<false>(folder.path(), &disk).unwrap();
     push_all::<false>(&db, 0..6_000);
@@ -401,7 +401,7 @@ fn others_write_and_ask_while_a_view_is_built() {
 /// The power fails at every sync while views are built: also between an import and the state that
 /// tells of it. Afterwards documents change, and all views are what the documents emit.
 #[test]
-fn a_build_that_the_power_ended_is_gone_on_with() {
+fn a_build_resumes_after_a_power_loss() {
     let folder = tempfile::tempdir().unwrap();
     let original = FaultyFolder::new(1);
     let db = open::<false>(folder.path(), &original).unwrap();

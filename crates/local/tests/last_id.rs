@@ -26,7 +26,7 @@ fn insert_and_delete(id: u64, db: &Database) {
 }
 
 #[test]
-fn ids_go_on_after_the_last_one_that_was_assigned() {
+fn ids_continue_after_the_last_one_that_was_assigned() {
     let folder = tempfile::tempdir().unwrap();
     let open = || Database::open::<Order>(StorageConfiguration::new(folder.path())).unwrap();
     let db = open();
@@ -45,7 +45,7 @@ fn ids_go_on_after_the_last_one_that_was_assigned() {
 }
 
 #[test]
-fn ids_shortly_before_the_last_one_do_not_use_them_up() {
+fn ids_near_the_maximum_do_not_exhaust_the_range() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path()).memory_only();
     let db = Database::open::<Order>(configuration).unwrap();

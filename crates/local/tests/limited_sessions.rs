@@ -81,7 +81,7 @@ fn a_number_names_a_document_whose_id_is_text() {
 }
 
 #[test]
-fn naming_a_document_again_and_again_is_refused() {
+fn excessive_repeats_of_a_document_id_are_rejected() {
     let bank = limited("Database.Document.Get", "bonsaidb.bank");
     let ids = vec!["42".to_owned(); 1_000];
     assert_eq!(Card::get_multiple(&ids[..100], &bank).unwrap().len(), 100);

@@ -19,7 +19,7 @@ struct Note;
 struct Other;
 
 #[test]
-fn a_database_whose_folder_is_lost_is_not_empty_but_missing() {
+fn a_lost_database_folder_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let open = || {
         let configuration = StorageConfiguration::new(folder.path());
@@ -66,7 +66,7 @@ fn count(storage: &Storage, name: &str) -> u64 {
 
 /// The storage once opened as a new one, and put an empty `default` in the place of the old one.
 #[test]
-fn a_storage_that_lost_its_list_is_not_new() {
+fn a_storage_without_its_catalog_is_not_treated_as_new() {
     for whole_folder in [true, false] {
         let folder = tempfile::tempdir().unwrap();
         let configuration = || StorageConfiguration::new(folder.path());
@@ -105,7 +105,7 @@ fn a_storage_that_lost_its_list_is_not_new() {
 
 /// As when `_admin` alone came from a backup.
 #[test]
-fn a_database_that_an_older_list_does_not_know_is_not_replaced() {
+fn a_database_missing_from_an_older_catalog_is_not_replaced() {
     let folder = tempfile::tempdir().unwrap();
     let admin = folder.path().join("_admin/data.redb");
     let storage = open(folder.path()).unwrap();
@@ -133,7 +133,7 @@ fn a_database_that_an_older_list_does_not_know_is_not_replaced() {
 
 /// As when a backup leaves out `*.log`. The last transactions were once lost without a word.
 #[test]
-fn a_storage_that_was_not_closed_is_not_opened_without_its_log() {
+fn a_crashed_storage_does_not_open_without_its_wal() {
     let folder = tempfile::tempdir().unwrap();
     let copy = tempfile::tempdir().unwrap();
     let db = Database::open::<Note>(StorageConfiguration::new(folder.path())).unwrap();
@@ -195,7 +195,7 @@ fn log_bytes(folder: &Path) -> u64 {
 }
 
 #[test]
-fn the_log_is_kept_for_a_lost_database_until_that_is_deleted() {
+fn the_wal_is_kept_until_a_lost_database_is_deleted() {
     let folder = crashed();
     fs::remove_dir_all(folder.path().join("notes")).unwrap();
     open(folder.path()).unwrap().close().unwrap();
@@ -233,7 +233,7 @@ fn crashed_with_a_former_file() -> (tempfile::TempDir, Vec<u8>) {
 
 /// It was taken for the right one, and the writes in the log for those of the deleted database.
 #[test]
-fn the_file_of_a_deleted_database_is_refused_while_the_log_has_writes_of_a_later_one() {
+fn a_stale_file_is_rejected_while_the_wal_has_writes_of_its_successor() {
     let (folder, right) = crashed_with_a_former_file();
     for _ in 0..2 {
         let storage = open(folder.path()).unwrap();
@@ -246,7 +246,7 @@ fn the_file_of_a_deleted_database_is_refused_while_the_log_has_writes_of_a_later
 }
 
 #[test]
-fn the_file_of_a_deleted_database_is_taken_if_the_loss_is_accepted() {
+fn a_stale_file_opens_if_the_loss_is_accepted() {
     let (folder, _) = crashed_with_a_former_file();
     let configuration = StorageConfiguration::new(folder.path()).accept_missing_log(true);
     let storage = Storage::open(configuration.with_schema::<Note>().unwrap()).unwrap();
@@ -256,7 +256,7 @@ fn the_file_of_a_deleted_database_is_taken_if_the_loss_is_accepted() {
 }
 
 #[test]
-fn deleting_a_refused_database_frees_the_log() {
+fn deleting_a_rejected_database_frees_the_wal() {
     let (folder, _) = crashed_with_a_former_file();
     let storage = open(folder.path()).unwrap();
     assert!(storage.database::<Note>("notes").is_err());

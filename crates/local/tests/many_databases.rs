@@ -38,7 +38,7 @@ fn open(path: &std::path::Path, folder: &Arc<FaultyFolder>) -> Storage {
 }
 
 #[test]
-fn databases_that_are_not_in_use_are_closed_and_their_handles_go_on_working() {
+fn idle_databases_are_closed_and_their_handles_stay_valid() {
     let path = tempfile::tempdir().unwrap();
     let folder = Arc::new(FaultyFolder::new(0));
     let storage = open(path.path(), &folder);

@@ -404,7 +404,7 @@ fn lengths(page: &Page) -> [Vec<usize>; 3] {
 }
 
 #[test]
-fn pages_together_are_the_result_at_the_beginning() {
+fn all_pages_come_from_the_initial_snapshot() {
     with_seeds(3, |seed| {
         let mut world = World::new(seed);
         for _ in 0..20 {
@@ -435,7 +435,7 @@ fn mappings_of_one_long_document_come_together() {
 }
 
 #[test]
-fn a_lazy_view_is_updated_when_a_query_that_asks_for_it_has_begun() {
+fn a_paged_query_updates_its_lazy_view() {
     let world = World::new(0);
     world.put(1, &[1], 0);
     let query = |policy| world.db.read_in_pages(tagged(policy, false)).unwrap();

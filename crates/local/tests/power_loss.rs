@@ -353,7 +353,7 @@ fn create_and_delete(disk: &FaultyFolder, path: &Path, reached: &mut Reached) ->
 /// The power fails at every single call while a storage and a database are created, and while the
 /// database is deleted.
 #[test]
-fn a_database_is_listed_with_its_files_or_there_is_nothing_of_it() {
+fn database_creation_and_deletion_are_atomic() {
     let (mut listed, mut calls) = (0, 0);
     for call in fault_points(1.., 3) {
         let folder = tempfile::tempdir().unwrap();

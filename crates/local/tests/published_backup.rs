@@ -200,7 +200,7 @@ fn check(db: &Database) {
 }
 
 #[test]
-fn documents_keys_and_users_come_over() {
+fn documents_kv_entries_and_users_are_restored() {
     let folder = tempfile::tempdir().unwrap();
     let backup = folder.path().join("backup");
     unpack(&backup);

@@ -30,7 +30,7 @@ fn a_subscriber_that_never_reads_keeps_the_newest_messages() {
 }
 
 #[test]
-fn a_hundred_thousand_topics_are_subscribed_to_and_left() {
+fn a_hundred_thousand_topics_are_subscribed_and_unsubscribed() {
     const TOPICS: u32 = 100_000;
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<()>(StorageConfiguration::new(folder.path())).unwrap();
@@ -51,7 +51,7 @@ fn a_hundred_thousand_topics_are_subscribed_to_and_left() {
 }
 
 #[test]
-fn receivers_hear_of_the_end_of_the_storage() {
+fn closing_the_storage_ends_receivers() {
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<()>(StorageConfiguration::new(folder.path())).unwrap();
     let subscriber = db.create_subscriber().unwrap();

@@ -75,7 +75,7 @@ impl CollectionMapReduce for BySides {
 }
 
 #[test]
-fn a_view_that_is_behind_is_named() {
+fn a_stale_view_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = || StorageConfiguration::new(folder.path());
     let db = Database::open::<Shape>(configuration()).unwrap();
@@ -103,7 +103,7 @@ fn a_view_that_is_behind_is_named() {
 }
 
 #[test]
-fn a_folder_that_is_not_there_is_named() {
+fn a_missing_folder_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     let missing = folder.path().join("missing");
     let configuration = StorageConfiguration::new(&missing).read_only();

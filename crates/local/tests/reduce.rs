@@ -345,7 +345,7 @@ fn compare(
 }
 
 #[test]
-fn every_policy_answers_as_computed() {
+fn every_policy_matches_the_model() {
     let _alone = alone();
     for seed in 0..3 {
         let mut random = Random::new(seed);
@@ -479,7 +479,7 @@ fn without_a_function_reduces_are_refused_and_leave_no_trace() {
 
 /// Stored in a folder, closed and opened again: what was taken in stays, what was not is.
 #[test]
-fn summaries_outlive_the_process() {
+fn reduce_trees_persist() {
     let _alone = alone();
     let mut random = Random::new(14);
     let folder = tempfile::tempdir().unwrap();
@@ -606,7 +606,7 @@ impl CollectionMapReduce for Numbers {
 /// a change of twenty of them. The runs are as long as their seed makes them, so the bounds are far
 /// above that.
 #[test]
-fn calls_of_the_function_do_not_grow_with_the_mappings() {
+fn reduce_calls_do_not_grow_with_the_mappings() {
     const COUNT: u32 = 100_000;
     let (db, _folder) = database::<Block>();
     let mut inserts = Transaction::new();

@@ -176,7 +176,7 @@ fn is_found<V: SerializedView>(db: &Database) -> bool {
 }
 
 #[test]
-fn functions_that_depend_on_the_grouping_are_found_with_the_first_mappings() {
+fn non_associative_functions_are_detected_early() {
     for ranks in [&[1, 1][..], &[1, 1, 1], &[1, 1, 2], &[1, 2, 3]] {
         let (db, _folder) = scores(ranks);
         assert!(is_found::<ScoresByRank>(&db), "{ranks:?}");
@@ -188,7 +188,7 @@ fn functions_that_depend_on_the_grouping_are_found_with_the_first_mappings() {
 }
 
 #[test]
-fn the_error_names_the_view_and_shows_what_came_out() {
+fn the_error_shows_the_view_and_the_results() {
     let (db, _folder) = scores(&[1, 1, 1]);
     let error = ScoresByRank::entries(&db)
         .with_key(&1)
@@ -213,7 +213,7 @@ fn the_error_names_the_view_and_shows_what_came_out() {
 }
 
 #[test]
-fn functions_that_keep_the_law_are_left_in_peace() {
+fn associative_functions_pass() {
     let many = (0..200).map(|number| number % 7).collect::<Vec<_>>();
     for ranks in [&[1, 1, 1][..], &[1, 2, 3], &[1, 1, 2, 2, 2, 3, 4, 5], &many] {
         let (db, _folder) = scores(ranks);
@@ -254,7 +254,7 @@ impl CollectionMapReduce for Roughly {
 }
 
 #[test]
-fn functions_that_fail_do_so_as_before() {
+fn failing_functions_keep_their_errors() {
     let (db, _folder) = scores(&[1, 1, 1]);
     assert_eq!(FirstOnly::entries(&db).reduce().unwrap(), 3);
     let error = Unreduced::entries(&db).reduce().unwrap_err();

@@ -94,7 +94,7 @@ fn each_operation_has_a_span_within_that_of_its_caller() {
 }
 
 #[test]
-fn so_has_each_async_operation_on_whichever_thread_it_runs() {
+fn async_operations_keep_their_parent_span_across_threads() {
     #[tokio::main(flavor = "current_thread")]
     async fn test() {
         let (children, folder) = (Children::install(), tempfile::tempdir().unwrap());

@@ -41,7 +41,7 @@ fn lengths(storage: &Storage) -> ViewStatistics {
 }
 
 #[test]
-fn views_say_how_far_behind_they_are_and_what_they_could_not_read() {
+fn views_report_their_lag_and_errors() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path()).with_schema::<Note>();
     let storage = Storage::open(configuration.unwrap()).unwrap();
@@ -61,7 +61,7 @@ fn views_say_how_far_behind_they_are_and_what_they_could_not_read() {
 }
 
 #[test]
-fn messages_that_no_subscriber_took_in_time_are_counted() {
+fn dropped_messages_are_counted() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path()).with_schema::<Note>();
     let configuration = configuration.unwrap().subscriber_bytes(1_000);
@@ -78,7 +78,7 @@ fn messages_that_no_subscriber_took_in_time_are_counted() {
 }
 
 #[test]
-fn a_backup_is_remembered_when_it_is_complete() {
+fn a_completed_backup_is_recorded() {
     let (folder, place) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
     assert!(storage.statistics().unwrap().last_backup.is_none());
@@ -91,7 +91,7 @@ fn a_backup_is_remembered_when_it_is_complete() {
 }
 
 #[test]
-fn only_those_who_may_list_databases_get_the_numbers() {
+fn statistics_need_the_permission_to_list_databases() {
     let folder = tempfile::tempdir().unwrap();
     let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
     let anonymous = storage.with_effective_permissions(Permissions::default());

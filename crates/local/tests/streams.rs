@@ -32,7 +32,7 @@ fn many_notes(folder: &TempDir) -> Database {
 }
 
 #[test]
-fn pages_are_as_short_for_many_documents_as_for_few() {
+fn page_size_does_not_grow_with_the_result() {
     let folder = tempfile::tempdir().unwrap();
     let db = many_notes(&folder);
     let selection = Selection::Documents {

@@ -78,7 +78,7 @@ fn tells(path: &Path, letters: &Letters) -> bool {
 }
 
 #[test]
-fn what_was_changed_moved_or_put_back_without_keys_is_told() {
+fn modified_moved_and_replayed_blocks_are_detected() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path();
     let (_, before) = write(path, "The first version");

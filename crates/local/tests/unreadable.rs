@@ -131,7 +131,7 @@ fn left_out(db: &Database) -> Vec<u64> {
 }
 
 #[test]
-fn a_lazy_view_leaves_out_what_cannot_be_read_until_it_changes() {
+fn a_lazy_view_skips_an_unreadable_document_until_it_changes() {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<Note<LAZY>>(&folder);
     write_notes(&db, 5, 2);
@@ -174,7 +174,7 @@ fn a_lazy_view_leaves_out_what_cannot_be_read_until_it_changes() {
 }
 
 #[test]
-fn queries_that_do_not_wait_see_the_same_as_others() {
+fn all_access_policies_skip_the_same_documents() {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<Note<LAZY>>(&folder);
     write_notes(&db, 3, 2);
@@ -241,20 +241,20 @@ fn an_eager_view_over_documents_that_are_there<const POLICY: u8>(count: u64) {
 }
 
 #[test]
-fn an_eager_view_is_built_without_what_cannot_be_read() {
+fn an_eager_view_build_skips_unreadable_documents() {
     an_eager_view_over_documents_that_are_there::<EAGER>(4);
     an_eager_view_over_documents_that_are_there::<EAGER>(3_000);
 }
 
 #[test]
-fn a_unique_view_is_built_without_what_cannot_be_read() {
+fn a_unique_view_build_skips_unreadable_documents() {
     an_eager_view_over_documents_that_are_there::<UNIQUE>(4);
     an_eager_view_over_documents_that_are_there::<UNIQUE>(3_000);
 }
 
 /// Follows changes, looks at all documents again, and is built anew.
 #[test]
-fn however_a_lazy_view_is_brought_up_to_date_it_leaves_out_the_same() {
+fn all_lazy_update_paths_skip_the_same_documents() {
     const COUNT: u64 = 10_000;
     let folder = tempfile::tempdir().unwrap();
     let db = open::<Note<LAZY>>(&folder);
@@ -415,14 +415,14 @@ fn a_later_program_finds_what_it_can_read<const POLICY: u8>() {
 }
 
 #[test]
-fn a_program_that_can_read_a_document_finds_it_without_a_new_version_of_the_view() {
+fn a_fixed_type_reindexes_skipped_documents_without_a_new_view_version() {
     a_later_program_finds_what_it_can_read::<LAZY>();
     a_later_program_finds_what_it_can_read::<EAGER>();
     a_later_program_finds_what_it_can_read::<UNIQUE>();
 }
 
 #[test]
-fn a_read_only_storage_leaves_out_what_was_left_out() {
+fn a_read_only_storage_skips_the_same_documents() {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<Note<LAZY>>(&folder);
     write_notes(&db, 3, 2);
@@ -437,7 +437,7 @@ fn a_read_only_storage_leaves_out_what_was_left_out() {
 
 /// A document that one program could not read, and whose key another one has since.
 #[test]
-fn a_document_that_can_be_read_again_does_not_break_a_unique_view_unnoticed() {
+fn a_newly_readable_duplicate_violates_a_unique_view() {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<Plain>(&folder);
     write_notes(&db, 3, 2);
@@ -478,7 +478,7 @@ impl MapReduce for OwnNumbers {
 }
 
 #[test]
-fn a_view_that_reads_documents_itself_leaves_out_those_that_cannot_be_read() {
+fn a_view_that_deserializes_manually_skips_unreadable_documents() {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<OwnNote>(&folder);
     write_notes(&db, 3, 2);
@@ -534,14 +534,14 @@ fn a_power_loss_while_a_later_program_looks<const POLICY: u8, const LATER: u8>()
 }
 
 #[test]
-fn after_a_power_loss_a_later_program_finds_what_it_can_read() {
+fn reindexing_skipped_documents_survives_a_power_loss() {
     a_power_loss_while_a_later_program_looks::<LAZY, { UNCOUNTED + LAZY }>();
     a_power_loss_while_a_later_program_looks::<UNIQUE, { UNCOUNTED + UNIQUE }>();
 }
 
 /// The views of a database whose power fails at any time.
 #[test]
-fn after_a_power_loss_the_same_documents_are_left_out_as_before() {
+fn after_a_power_loss_the_same_documents_are_omitted_as_before() {
     for seed in fault_points(0..60, 4) {
         let random = &mut Random::new(seed);
         let folder = tempfile::tempdir().unwrap();

@@ -243,7 +243,7 @@ const CHANGES: [(Change, &[&str]); 14] = [
 ];
 
 #[test]
-fn what_does_not_belong_together_is_named() {
+fn inconsistencies_are_reported() {
     for (changed, expected) in CHANGES {
         let folder = database();
         assert_eq!(problems(folder.path()), <[&str; 0]>::default());
@@ -269,7 +269,7 @@ fn databases_of_unknown_schemas_are_verified() {
 
 /// A lazy view may be behind its documents, and a map function may have changed with its version.
 #[test]
-fn views_that_are_behind_are_no_problem() {
+fn stale_views_pass_verification() {
     let folder = database();
     let db = Database::open::<Item>(StorageConfiguration::new(folder.path())).unwrap();
     let mut changed = Item::get(&1, &db).unwrap().unwrap();
@@ -287,7 +287,7 @@ fn views_that_are_behind_are_no_problem() {
 }
 
 #[test]
-fn programs_are_told_how_far_it_is() {
+fn verification_reports_progress() {
     let folder = database();
     let told = Arc::new(Mutex::new(Vec::<VerificationProgress>::new()));
     let telling = Arc::clone(&told);
@@ -303,7 +303,7 @@ fn programs_are_told_how_far_it_is() {
 }
 
 #[test]
-fn compacting_tells_how_far_it_is() {
+fn compaction_reports_progress() {
     let folder = database();
     let told = Arc::new(Mutex::new(Vec::<CompactionProgress>::new()));
     let telling = Arc::clone(&told);

@@ -94,7 +94,7 @@ fn written(folder: &Path, texts: &[&str]) {
 }
 
 #[test]
-fn views_are_made_of_converted_documents_although_none_was_touched() {
+fn views_index_converted_documents_without_a_rewrite() {
     let folder = tempfile::tempdir().unwrap();
     written(folder.path(), &["a", "b"]);
     let db = open::<second::Note>(folder.path());
@@ -113,7 +113,7 @@ fn views_are_made_of_converted_documents_although_none_was_touched() {
 }
 
 #[test]
-fn an_earlier_program_reads_what_was_not_written_since() {
+fn an_older_program_reads_unchanged_documents() {
     let folder = tempfile::tempdir().unwrap();
     written(folder.path(), &["a", "b"]);
     let db = open::<second::Note>(folder.path());
@@ -142,7 +142,7 @@ fn an_earlier_program_reads_what_was_not_written_since() {
 }
 
 #[test]
-fn readers_without_the_program_see_contents_and_version() {
+fn untyped_readers_see_contents_and_version() {
     let folder = tempfile::tempdir().unwrap();
     written(folder.path(), &["a"]);
     let db = open::<second::Note>(folder.path());

@@ -118,7 +118,7 @@ where
 }
 
 #[test]
-fn each_mapping_matches_its_document_while_others_write() {
+fn each_mapping_matches_its_document_under_concurrent_writes() {
     while_others_write(|db| {
         for _ in 0..effort(15, 100) {
             for policy in POLICIES {
@@ -136,7 +136,7 @@ fn each_mapping_matches_its_document_while_others_write() {
 }
 
 #[test]
-fn each_mapping_matches_its_document_in_an_index_that_nobody_updates() {
+fn each_mapping_matches_its_document_in_a_stale_index() {
     while_others_write(|db| {
         checked::<ByCount>(db, AccessPolicy::UpdateBefore);
         for _ in 0..100 {
@@ -146,7 +146,7 @@ fn each_mapping_matches_its_document_in_an_index_that_nobody_updates() {
 }
 
 #[test]
-fn what_changed_since_the_last_pair_is_answered_as_it_was() {
+fn stale_queries_use_the_retained_snapshot() {
     let (_folder, db) = in_memory::<Counter>();
     let counters = (0..DOCUMENTS).map(|name| Counter { name, count: name });
     Counter::push_all(counters, &db).unwrap();
@@ -170,7 +170,7 @@ fn what_changed_since_the_last_pair_is_answered_as_it_was() {
 }
 
 #[test]
-fn without_a_pair_what_changed_is_left_out() {
+fn without_a_retained_snapshot_changed_documents_are_omitted() {
     let (_folder, db) = in_memory::<Counter>();
     let counters = (0..DOCUMENTS).map(|name| Counter { name, count: name });
     Counter::push_all(counters, &db).unwrap();
@@ -214,7 +214,7 @@ impl CollectionMapReduce for Watching {
 }
 
 #[test]
-fn nothing_is_mapped_for_queries_that_want_no_update() {
+fn no_update_queries_do_not_call_map() {
     let (_folder, db) = in_memory::<Watched>();
     for round in 0..3 {
         Watched.push_into(&db).unwrap();

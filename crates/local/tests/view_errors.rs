@@ -45,7 +45,7 @@ impl CollectionMapReduce for Words {
 }
 
 #[test]
-fn a_map_function_that_fails_is_named_with_the_document() {
+fn a_map_error_names_the_view_and_the_document() {
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<Note>(StorageConfiguration::new(folder.path())).unwrap();
     Note("text".to_owned()).push_into(&db).unwrap();

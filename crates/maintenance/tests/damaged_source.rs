@@ -114,7 +114,7 @@ fn first(incomplete: Result<impl std::fmt::Debug, Error>) -> String {
 
 /// No backup was made any more until the record was trimmed.
 #[test]
-fn a_damaged_record_of_a_transaction_has_everything_copied_once() {
+fn a_damaged_transaction_record_forces_one_full_copy() {
     let fixture = Fixture::new(false);
     let storage = fixture.open();
     write(&storage, "a", "first");
@@ -139,7 +139,7 @@ fn a_damaged_record_of_a_transaction_has_everything_copied_once() {
 
 /// The whole history since the last backup was lost.
 #[test]
-fn a_damaged_row_of_the_history_hides_the_documents_in_it_alone() {
+fn a_damaged_history_row_loses_only_its_documents() {
     let fixture = Fixture::new(true);
     let storage = fixture.open();
     write(&storage, "a", "what a was before");
@@ -167,7 +167,7 @@ fn a_damaged_row_of_the_history_hides_the_documents_in_it_alone() {
 }
 
 #[test]
-fn history_goes_on_behind_a_transaction_of_which_nothing_is_known() {
+fn history_continues_after_an_unreadable_transaction() {
     let fixture = Fixture::new(true);
     let storage = fixture.open();
     write(&storage, "a", "first");

@@ -192,7 +192,7 @@ fn a_database_is_read_without_its_types() {
 }
 
 #[test]
-fn the_database_for_administration_is_read_as_well() {
+fn the_admin_database_can_be_inspected() {
     let folder = tempfile::tempdir().unwrap();
     program::write(folder.path());
     let databases = CollectionName::new("bonsaidb", "databases");
@@ -307,7 +307,7 @@ fn a_view_with_another_key_type_is_rebuilt() {
 }
 
 #[test]
-fn documents_with_other_keys_are_refused_by_name() {
+fn a_changed_primary_key_type_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<first::Note>(configuration(folder.path())).unwrap();
     let note = first::Note(1).push_into(&db).unwrap();

@@ -167,7 +167,7 @@ fn first_executed_in(db: &Database) -> u64 {
 }
 
 #[test]
-fn all_documents_come_back_if_none_is_damaged() {
+fn an_intact_file_loses_no_documents() {
     let (folder, expected) = filled();
     let first = first_executed(folder.path());
     for damaged in [0..0, 0..4_096, 0..64, 64..192, 192..320] {
@@ -208,7 +208,7 @@ fn recover_without_names(folder: &Path, file: &Path) {
 }
 
 #[test]
-fn whatever_is_damaged_the_rest_is_saved() {
+fn random_damage_loses_only_the_damaged_data() {
     let (folder, expected) = filled();
     let names = pages_with_names(&folder.path().join("diary/data.redb"));
     with_seeds(2, |seed| {
@@ -237,7 +237,7 @@ fn whatever_is_damaged_the_rest_is_saved() {
 /// The key of an encrypted file is in two places, 60 KiB apart.
 #[cfg(feature = "encryption")]
 #[test]
-fn encrypted_databases_are_recovered_as_long_as_their_key_is_there() {
+fn encrypted_databases_are_recovered_if_their_key_is_intact() {
     let everywhere = bonsaidb_core::document::KeyId::Master;
     let (folder, expected) =
         filled_with(|folder| configuration(folder).default_encryption_key(everywhere.clone()));
@@ -395,7 +395,7 @@ fn the_wal_is_replayed_after_a_recovery() {
 }
 
 #[test]
-fn the_list_of_databases_and_users_is_recovered_like_any_other() {
+fn the_admin_database_can_be_recovered() {
     let (folder, expected) = filled();
     let file = folder.path().join("_admin/data.redb");
     // Users are encrypted where they can be: then this is behind the key.

@@ -19,7 +19,7 @@ fn nested(depth: usize, link: impl Fn(Box<Chain>) -> Chain) -> Chain {
 }
 
 #[test]
-fn what_is_too_deep_to_read_is_not_written() {
+fn the_writer_enforces_the_depth_limit_of_the_reader() {
     let pair = |inner| Chain::Pair(0, inner);
     for deepest in [nested(256, Chain::Link), nested(128, pair)] {
         reads_back(&deepest);
@@ -56,7 +56,7 @@ fn a_type_that_recurses_without_reading_is_an_error() {
 }
 
 #[test]
-fn a_value_that_is_cut_off_or_has_more_behind_it_is_an_error() {
+fn truncated_input_and_trailing_bytes_are_errors() {
     let note = Note {
         tags: vec!["a".to_owned(); 20],
         next: Some(Box::default()),
@@ -101,7 +101,7 @@ fn an_error_does_not_repeat_all_of_the_input() {
 
 proptest! {
     #[test]
-    fn changed_bytes_are_a_value_or_an_error(changes in vec(any::<(prop::sample::Index, u8)>(), 1..4), version in 0..2_u8) {
+    fn corrupt_input_does_not_panic(changes in vec(any::<(prop::sample::Index, u8)>(), 1..4), version in 0..2_u8) {
         let note = Note { tags: vec!["a".to_owned()], next: Some(Box::default()), json: serde_json::json!([1, -1, 0.1, {"a": true}]), ..Note::default() };
         let mut bytes = to_vec(&(note, nested(3, Chain::Link))).unwrap();
         bytes[3] = version;

@@ -101,7 +101,7 @@ fn a_number_that_does_not_fit_is_an_error() {
 
 /// The crate `pot` reads `None` as 0, `false`, `""` and an empty list.
 #[test]
-fn none_is_no_other_value() {
+fn none_converts_to_no_other_value() {
     fails::<u32>(None::<u32>, "expected u32, found `None`");
     fails::<f64>(None::<f64>, "expected f64, found `None`");
     fails::<bool>(None::<bool>, "expected bool, found `None`");

@@ -73,7 +73,7 @@ fn theirs(value: &impl Serialize) -> [Vec<u8>; 2] {
 
 proptest! {
     #[test]
-    fn each_reads_what_the_other_writes(value in tree(true)) {
+    fn each_implementation_reads_the_output_of_the_other(value in tree(true)) {
         prop_assert_eq!(&pot::from_slice::<Tree>(&to_vec(&value).unwrap()).unwrap(), &value);
         for bytes in theirs(&value) {
             prop_assert_eq!(&from_slice::<Tree>(&bytes).unwrap(), &value);
@@ -82,7 +82,7 @@ proptest! {
 
     /// Permissions name topics by their bytes.
     #[test]
-    fn identifiers_have_their_bytes(value in tree(false)) {
+    fn identifiers_match_the_pot_crate(value in tree(false)) {
         prop_assert_eq!(&to_identifier(&value).unwrap(), &theirs(&value)[0]);
     }
 
@@ -95,7 +95,7 @@ proptest! {
 }
 
 #[test]
-fn each_binary16_has_their_bytes_and_their_value() {
+fn each_binary16_matches_the_pot_crate() {
     for half in 0..=u16::MAX {
         let stored = [&b"Pot\x01\x61"[..], &half.to_le_bytes()].concat();
         let (ours, float) = (
@@ -114,7 +114,7 @@ fn each_binary16_has_their_bytes_and_their_value() {
 }
 
 #[test]
-fn their_compact_forms_and_open_maps_are_read() {
+fn compact_forms_and_open_maps_of_the_pot_crate_are_read() {
     let value = (
         Uuid::nil(),
         Uuid::max(),
@@ -130,7 +130,7 @@ fn their_compact_forms_and_open_maps_are_read() {
 
 /// The crate `pot` cannot read this itself.
 #[test]
-fn their_uuid_in_a_tagged_enum_is_read_even_if_it_is_utf8() {
+fn a_utf8_uuid_of_the_pot_crate_is_read_in_a_tagged_enum() {
     let unlucky = uuid::uuid!("11223344-5566-47c2-a941-0a0b0c0d0e0f");
     let value = [Uuid::nil(), unlucky].map(|user| Event::Seen {
         user,
@@ -142,7 +142,7 @@ fn their_uuid_in_a_tagged_enum_is_read_even_if_it_is_utf8() {
 }
 
 #[test]
-fn their_json_null_is_none() {
+fn json_null_of_the_pot_crate_is_none() {
     assert_eq!(
         from_slice(&theirs(&serde_json::Value::Null)[0]),
         Ok(None::<u32>)
@@ -150,7 +150,7 @@ fn their_json_null_is_none() {
 }
 
 #[test]
-fn a_human_readable_form_is_parsed_by_them_and_marks_an_identifier() {
+fn the_pot_crate_parses_a_marked_human_readable_form() {
     let id = Uuid::max();
     assert_eq!(
         pot::from_slice::<String>(&to_vec(&id).unwrap()).unwrap(),

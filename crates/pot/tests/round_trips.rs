@@ -224,7 +224,7 @@ fn a_double_option_may_get_its_outer_some_from_being_present() {
 }
 
 #[test]
-fn hand_written_types_may_read_what_json_would_show_them() {
+fn manual_deserializers_see_the_same_forms_as_with_json() {
     types! {
         #[serde(into = "char", from = "String")] struct Letter(String);
         struct Key(String);
@@ -284,7 +284,7 @@ fn a_flattened_map_may_have_numbers_as_keys() {
 
 /// `serde_json` ignores the lengths that a type announces, so hand-written types get away with wrong ones.
 #[test]
-fn announced_lengths_may_be_missing_or_wrong() {
+fn length_hints_may_be_missing_or_wrong() {
     struct Careless(usize, u16);
 
     impl Serialize for Careless {

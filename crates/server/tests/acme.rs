@@ -30,7 +30,7 @@ use tracing::{Event, Metadata, Subscriber};
 
 #[test]
 #[ignore = "needs the program `pebble`"]
-fn an_order_that_fails_is_repeated_and_a_restart_orders_nothing() {
+fn a_failed_order_is_retried_and_a_restart_orders_nothing() {
     with_pebble(90 * 24 * 3600, async |mut pebble, log| {
         let server = pebble.server().await;
         // The authority connects to another port than this one.
@@ -93,7 +93,7 @@ fn a_certificate_is_renewed_and_used_by_listeners_that_run_already() {
 #[cfg(all(feature = "cli", feature = "websockets"))]
 #[test]
 #[ignore = "needs the program `pebble`"]
-fn a_domain_is_all_that_serving_takes() {
+fn serving_needs_only_a_domain() {
     use bonsaidb_server::{NoBackend, cli};
     use clap::Parser;
 

@@ -163,7 +163,7 @@ async fn session_numbers_are_local_to_a_connection() {
 }
 
 #[tokio::test]
-async fn without_permission_to_connect_there_is_a_goodbye_that_says_why() {
+async fn a_denied_connection_is_closed_with_the_reason() {
     let server = server(Permissions::default()).await;
     let mut raw = Raw::greeted(&server).await;
     let (kind, _, text) = raw.receive().await.unwrap();
@@ -278,7 +278,7 @@ fn resident_bytes() -> u64 {
 }
 
 #[tokio::test]
-async fn the_program_of_the_server_may_do_everything() {
+async fn the_server_handle_has_all_permissions() {
     let server = server(Permissions::default()).await;
     assert!(server.session().is_none());
     assert!(server.list_databases().await.unwrap().len() > 1);
@@ -305,7 +305,7 @@ async fn without_rights_malformed_and_empty_requests_are_refused_like_others() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_long_request_that_never_comes_ends_its_connection() {
+async fn a_stalled_large_request_closes_its_connection() {
     const PART: u8 = 1;
     const PING: u8 = 8;
     let server = server(only_connect()).await;

@@ -196,7 +196,7 @@ fn damage_to_inner_pages_hides_no_rows() {
 }
 
 #[test]
-fn cut_empty_and_foreign_files_are_errors() {
+fn truncated_empty_and_foreign_files_are_errors() {
     let (original, content) = original();
     let bytes = original.content(FILE).unwrap();
     let mut random = Random::new(5);

@@ -99,7 +99,7 @@ impl ScanResult {
 
 /// Each page in turn: those with rows, and those above them.
 #[test]
-fn each_page_hides_its_own_rows_alone() {
+fn a_damaged_page_loses_only_its_own_rows() {
     let (original, content) = original();
     let pages = original.content(FILE).unwrap().len() / PAGE_BYTES;
     let (mut missing, mut leaves) = (0, 0);
@@ -192,7 +192,7 @@ fn several_damaged_pages_are_all_named_by_verify() {
 
 /// The file is written to, and the pages of an older state are where they were.
 #[test]
-fn older_snapshots_know_their_own_pages_while_others_are_written() {
+fn old_snapshots_locate_damaged_pages_during_writes() {
     let (original, content) = original();
     let pages = original.content(FILE).unwrap().len() / PAGE_BYTES;
     let mut checked = 0;
@@ -223,7 +223,7 @@ fn older_snapshots_know_their_own_pages_while_others_are_written() {
 
 /// Writes after the damage are in the memtable, and stay readable.
 #[test]
-fn rows_in_memory_are_read_also_where_the_page_is_damaged() {
+fn memtable_rows_are_readable_over_a_damaged_page() {
     let (original, mut content) = original();
     let pages = original.content(FILE).unwrap().len() / PAGE_BYTES;
     for page in (17..pages).step_by(41) {

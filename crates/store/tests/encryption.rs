@@ -43,7 +43,7 @@ fn write_markers(database: &Database, round: u8) {
 }
 
 #[test]
-fn no_file_has_anything_that_can_be_read() {
+fn no_file_contains_plaintext() {
     let folder = tempfile::tempdir().unwrap();
     let (store, database) = open(folder.path(), options(&[1], true)).unwrap();
     assert!(database.is_encrypted());
@@ -103,7 +103,7 @@ fn a_wrong_or_missing_key_fails_and_changes_nothing() {
 
 /// The WAL has what was written last after a crash, and its records need their key as the file does.
 #[test]
-fn records_in_the_log_need_their_key() {
+fn wal_records_need_their_key() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (_store, database) = open_with(&folder, options(&[1], true)).unwrap();
     let table = database.table("things").unwrap();
@@ -119,7 +119,7 @@ fn records_in_the_log_need_their_key() {
 }
 
 #[test]
-fn former_keys_are_worthless_after_a_change() {
+fn old_keys_cannot_decrypt_after_rotation() {
     let folder = Arc::new(FaultyFolder::new(0));
     let keys = keys(&[1]);
     let (store, database) = open_with(&folder, small().master_keys(keys.clone(), true)).unwrap();
@@ -142,7 +142,7 @@ fn former_keys_are_worthless_after_a_change() {
 
 /// At whatever call the power fails, the database is there as it was, or encrypted.
 #[test]
-fn encrypting_survives_a_loss_of_power() {
+fn encrypting_survives_a_power_loss() {
     let mut calls = 0;
     let mut was_encrypted = [0; 2];
     loop {

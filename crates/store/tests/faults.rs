@@ -78,7 +78,7 @@ fn check(folder: &Arc<FaultyFolder>, acknowledged: u32) {
 /// by whatever thread that is. What goes wrong then is not reported, so a test that
 /// counted the calls that were reported failed now and then.
 #[test]
-fn every_single_call_may_fail() {
+fn any_io_call_may_fail_without_data_loss() {
     let folder = Arc::new(FaultyFolder::new(0));
     work(&folder).1.unwrap();
     let calls = folder.counts().calls;

@@ -13,7 +13,7 @@ fn store(folder: &Arc<FaultyFolder>) -> Result<Store, Error> {
 
 /// Everything in the folder of a database went with it once, whatever it was.
 #[test]
-fn deleting_a_database_leaves_files_of_others() {
+fn deleting_a_database_keeps_foreign_files() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     database.table("things").unwrap();
@@ -32,7 +32,7 @@ fn deleting_a_database_leaves_files_of_others() {
 /// The file that is locked once kept the WAL from ever being given up, where it had something of a
 /// deleted database after a crash.
 #[test]
-fn a_file_beside_the_databases_is_none_of_them() {
+fn a_stray_file_is_not_a_database() {
     let temporary = tempfile::tempdir().unwrap();
     std::fs::write(temporary.path().join("lock"), "").unwrap();
     let folder = Arc::new(DiskFolder::new(temporary.path()));
@@ -70,7 +70,7 @@ fn a_renamed_or_copied_folder_is_detected() {
 /// Checkpoints went on into the file that had no name any more, and the WAL let go of what they had.
 #[cfg(unix)]
 #[test]
-fn a_file_that_is_removed_while_in_use_is_named_and_its_log_is_kept() {
+fn removing_an_open_file_is_reported_and_its_wal_is_kept() {
     let temporary = tempfile::tempdir().unwrap();
     let folder = Arc::new(DiskFolder::new(temporary.path()));
     let (store, database) = open_in(&folder).unwrap();
@@ -89,7 +89,7 @@ fn a_file_that_is_removed_while_in_use_is_named_and_its_log_is_kept() {
 }
 
 #[test]
-fn a_database_stays_when_it_cannot_be_taken_off_its_list() {
+fn a_failed_catalog_update_cancels_the_deletion() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     let table = database.table("things").unwrap();
@@ -131,7 +131,7 @@ fn a_deletion_that_fails_changes_nothing() {
 /// The list is a table of another database, as in a storage. Whenever the power fails, the database is
 /// there with all that was written to it as long as it is listed, and leaves nothing when it is not.
 #[test]
-fn a_deletion_that_was_cut_short_is_finished_or_taken_back() {
+fn an_interrupted_deletion_is_completed_or_rolled_back() {
     let (mut kept, mut gone) = (0, 0);
     for call in 1.. {
         let folder = Arc::new(FaultyFolder::new(call));
@@ -198,7 +198,7 @@ fn without_log(folder: &FaultyFolder) -> Arc<FaultyFolder> {
 /// Without its WAL a folder once opened short of everything that was acknowledged since the last
 /// checkpoint.
 #[test]
-fn a_folder_that_was_not_closed_needs_its_log() {
+fn a_crashed_store_needs_its_wal() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     store.database("other").unwrap();
@@ -247,7 +247,7 @@ fn a_folder_that_was_not_closed_needs_its_log() {
 
 /// Databases that were not opened by the program that accepted the loss were refused again.
 #[test]
-fn a_missing_log_is_accepted_once_for_all_databases() {
+fn a_missing_wal_is_accepted_once_for_all_databases() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (_store, database) = open_in(&folder).unwrap();
     database.table("things").unwrap();
@@ -260,7 +260,7 @@ fn a_missing_log_is_accepted_once_for_all_databases() {
 
 /// Closing such a file once would have said that it has everything.
 #[test]
-fn a_database_that_could_not_be_written_when_it_was_closed_needs_its_log() {
+fn a_database_whose_final_checkpoint_failed_needs_its_wal() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     let table = database.table("things").unwrap();
@@ -325,7 +325,7 @@ fn a_missing_segment_fails_the_databases_that_need_it() {
 
 /// A copy that skipped the file which was being written opened as if nothing had been in it.
 #[test]
-fn a_missing_last_file_of_the_log_is_noticed() {
+fn a_missing_last_wal_segment_is_detected() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     let table = database.table("things").unwrap();
@@ -364,7 +364,7 @@ fn a_missing_last_file_of_the_log_is_noticed() {
 }
 
 #[test]
-fn whenever_the_power_fails_a_folder_with_its_log_opens() {
+fn a_store_with_its_wal_opens_after_any_power_loss() {
     for call in 1.. {
         let folder = Arc::new(FaultyFolder::new(call));
         folder.set_faults(Faults {

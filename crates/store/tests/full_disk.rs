@@ -46,7 +46,7 @@ fn a_full_disk_is_reported_and_writing_resumes() {
 /// file with a length that opening took for damage, or one that did not end where the next said it
 /// did. So did closing after a refusal.
 #[test]
-fn files_begun_for_a_refused_transaction_open_whatever_the_power_loss_leaves_of_them() {
+fn segments_of_a_rejected_transaction_open_after_any_power_loss() {
     for room in (0..40_000).step_by(1_700) {
         for closes in [false, true] {
             let folder = Arc::new(FaultyFolder::new(0));
@@ -194,7 +194,7 @@ fn exactly_the_acknowledged_writes_survive() {
 }
 
 #[test]
-fn a_transaction_behind_much_that_nobody_waits_for_is_refused_and_not_tried_for_ever() {
+fn a_transaction_behind_unawaited_writes_fails_instead_of_retrying_forever() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_with(&folder, small().group_bytes_max(1_000)).unwrap();
     let table = database.table("things").unwrap();
@@ -222,7 +222,7 @@ fn a_transaction_behind_much_that_nobody_waits_for_is_refused_and_not_tried_for_
 
 /// Transactions queued after a rejected one may depend on it, so they are rolled back too.
 #[test]
-fn threads_that_share_a_group_are_refused_together_and_try_again() {
+fn a_commit_group_fails_together_and_can_retry() {
     with_seeds(3, |seed| {
         let folder = Arc::new(FaultyFolder::new(seed));
         let (_store, database) = open_with(&folder, roomy(&mut Random::new(seed))).unwrap();

@@ -33,7 +33,7 @@ fn put_many(database: &Database, table: TableId, round: u8) {
 /// A user had filled the disk. The next checkpoint failed, and from then on every write was refused, also
 /// those that were to free some space.
 #[test]
-fn a_checkpoint_that_finds_the_disk_full_is_done_when_there_is_room() {
+fn a_checkpoint_completes_after_space_is_freed() {
     for memory_bytes in [0, 1 << 20] {
         let folder = Arc::new(FaultyFolder::new(0));
         let options = small().memory_bytes(memory_bytes);
@@ -79,7 +79,7 @@ fn a_checkpoint_that_finds_the_disk_full_is_done_when_there_is_room() {
 }
 
 #[test]
-fn writes_are_refused_when_memory_is_used_up_and_taken_when_there_is_room() {
+fn full_memtables_reject_writes_until_space_is_freed() {
     let folder = Arc::new(FaultyFolder::new(0));
     let options = || small().memtable_bytes_max(100_000);
     let (store, database) = open_with(&folder, options()).unwrap();
@@ -114,7 +114,7 @@ fn writes_are_refused_when_memory_is_used_up_and_taken_when_there_is_room() {
 }
 
 #[test]
-fn an_import_without_room_is_refused_and_leaves_everything_in_use() {
+fn an_import_on_a_full_disk_fails_and_the_database_stays_usable() {
     let mut refusals = 0;
     with_seeds(20, |seed| {
         let folder = Arc::new(FaultyFolder::new(seed));
@@ -193,7 +193,7 @@ fn compaction_without_room_leaves_the_old_file_in_use() {
 /// The disk was full, and the WAL kept files that only a checkpoint would have set free. That waited for more
 /// to be written, which there was no room for.
 #[test]
-fn a_full_log_has_its_databases_written_and_lets_go_of_files() {
+fn a_full_wal_triggers_checkpoints_and_deletes_segments() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (_store, database) = open_in(&folder).unwrap();
     let table = database.table("things").unwrap();
@@ -216,7 +216,7 @@ fn a_full_log_has_its_databases_written_and_lets_go_of_files() {
 }
 
 #[test]
-fn a_database_that_there_is_no_room_for_leaves_nothing() {
+fn a_failed_database_creation_leaves_no_files() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     let before = folder.files();

@@ -42,7 +42,7 @@ fn wait_until_queued(database: &Database, table: TableId, count: usize) {
 }
 
 #[test]
-fn all_that_arrive_during_one_sync_share_the_next() {
+fn commits_that_arrive_during_a_sync_share_the_next_one() {
     let (folder, _store, database, table) = open(small());
     let before = AtomicU64::new(0);
     folder.close();
@@ -65,7 +65,7 @@ fn all_that_arrive_during_one_sync_share_the_next() {
 }
 
 #[test]
-fn a_group_ends_where_it_gets_too_large_but_holds_at_least_one() {
+fn a_group_is_bounded_in_size_but_never_empty() {
     let (folder, _store, database, table) = open(small().group_bytes_max(1_000));
     folder.close();
     let before = folder.syncs();
@@ -220,7 +220,7 @@ fn a_failed_sync_fails_all_waiters() {
 /// A memtable is written to the file as of one write set, although later ones are queued and
 /// entered by then.
 #[test]
-fn a_checkpoint_begins_between_two_queued_writes_and_holds_what_came_before() {
+fn a_checkpoint_between_queued_writes_contains_only_the_earlier_one() {
     let (folder, store, database, table) = open(small());
     put(&database, table, b"before", b"1");
     folder.close_for(".log");
@@ -257,7 +257,7 @@ fn a_checkpoint_begins_between_two_queued_writes_and_holds_what_came_before() {
 }
 
 #[test]
-fn threads_that_only_raise_one_key_never_plan_twice() {
+fn max_merges_never_conflict() {
     let (_folder, _store, database, table) = open(small());
     let plans = AtomicUsize::new(0);
     thread::scope(|scope| {

@@ -31,7 +31,7 @@ fn derive(database: &Database, table: TableId, key: &[u8], value: Option<&[u8]>)
 }
 
 #[test]
-fn imported_rows_are_seen_from_then_on_and_by_nobody_before() {
+fn imported_rows_are_visible_only_to_later_snapshots() {
     let (_store, database, table) = open();
     let before = database.snapshot().unwrap();
     let mut import = rows(table, [(&b"b"[..], &b"2"[..]), (b"a", b"1")]);
@@ -44,7 +44,7 @@ fn imported_rows_are_seen_from_then_on_and_by_nobody_before() {
 }
 
 #[test]
-fn nothing_is_imported_when_a_key_is_taken() {
+fn an_existing_key_fails_the_whole_import() {
     let (_store, database, table) = open();
     put(&database, table, b"m", b"old");
     for stays_in_memory in [true, false] {
@@ -105,7 +105,7 @@ fn oversized_rows_and_missing_tables_are_refused() {
 /// What is replayed from the WAL after a crash is written over what the file has. A write from
 /// before the import must not be.
 #[test]
-fn writes_from_before_do_not_come_over_imported_rows() {
+fn earlier_writes_do_not_overwrite_imported_rows() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (_store, database) = open_in(&folder).unwrap();
     let table = crate::support::node_table(&database, "things").unwrap();

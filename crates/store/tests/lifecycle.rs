@@ -21,7 +21,7 @@ fn handles_of_one_name_are_one_database() {
 }
 
 #[test]
-fn threads_that_open_one_database_get_the_same() {
+fn concurrent_opens_share_one_database() {
     let store = Store::open(Arc::new(MemoryFolder::new()), small()).unwrap();
     let tables = thread::scope(|scope| {
         let threads: Vec<_> = (0..8)
@@ -40,7 +40,7 @@ fn threads_that_open_one_database_get_the_same() {
 }
 
 #[test]
-fn on_a_real_disk_what_was_written_is_there_after_reopening() {
+fn writes_persist_on_a_real_disk() {
     let temporary = tempfile::tempdir().unwrap();
     let folder = Arc::new(DiskFolder::new(temporary.path().join("deep/er")));
     let (store, database) = open_in(&folder).unwrap();
@@ -120,7 +120,7 @@ fn a_snapshot_keeps_the_store_open() {
 }
 
 #[test]
-fn handles_of_a_deleted_database_say_so_and_a_new_one_is_empty() {
+fn handles_of_a_deleted_database_fail_and_a_new_one_is_empty() {
     let (store, database, table) = open();
     put(&database, table, b"a", b"1");
     let snapshot = database.snapshot().unwrap();
@@ -144,7 +144,7 @@ fn handles_of_a_deleted_database_say_so_and_a_new_one_is_empty() {
 }
 
 #[test]
-fn names_that_could_leave_the_folder_are_refused() {
+fn path_traversal_in_names_is_rejected() {
     let store = Store::open(Arc::new(MemoryFolder::new()), small()).unwrap();
     let long = "x".repeat(256);
     for name in [
@@ -161,7 +161,7 @@ fn names_that_could_leave_the_folder_are_refused() {
 }
 
 #[test]
-fn a_lock_keeps_others_out_until_it_is_released() {
+fn the_lock_is_exclusive_until_it_is_released() {
     let temporary = tempfile::tempdir().unwrap();
     let path = temporary.path().join("lock");
     let acquire = |wait, shared| Lock::acquire(&path, wait, shared);
@@ -221,7 +221,7 @@ fn the_lock_is_released_when_the_last_handle_is_dropped_or_the_store_closed() {
 /// A thread that closed a store which another one was closing released the lock at once, and others could
 /// write to files that were still being written.
 #[test]
-fn the_lock_is_held_until_the_thread_is_done_that_closes_first() {
+fn the_lock_is_held_until_the_first_close_completes() {
     let temporary = tempfile::tempdir().unwrap();
     let lock = Lock::acquire(temporary.path().join("lock"), Duration::ZERO, false).unwrap();
     let path = temporary.path().join("lock");

@@ -153,7 +153,7 @@ fn tables_dropped_one_after_the_other_are_all_swept() {
 }
 
 #[test]
-fn compacting_gives_space_back_and_keeps_everything() {
+fn compaction_reclaims_space_and_keeps_all_rows() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     let table = database.table("things").unwrap();
@@ -297,7 +297,7 @@ fn a_transaction_during_compaction_keeps_its_index() {
 }
 
 #[test]
-fn deleting_and_closing_end_a_compaction() {
+fn deleting_and_closing_cancel_a_compaction() {
     let store = Store::open(Arc::new(MemoryFolder::new()), crate::support::small()).unwrap();
     for closes in [false, true] {
         let database = store.database("test").unwrap();

@@ -23,7 +23,7 @@ fn databases(store: &Store, count: usize) -> Vec<Database> {
 }
 
 #[test]
-fn handles_go_on_working_while_files_are_closed_and_opened() {
+fn handles_stay_valid_while_files_are_evicted_and_reopened() {
     let folder = Arc::new(FaultyFolder::new(0));
     let store = open(&folder);
     let databases = databases(&store, 40);

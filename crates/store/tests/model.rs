@@ -143,12 +143,12 @@ fn transact(database: &Database, model: &mut Model, counts: &mut Counts, random:
 }
 
 #[test]
-fn every_reading_is_that_of_a_map() {
+fn reads_match_the_model() {
     with_seeds(1, |seed| run(seed, &Arc::new(MemoryFolder::new())));
 }
 
 #[test]
-fn every_reading_is_that_of_a_map_beside_checkpoints() {
+fn reads_match_the_model_during_checkpoints() {
     with_seeds(2, |seed| run(seed, &Arc::new(FaultyFolder::new(seed))));
 }
 

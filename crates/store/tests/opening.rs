@@ -37,7 +37,7 @@ fn a_database_that_is_only_read_is_not_written() {
 }
 
 #[test]
-fn closing_loses_no_space() {
+fn closing_leaks_no_space() {
     let folder = Arc::new(FaultyFolder::new(0));
     let lengths = (0..60).map(|number| {
         put_and_close(&folder, &vec![number; 300_000]);
@@ -49,7 +49,7 @@ fn closing_loses_no_space() {
 }
 
 #[test]
-fn whenever_the_power_fails_while_a_store_is_closed_all_is_there() {
+fn a_power_loss_during_close_loses_nothing() {
     for call in 1.. {
         let folder = Arc::new(FaultyFolder::new(call));
         put_and_close(&folder, b"1");
@@ -117,7 +117,7 @@ fn creating_a_database_is_atomic() {
 }
 
 #[test]
-fn a_database_that_cannot_be_filled_is_not_created() {
+fn a_failed_initialization_creates_no_database() {
     let folder = Arc::new(FaultyFolder::new(0));
     let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, small()).unwrap();
     let refused = store.database_or_create("test", false, |database| {

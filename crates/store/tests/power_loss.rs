@@ -262,7 +262,7 @@ fn run_and_lose_power(seed: u64, faults: Faults) -> bool {
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_whenever_the_power_fails() {
+fn acknowledged_writes_survive_any_power_loss() {
     let (mut runs, mut losses) = (0, 0);
     with_seeds(50, |seed| {
         let mut random = Random::new(seed.wrapping_mul(31));
@@ -287,7 +287,7 @@ fn nothing_acknowledged_is_lost_whenever_the_power_fails() {
 }
 
 #[test]
-fn every_sync_of_a_workload_may_be_the_last() {
+fn recovery_works_after_a_power_loss_at_every_sync() {
     with_seeds(1, |seed| {
         let folder = Arc::new(FaultyFolder::new(seed));
         Workload::new(seed).run(&folder, 25).unwrap();
@@ -306,7 +306,7 @@ fn every_sync_of_a_workload_may_be_the_last() {
 /// If syncs did nothing, would these tests notice? Also if it were those of the WAL alone, or those
 /// of the files of databases?
 #[test]
-fn a_disk_that_swallows_syncs_is_found_out() {
+fn the_test_detects_a_disk_that_ignores_syncs() {
     for end in ["", ".log", "/data.redb"] {
         let found_out = (0..20).filter(|seed| is_found_out(*seed, end)).count();
         assert!(found_out > 2, "{found_out} of 20 with files in {end:?}");

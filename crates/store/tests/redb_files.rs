@@ -35,7 +35,7 @@ pub fn write(folder: &Path, rows: impl IntoIterator<Item = (u32, Vec<u8>, Vec<u8
 
 /// The first format had no WAL. The values make pages of all sizes, and three levels.
 #[test]
-fn a_file_of_the_first_format_opens_and_gets_a_log() {
+fn a_format_1_file_opens_and_gets_a_wal() {
     let temporary = tempfile::tempdir().unwrap();
     let own = [
         (0, "format", &1_u32.to_be_bytes()[..]),

@@ -578,7 +578,7 @@ impl Cluster {
 }
 
 #[test]
-fn replicas_are_equal_and_have_what_was_acknowledged() {
+fn replicas_converge_and_keep_acknowledged_writes() {
     let (mut acknowledged, mut copies) = (0, 0);
     with_seeds(12, |seed| {
         let mut cluster = Cluster::new(seed);
@@ -624,7 +624,7 @@ fn alone(folder: &Arc<FaultyFolder>, transactions: u64) -> Up {
 
 /// The file did not say that there was a group, so what came after was taken for lost.
 #[test]
-fn a_database_is_replicated_from_one_write_to_the_next_also_after_a_crash() {
+fn enabling_replication_survives_a_crash() {
     for call in 1.. {
         let folder = Arc::new(FaultyFolder::new(call));
         let (store, database) = open_with(&folder, tiny(&mut Random::new(call))).unwrap();
@@ -654,7 +654,7 @@ fn a_database_is_replicated_from_one_write_to_the_next_also_after_a_crash() {
 }
 
 #[test]
-fn a_copy_is_taken_in_as_a_whole_or_not_at_all_and_votes_stay() {
+fn a_snapshot_install_is_atomic_and_keeps_the_vote() {
     let source = alone(&Arc::new(FaultyFolder::new(1)), 30);
     let mut found = [0, 0];
     for call in 1.. {
@@ -765,7 +765,7 @@ fn nothing_is_admitted_while_another_entry_is_applied_and_a_failure_leaves_it_un
 }
 
 #[test]
-fn imports_go_only_into_tables_of_the_node() {
+fn imports_are_limited_to_node_local_tables() {
     let up = alone(&Arc::new(FaultyFolder::new(1)), 1);
     let import = |name, scope| {
         let table = up

@@ -32,7 +32,7 @@ fn found_after_loss(synced: bool) -> BTreeSet<Vec<u8>> {
 }
 
 #[test]
-fn synced_writes_are_there_and_pending_ones_in_every_mixture() {
+fn synced_writes_survive_with_any_subset_of_pending_ones() {
     let synced: Vec<_> = found_after_loss(true).into_iter().collect();
     assert_eq!(synced, [vec![3, 2, 2]]);
     let pending = found_after_loss(false);

@@ -71,7 +71,7 @@ fn a_full_disk_is_reported_until_a_write_succeeds() {
 }
 
 #[test]
-fn a_log_that_cannot_be_written_has_failed() {
+fn a_wal_write_error_is_reported_as_a_failure() {
     let disk = FaultyFolder::new(0);
     let (store, database) = open_in(&Arc::new(disk.clone())).unwrap();
     let table = database.table("things").unwrap();
@@ -88,7 +88,7 @@ fn a_log_that_cannot_be_written_has_failed() {
 }
 
 #[test]
-fn databases_that_are_not_open_are_there() {
+fn closed_databases_are_included() {
     let disk = FaultyFolder::new(0);
     let (store, database) = open_in(&Arc::new(disk.clone())).unwrap();
     put(&database, database.table("things").unwrap(), b"a", b"1");

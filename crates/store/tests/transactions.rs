@@ -60,7 +60,7 @@ fn a_plan_reads_its_own_writes_in_both_directions() {
 }
 
 #[test]
-fn a_range_past_its_own_end_is_empty() {
+fn an_inverted_range_is_empty() {
     let (_store, database, table) = open();
     put(&database, table, b"a", b"1");
     let void: [KeyRange<'_>; 3] = [
@@ -146,7 +146,7 @@ fn ascending_inserts_still_find_existing_keys() {
 }
 
 #[test]
-fn keys_that_were_not_looked_for_are_guarded_all_the_same() {
+fn skipped_lookups_still_enter_the_read_set() {
     let (_store, database, table) = open();
     let mut attempts = 0;
     let planned = database.transact(|plan| {
@@ -255,7 +255,7 @@ fn no_increment_of_sixteen_threads_is_lost() {
 }
 
 #[test]
-fn raising_keeps_the_greatest_of_all_threads() {
+fn max_merge_keeps_the_maximum_of_all_threads() {
     let (_store, database, table) = open();
     thread::scope(|scope| {
         for thread in 0..8_u64 {
@@ -286,7 +286,7 @@ fn raising_keeps_the_greatest_of_all_threads() {
 }
 
 #[test]
-fn raising_to_less_or_the_same_commits_nothing() {
+fn a_max_merge_without_an_increase_commits_nothing() {
     let (_store, database, table) = open();
     let raise = |value: &[u8]| {
         let ((), index) = database
@@ -372,7 +372,7 @@ fn oversized_writes_fail_and_change_nothing() {
 }
 
 #[test]
-fn the_longest_key_and_a_long_value_come_back() {
+fn the_longest_key_and_a_large_value_round_trip() {
     let (_store, database, table) = open();
     let key = vec![7; bonsaidb_store::KEY_BYTES_MAX];
     let value = vec![8; 20 << 20];
@@ -385,7 +385,7 @@ fn the_longest_key_and_a_long_value_come_back() {
 /// A plan that had lost three times was run while all other writers were kept out. One of these could
 /// hold a lock of the program, for which the plan waited: neither ever went on.
 #[test]
-fn others_can_write_while_a_plan_waits_for_them_however_often_it_has_lost() {
+fn a_repeatedly_conflicting_plan_does_not_block_writers_forever() {
     let (_store, database, table) = open();
     let mut attempts = 0_u8;
     database

@@ -56,7 +56,7 @@ fn count_found(database: &Database) -> u32 {
 }
 
 #[test]
-fn opening_again_and_again_replays_the_same() {
+fn replay_is_idempotent() {
     for segment_bytes in [1_024, 5_000, 1 << 20] {
         let options = || small().log_segment_bytes(segment_bytes);
         let mut found = crashed(&Arc::new(FaultyFolder::new(0)), options(), 50);
@@ -107,7 +107,7 @@ fn closing_leaves_nothing_to_replay() {
 }
 
 #[test]
-fn numbers_of_segments_are_never_used_twice() {
+fn segment_numbers_are_never_reused() {
     let mut folder = Arc::new(FaultyFolder::new(0));
     let mut greatest = String::new();
     for round in 0..8 {
@@ -128,7 +128,7 @@ fn numbers_of_segments_are_never_used_twice() {
 }
 
 #[test]
-fn a_write_set_larger_than_a_segment_is_there_whole_or_not_at_all() {
+fn a_write_set_larger_than_a_segment_is_atomic() {
     for syncs in 1..50 {
         let folder = Arc::new(FaultyFolder::new(syncs));
         let (_store, database) = open_with(&folder, small().log_segment_bytes(4_000)).unwrap();
@@ -160,7 +160,7 @@ fn a_write_set_larger_than_a_segment_is_there_whole_or_not_at_all() {
 }
 
 #[test]
-fn damage_in_the_log_is_an_error_or_harmless() {
+fn wal_corruption_is_an_error_or_harmless() {
     let mut outcomes = BTreeMap::new();
     let options = |seed| small().log_segment_bytes(if seed % 2 == 0 { 3_000 } else { 1 << 20 });
     let sources = [0, 1].map(|seed| crashed(&Arc::new(FaultyFolder::new(0)), options(seed), 40));
@@ -229,7 +229,7 @@ fn damage_in_the_log_is_an_error_or_harmless() {
 
 /// Stale frames after the end of the WAL, from this segment or another, must be ignored.
 #[test]
-fn nothing_stale_is_taken_for_a_continuation() {
+fn stale_records_are_not_replayed() {
     let options = || small().log_segment_bytes(1 << 16);
     let ends = |folder: &FaultyFolder| {
         let file = log_files(folder).pop().unwrap();
@@ -304,7 +304,7 @@ fn a_missing_segment_is_an_error_and_not_a_loss() {
 }
 
 #[test]
-fn a_deleted_database_does_not_come_back() {
+fn replay_does_not_resurrect_a_deleted_database() {
     for crashes in [false, true] {
         let mut folder = Arc::new(FaultyFolder::new(0));
         let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, small()).unwrap();
@@ -367,7 +367,7 @@ fn a_database_that_was_created_again_after_closing_opens_after_a_crash() {
 }
 
 #[test]
-fn an_idle_database_does_not_keep_the_log() {
+fn an_idle_database_does_not_pin_the_wal() {
     let folder = Arc::new(FaultyFolder::new(0));
     let options = small().log_segment_bytes(2_000).memtable_bytes_max(10_000);
     let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, options).unwrap();
@@ -392,7 +392,7 @@ fn an_idle_database_does_not_keep_the_log() {
 }
 
 #[test]
-fn databases_share_one_log_and_its_failure() {
+fn databases_share_one_wal_and_its_failure() {
     let folder = Arc::new(FaultyFolder::new(0));
     let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, small()).unwrap();
     let databases: Vec<(Database, TableId)> = (0..4)
@@ -532,7 +532,7 @@ fn snapshots_do_not_change_with_checkpoints() {
 }
 
 #[test]
-fn derived_writes_are_durable_with_the_next_transaction_or_when_settled() {
+fn derived_writes_are_durable_after_the_next_transaction_or_a_flush() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (_store, database) = open_in(&folder).unwrap();
     let (logged, derived) = (
@@ -572,7 +572,7 @@ fn derived_writes_are_durable_with_the_next_transaction_or_when_settled() {
 
 /// Every call may fail while checkpoints and changes of segments happen all the time.
 #[test]
-fn any_call_may_fail_beside_checkpoints() {
+fn any_io_call_may_fail_during_checkpoints() {
     with_seeds(8, |seed| {
         let mut random = Random::new(seed);
         let folder = Arc::new(FaultyFolder::new(seed));

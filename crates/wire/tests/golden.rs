@@ -19,7 +19,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn hellos_have_these_bytes() {
+fn hello_bytes_are_stable() {
     for (side, limit) in [(Side::Client, "00 00 00 10"), (Side::Server, "00 00 00 04")] {
         let mut connection = Connection::new(side, [7; 16], Limits::new(side), Duration::ZERO);
         let mut sent = Vec::new();
@@ -33,7 +33,7 @@ fn hellos_have_these_bytes() {
 }
 
 #[test]
-fn a_request_has_these_bytes() {
+fn request_bytes_are_stable() {
     let get = Request::Get(CollectionName::private("notes"), DocumentId::from_u64(258));
     let get = encode(&get).unwrap();
     let request = Envelope {
@@ -58,7 +58,7 @@ fn a_request_has_these_bytes() {
 }
 
 #[test]
-fn a_selection_has_these_bytes() {
+fn selection_bytes_are_stable() {
     let documents = Selection::Documents {
         collection: CollectionName::private("notes"),
         ids: Range::default().after(DocumentId::from_u32(258)),
@@ -96,7 +96,7 @@ fn a_selection_has_these_bytes() {
 }
 
 #[test]
-fn a_fault_has_these_bytes() {
+fn fault_bytes_are_stable() {
     let fault = Fault::from(&bonsaidb_core::Error::InvalidCredentials);
     let text = "the name, the password or the token is wrong";
     let text = hex(text.as_bytes());

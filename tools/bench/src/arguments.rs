@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told() {
+    fn invalid_arguments_are_reported() {
         for (arguments, mention) in [
             ("--fast", "--fast"),
             ("--only three", "three"),

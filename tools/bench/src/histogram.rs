@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn percentiles_are_of_what_was_recorded() {
+    fn percentiles_match_the_samples() {
         let mut histogram = Histogram::default();
         assert_eq!(histogram.percentile(50.0), None);
         (1..=50).for_each(|nanoseconds| histogram.record(nanoseconds));

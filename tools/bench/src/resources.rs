@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn processor_time_is_found_behind_any_name() {
+    fn processor_time_is_parsed_after_any_process_name() {
         let stat = "7 (a) b 1) S 1 7 7 0 -1 4194560 100 0 0 0 250 50 0 0 20 0 1 0 123 456";
         assert_eq!(processor_ticks(stat), Some(300.0));
         assert_eq!(processor_ticks("7 (a) S 1"), None);
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     #[cfg(target_os = "linux")]
-    fn linux_counts() {
+    fn counters_are_available_on_linux() {
         assert!(peak_memory_bytes().unwrap() > 100_000);
         assert!(written_bytes().is_some());
         assert!(processor_seconds().is_some());

@@ -385,7 +385,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_was_not_measured_is_not_described() {
+    fn unmeasured_databases_are_omitted() {
         let engines = summary().engines.into_iter().map(|facts| facts.engine);
         assert_eq!(engines.collect::<Vec<_>>(), ["ours", "theirs"]);
     }

@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn targets_of_what_was_not_measured_are_left_out() {
+    fn unmeasured_targets_are_omitted() {
         assert!(judge(&measured(&[])).is_empty());
         let alone = judge(&measured(&[(Workload::Insert1, OURS, 1_100.0, 1.0)]));
         assert_eq!(alone.len(), 2);

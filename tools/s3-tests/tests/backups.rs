@@ -74,7 +74,7 @@ fn a_backup_is_restored_with_long_documents_and_odd_names() {
 }
 
 #[test]
-fn more_objects_are_listed_than_an_answer_has() {
+fn listings_are_paginated() {
     let server = Server::start();
     let schema = Note::schema_name();
     let folder = server.file(&format!("{}/notes/numbers", schema.encoded()));
@@ -102,7 +102,7 @@ fn more_objects_are_listed_than_an_answer_has() {
 }
 
 #[test]
-fn errors_name_what_is_at_fault() {
+fn errors_name_their_cause() {
     let server = Server::start();
     let (_folder, storage) = storage();
     storage.create_database::<Note>("notes", false).unwrap();
@@ -122,7 +122,7 @@ fn errors_name_what_is_at_fault() {
 }
 
 #[test]
-fn what_fails_on_its_way_is_told_before_anything_counts_as_durable() {
+fn a_failed_upload_is_reported_before_anything_counts_as_durable() {
     let server = Server::start();
     let refused = server.backups().credentials("gardener", "brown thumbs");
     let schema = Note::schema_name();

@@ -73,7 +73,7 @@ fn files(path: &Path) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[test]
-fn a_storage_opens_again_with_its_key_on_s3_also_after_that_was_changed() {
+fn a_storage_reopens_with_its_key_on_s3_even_after_rotation() {
     let server = Server::start();
     let folder = tempfile::tempdir().unwrap();
     let mut keys = server.keys().path("home/garden");
@@ -112,7 +112,7 @@ fn without_its_key_a_storage_is_refused_and_not_changed() {
 }
 
 #[test]
-fn errors_name_what_is_at_fault() {
+fn errors_name_their_cause() {
     let server = Server::start();
     let folder = tempfile::tempdir().unwrap();
     let id = create(folder.path(), server.keys());
@@ -152,7 +152,7 @@ fn errors_name_what_is_at_fault() {
 }
 
 #[test]
-fn requests_are_repeated_three_times() {
+fn requests_are_retried_three_times() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
     let count = Arc::new(AtomicUsize::new(0));

@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_stay_where_they_are() {
+    fn line_numbers_are_preserved() {
         assert_eq!(code_of("/* a\nb */ c\n\"d\ne\""), "    \n     c\n  \n  ");
     }
 }

@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_loaded_from_elsewhere() {
+    fn external_resources_are_rejected() {
         assert!(problems("<svg xmlns=\"http://www.w3.org/2000/svg\">").is_empty());
         assert_eq!(
             problems("@import \"https://example.com/font.css\";").len(),
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_alike_takes_little() {
+    fn repeated_text_compresses() {
         let bytes = compressed_bytes(&"the same ".repeat(100_000)).unwrap();
         assert!((100..10_000).contains(&bytes), "{bytes}");
     }

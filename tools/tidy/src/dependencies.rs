@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_must_not_be_known_is_not() {
+    fn forbidden_dependencies_are_rejected() {
         let findings = problems("bonsaidb-client", "crates", "bonsaidb-local", false);
         assert_eq!(
             findings,
@@ -135,13 +135,13 @@ mod tests {
     }
 
     #[test]
-    fn dependencies_for_development_are_free() {
+    fn dev_dependencies_are_exempt() {
         assert!(problems("bonsaidb-store", "crates", "bonsaidb-testkit", true).is_empty());
         assert!(problems("bonsaidb-core", "crates", "bonsaidb-local", true).is_empty());
     }
 
     #[test]
-    fn tools_are_for_development() {
+    fn tools_are_only_dev_dependencies() {
         assert!(!is_allowed("bonsaidb-local", "bonsaidb-testkit"));
         assert!(problems("bonsaidb-testkit", "tools", "bonsaidb-core", false).is_empty());
         assert!(problems("renamed", "crates/core/tests", "bonsaidb-core", false).is_empty());

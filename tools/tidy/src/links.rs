@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn the_book_has_what_its_pages_lead_to() {
+    fn linked_pages_must_be_in_the_book() {
         let summary = (SUMMARY, "[a](a.md)");
         let [a, b, c] = [
             "[b](b.md) [c](../c.md) [d](../a.rs)",
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn headings_that_are_there_twice_are_numbered() {
+    fn duplicate_headings_are_numbered() {
         let found = headings("# A b\n## A b\n```\n# C\n```\n#D");
         assert_eq!(found, ["a-b", "a-b-1"].map(str::to_owned).into());
     }

@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_looked_for_where_the_compiler_does() {
+    fn module_paths_follow_the_compiler() {
         let files = |module: &Module, file: &str, owns_folder| {
             let candidates = module.candidates(Path::new(file), owns_folder);
             candidates

@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_begins_by_saying_what_it_is() {
+    fn a_file_needs_a_header() {
         assert!(source("a.rs", "//! A file.\nfn a() {}\n").is_empty());
         assert_eq!(source("a.rs", "// A file.\nfn a() {}\n").len(), 1);
         assert_eq!(source("a.rs", "").len(), 1);

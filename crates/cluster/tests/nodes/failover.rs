@@ -79,7 +79,7 @@ fn an_old_leader_quarantines_its_lost_writes_and_follows() {
 }
 
 #[test]
-fn replicas_that_have_nothing_more_keep_their_data() {
+fn replicas_without_divergent_writes_keep_their_data() {
     let [mut old, new, replica] = cluster(Mode::Leader);
     old.push(0..3);
     new.expect(0..3);
@@ -99,7 +99,7 @@ fn replicas_that_have_nothing_more_keep_their_data() {
 }
 
 #[test]
-fn of_two_nodes_that_were_promoted_one_gives_way() {
+fn one_of_two_promoted_nodes_steps_down() {
     let [mut old, mut low, mut high] = cluster(Mode::Quorum);
     if low.node().id() > high.node().id() {
         std::mem::swap(&mut low, &mut high);
@@ -125,7 +125,7 @@ fn of_two_nodes_that_were_promoted_one_gives_way() {
 }
 
 #[test]
-fn one_database_fails_over_while_the_cluster_goes_on() {
+fn one_database_fails_over_while_the_cluster_continues() {
     let [first, mut old, mut new] = cluster(Mode::Quorum);
     let policy = PlacementPolicy::default()
         .with_nodes([old.id(), new.id()])
@@ -149,7 +149,7 @@ fn one_database_fails_over_while_the_cluster_goes_on() {
 }
 
 #[test]
-fn a_new_epoch_keeps_databases_that_its_founder_does_not_have() {
+fn a_new_epoch_keeps_databases_that_the_promoted_node_lacks() {
     for is_led_by_old in [false, true] {
         let [mut old, mut new, holder] = cluster(Mode::Leader);
         old.move_notes(&if is_led_by_old {

@@ -11,7 +11,7 @@ use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 use crate::machines::{Machine, Note, cluster, run, until, wait};
 
 #[test]
-fn a_leader_with_a_full_disk_gives_way_and_is_back_when_there_is_room() {
+fn a_leader_with_a_full_disk_steps_down_and_recovers_with_free_space() {
     let disk = Arc::new(FaultyFolder::new(1));
     let first =
         Machine::with(|configuration| configuration.on_folder(Arc::clone(&disk) as _)).bootstrap();

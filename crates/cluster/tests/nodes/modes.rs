@@ -36,7 +36,7 @@ fn modes_change_without_a_failed_write() {
 }
 
 #[test]
-fn writes_through_a_follower_go_on_when_the_leader_is_killed() {
+fn writes_through_a_follower_continue_when_the_leader_is_killed() {
     let [mut first, second, third] = cluster(Mode::Quorum);
     let count = second.under_load(|| {
         third.push([1 << 40]);

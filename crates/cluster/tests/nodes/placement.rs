@@ -108,7 +108,7 @@ fn a_database_moves_away_and_back_without_a_failed_request() {
 }
 
 #[test]
-fn a_move_waits_for_its_target_and_goes_on_after_all_nodes_have_crashed() {
+fn a_move_waits_for_its_target_and_continues_after_all_nodes_have_crashed() {
     let mut machines = cluster::<4>(Mode::Quorum);
     let [a, b, c, d] = &mut machines;
     a.move_notes(&[a, b, c]);
@@ -133,7 +133,7 @@ fn a_move_waits_for_its_target_and_goes_on_after_all_nodes_have_crashed() {
 }
 
 #[test]
-fn streams_and_followers_of_changes_outlast_a_move() {
+fn streams_and_change_feeds_survive_a_move() {
     let [a, b] = &cluster(Mode::Leader);
     a.push(0..3);
     b.expect(0..3);
@@ -216,7 +216,7 @@ fn a_program_keeps_databases_in_their_region() {
 }
 
 #[test]
-fn the_cluster_goes_on_when_the_zone_of_its_first_voters_is_lost() {
+fn the_cluster_continues_when_the_zone_of_its_first_voters_is_lost() {
     let mut machines = cluster::<4>(Mode::Quorum);
     let voters = machines[0].status().voters;
     machines[1..].sort_by_key(|machine| !voters.contains(&machine.id()));
@@ -234,7 +234,7 @@ fn the_cluster_goes_on_when_the_zone_of_its_first_voters_is_lost() {
 }
 
 #[test]
-fn a_new_node_fills_up_and_a_removed_one_empties_first() {
+fn a_new_node_receives_replicas_and_a_removed_one_is_drained() {
     let [a, b, c] = &cluster(Mode::Quorum);
     a.configure(|settings| settings.replicas = Replicas::Count(3));
     b.create(0..7);
@@ -257,7 +257,7 @@ fn a_new_node_fills_up_and_a_removed_one_empties_first() {
 }
 
 #[test]
-fn maintenance_hours_even_out_leaders() {
+fn the_maintenance_window_balances_leaders() {
     let [a, _b, _c] = &cluster(Mode::Quorum);
     a.create(0..5);
     a.configure(|settings| settings.maintenance = "00:00-24:00".parse().ok());
@@ -270,7 +270,7 @@ fn maintenance_hours_even_out_leaders() {
 }
 
 #[test]
-fn a_dead_node_is_replaced_and_gives_up_its_replica_when_it_is_back() {
+fn a_dead_node_is_replaced_and_drops_its_replica_on_return() {
     let [mut a, b, c, d] = cluster(Mode::Quorum);
     a.move_notes(&[&a, &b, &c]);
     run(a

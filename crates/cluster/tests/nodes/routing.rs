@@ -57,7 +57,7 @@ fn a_read_sees_what_was_just_written_through_another_node() {
 }
 
 #[test]
-fn a_replica_without_a_leader_answers_only_what_the_level_allows() {
+fn a_leaderless_replica_serves_only_weaker_read_levels() {
     let [mut leader, mut replica] = cluster(Mode::Leader);
     replica.push(0..3);
     assert_eq!(Note::all(&replica.notes()).count().unwrap(), 3);
@@ -224,7 +224,7 @@ fn granting_and_revoking_hold_on_every_node_when_they_return() {
 }
 
 #[test]
-fn a_database_of_the_same_name_is_another_one_also_for_a_node_that_was_away() {
+fn an_offline_node_detects_a_recreated_database() {
     let [first, second, mut third] = cluster(Mode::Quorum);
     first.push(0..5);
     third.expect(0..5);

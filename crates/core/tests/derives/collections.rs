@@ -52,7 +52,7 @@ fn generics_are_carried_over() {
 }
 
 #[test]
-fn keys_are_optional_or_not() {
+fn encryption_keys_are_optional_or_required() {
     #[derive(Collection)]
     #[collection(name = "a", encryption_key = Some(KeyId::Master))]
     struct Plain;
@@ -187,7 +187,7 @@ fn key_serialization_stores_what_the_key_encodes() {
 }
 
 #[test]
-fn serialization_may_be_written_by_hand() {
+fn serialization_may_be_written_manually() {
     #[derive(Collection)]
     #[collection(name = "a", serialization = None)]
     struct ByHand;

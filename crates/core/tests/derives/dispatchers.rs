@@ -371,7 +371,7 @@ impl<T: Send + Sync + 'static> elsewhere::KeepHandler<T> for Keeper {
 }
 
 #[test]
-fn requests_may_be_generic_and_dispatchers_answer_several() {
+fn a_dispatcher_handles_generic_and_multiple_request_types() {
     let all = Permissions::allow_all();
     let seven = wait(Keeper.dispatch(&all, elsewhere::Typed::Keep(7_u8)));
     assert_eq!(seven.unwrap(), 7);

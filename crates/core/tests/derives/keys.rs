@@ -65,14 +65,14 @@ struct Several {
 }
 
 #[test]
-fn no_field_is_no_byte() {
+fn a_unit_struct_encodes_to_no_bytes() {
     assert!(bytes(&Unit).is_empty());
     assert_eq!(Unit::LENGTH, Some(0));
     sorted(&[Unit]);
 }
 
 #[test]
-fn one_field_is_the_field() {
+fn a_newtype_encodes_as_its_field() {
     assert_eq!(bytes(&One(7)), [0, 0, 0, 7]);
     assert_eq!((One::LENGTH, OneNamed::LENGTH), (Some(4), None));
     const { assert!(OneNamed::CAN_OWN_BYTES && !One::CAN_OWN_BYTES) };
@@ -112,7 +112,7 @@ struct Denied(String, u8);
 struct Allowed(u8, String);
 
 #[test]
-fn null_bytes_are_handled_as_asked() {
+fn null_handling_follows_the_attribute() {
     assert!(Denied(String::from("a\0"), 1).as_ord_bytes().is_err());
     let key = Allowed(1, String::from("a\0b"));
     let encoded = bytes(&key);

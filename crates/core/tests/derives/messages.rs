@@ -9,7 +9,7 @@ const PINNED: &str = "rustc 1.95.";
 
 #[test]
 #[ignore = "needs rustc 1.95, whose layout of messages it compares"]
-fn misuse_is_explained() {
+fn diagnostics_match_the_expected_output() {
     let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let version = Command::new(rustc).arg("--version").output();
     let version = version.expect("rustc tells its version").stdout;

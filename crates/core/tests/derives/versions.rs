@@ -40,7 +40,7 @@ impl From<NoteV2> for Note {
 }
 
 #[test]
-fn previous_ones_are_read_through_every_conversion_after_them() {
+fn previous_versions_are_converted_step_by_step() {
     let first = written(&NoteV1(1));
     let second = written(&NoteV2(1, 7));
     let third = written(&Note(1, 7, 8));
@@ -58,7 +58,7 @@ fn assert_says(read: Result<impl Debug, Error>, words: &[&str]) {
 }
 
 #[test]
-fn newer_ones_are_refused_also_by_a_program_without_versions() {
+fn newer_versions_are_rejected_even_by_an_unversioned_collection() {
     let third = written(&Note(1, 7, 8));
     for (read, known) in [
         (read::<NoteV2>(&third).map(drop), "versions up to 2"),
@@ -69,7 +69,7 @@ fn newer_ones_are_refused_also_by_a_program_without_versions() {
 }
 
 #[test]
-fn a_type_that_is_gone_keeps_its_place() {
+fn a_removed_type_keeps_its_version_number() {
     #[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
     #[collection(name = "notes", previous = [_, NoteV2])]
     struct WithoutFirst(u8);
@@ -103,7 +103,7 @@ fn an_error_names_the_version() {
 }
 
 #[test]
-fn any_format_and_any_generics_will_do() {
+fn versions_work_with_any_format_and_generics() {
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
     struct First<T>(T);
 

@@ -130,12 +130,12 @@ fn names_default_to_the_identifier() {
 }
 
 #[test]
-fn values_default_to_nothing() {
+fn the_value_type_defaults_to_unit() {
     let _: <ByName as View>::Value = ();
 }
 
 #[test]
-fn values_are_serialized_as_asked() {
+fn value_serialization_follows_the_attribute() {
     assert!(ByLength::<1>::serialize(&NotSerde).unwrap().is_empty());
     assert_eq!(
         ByAge::deserialize(&ByAge::serialize(&7).unwrap()).unwrap(),

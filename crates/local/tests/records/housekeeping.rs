@@ -43,7 +43,7 @@ fn delete_all(db: &Database) {
 }
 
 #[test]
-fn an_emptied_database_gives_its_space_back_unasked() {
+fn an_emptied_database_is_compacted_automatically() {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<Ticket>(folder.path());
     Ticket::push_all((0..2_000).map(long), &db).unwrap();
@@ -127,7 +127,7 @@ struct Label {
 }
 
 #[test]
-fn space_is_given_back_when_a_stale_index_has_most_of_it() {
+fn compaction_reclaims_the_space_of_a_stale_index() {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<Label>(folder.path());
     let labels = (0..17_000).map(|number| Label {

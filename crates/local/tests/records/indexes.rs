@@ -272,7 +272,7 @@ async fn a_tool_without_types_gets_no_documents_from_an_index_that_is_far_behind
 }
 
 #[test]
-fn the_indexes_of_a_server_are_built_before_its_databases_are_asked_for() {
+fn a_server_builds_indexes_before_the_first_request() {
     let folder = tempfile::tempdir().unwrap();
     Unindexed::push_all(
         (0..2_000).map(ticket).map(Unindexed),

@@ -16,7 +16,7 @@ fn places_of_a_name(file: &[u8]) -> Vec<usize> {
 }
 
 #[test]
-fn names_are_stored_twice_and_either_copy_will_do() {
+fn the_dictionary_has_two_redundant_copies() {
     for copy in 0..2 {
         let folder = tempfile::tempdir().unwrap();
         let db = open::<Ticket>(folder.path());

@@ -123,7 +123,7 @@ fn answers(db: &Database, random: &mut Random) -> Vec<(&'static str, Vec<u8>)> {
 }
 
 #[test]
-fn all_answers_are_those_of_a_database_without_shards() {
+fn results_match_an_unsharded_database() {
     let storage = in_memory();
     let both = [("model", 1), ("sharded", 3)].map(|(name, shards)| {
         storage
@@ -144,7 +144,7 @@ fn all_answers_are_those_of_a_database_without_shards() {
 }
 
 #[test]
-fn pages_are_short_and_of_the_state_at_their_beginning() {
+fn pages_are_bounded_and_use_the_initial_snapshots() {
     let db = filled(&in_memory());
     let all = Selection::documents(
         &Item::collection_name(),
@@ -162,7 +162,7 @@ fn pages_are_short_and_of_the_state_at_their_beginning() {
 }
 
 #[test]
-fn permissions_go_by_the_plain_name() {
+fn permissions_use_the_database_name() {
     let db = filled(&in_memory());
     let with = |statement| {
         db.with_effective_permissions(Permissions::from(vec![statement]))

@@ -65,7 +65,7 @@ fn a_unique_view_is_refused_at_creation_and_later() {
 }
 
 #[test]
-fn a_handle_does_not_reach_the_next_database_of_its_name() {
+fn a_stale_handle_does_not_reach_a_recreated_database() {
     let storage = in_memory();
     let former = filled(&storage);
     storage.delete_database("items").unwrap();
@@ -75,7 +75,7 @@ fn a_handle_does_not_reach_the_next_database_of_its_name() {
 }
 
 #[test]
-fn a_lost_list_is_made_anew_and_a_lost_shard_is_noticed() {
+fn a_lost_catalog_is_rebuilt_and_a_lost_shard_is_detected() {
     let folder = tempfile::tempdir().unwrap();
     let recover_without = |lost: &[&str]| {
         for name in lost {
@@ -127,7 +127,7 @@ fn open(disk: &FaultyFolder, path: &Path) -> Storage {
 }
 
 #[test]
-fn a_loss_of_power_leaves_all_shards_or_none() {
+fn a_power_loss_leaves_all_shards_or_none() {
     let folder = tempfile::tempdir().unwrap();
     let (disk, path) = (FaultyFolder::new(0), folder.path());
     drop(open(&disk, path));

@@ -20,7 +20,7 @@ const fn token(number: u64) -> WriteToken {
 }
 
 #[test]
-fn the_hash_is_that_of_the_format() {
+fn the_hash_matches_the_documented_format() {
     let shard = |id: &str| DocumentId::try_from(id.as_bytes()).unwrap().shard(64);
     assert_eq!(["a", "b", "bonsai"].map(shard), [33, 28, 64]);
 }
@@ -51,7 +51,7 @@ fn pushes_spread_over_all_shards_and_are_found_by_their_ids() {
 }
 
 #[test]
-fn a_repeated_push_is_applied_once() {
+fn a_retried_push_is_applied_once() {
     let db = filled(&in_memory());
     let push = Transaction::from(Operation::push_serialized::<Item>(&Item::default()).unwrap());
     for number in (1..=20).flat_map(|number| [number; 2]) {
@@ -63,7 +63,7 @@ fn a_repeated_push_is_applied_once() {
 }
 
 #[test]
-fn what_shards_would_have_to_agree_on_is_refused() {
+fn cross_shard_operations_are_rejected() {
     let storage = in_memory();
     let db = filled(&storage);
     refused(insertions().apply(&db), "split_by_shard");

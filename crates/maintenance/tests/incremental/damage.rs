@@ -12,7 +12,7 @@ use super::locations::path_of;
 use crate::backups::Memory;
 
 #[test]
-fn damage_is_found_without_restoring_and_mended_by_the_next_backup() {
+fn verify_finds_damage_and_the_next_backup_repairs_it() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
@@ -59,7 +59,7 @@ fn damage_is_found_without_restoring_and_mended_by_the_next_backup() {
 
 /// One damaged manifest hid all backups, and nothing was removed any more.
 #[test]
-fn a_backup_that_is_damaged_is_named_and_the_others_go_on() {
+fn a_damaged_backup_is_reported_and_others_stay_usable() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();

@@ -19,7 +19,7 @@ use super::locations::path_of;
 use crate::backups::Memory;
 
 #[test]
-fn backups_of_encrypted_storages_are_encrypted_unless_they_are_to_be_plain() {
+fn backups_of_encrypted_storages_are_encrypted_by_default() {
     let folder = tempfile::tempdir().unwrap();
     let open = |name: &str, keys: Option<&str>| {
         let configuration = configuration(&folder.path().join(name));
@@ -176,7 +176,7 @@ fn a_lost_database_of_a_plain_backup_is_encrypted_in_the_next_one() {
 }
 
 #[test]
-fn a_storage_that_is_to_be_encrypted_has_no_plain_backups() {
+fn a_storage_configured_for_encryption_has_no_plain_backups() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = configuration(&folder.path().join("one"));
     let storage = Storage::open(configuration.clone()).unwrap();

@@ -158,7 +158,7 @@ fn history_is_complete_when_threads_write_the_same_document() {
 }
 
 #[test]
-fn the_state_of_a_deleted_database_is_not_that_of_a_new_one() {
+fn history_distinguishes_a_recreated_database() {
     let folder = tempfile::tempdir().unwrap();
     let [path, backups] = ["one", "backups"].map(|name| folder.path().join(name));
     let storage = Storage::open(configuration(&path).keep_history(true)).unwrap();
@@ -180,7 +180,7 @@ fn the_state_of_a_deleted_database_is_not_that_of_a_new_one() {
 }
 
 #[test]
-fn keys_that_were_not_written_yet_do_not_belong_to_a_transaction() {
+fn unflushed_kv_changes_belong_to_no_transaction() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("one");
     let open = || {

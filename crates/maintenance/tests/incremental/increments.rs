@@ -30,7 +30,7 @@ fn stored_by<T>(backups: &Memory, act: impl FnOnce() -> T) -> (usize, T) {
 }
 
 #[test]
-fn only_what_has_changed_is_stored() {
+fn only_changes_are_stored() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();

@@ -20,7 +20,7 @@ use super::fixtures::{Office, configuration, note, open, push_long};
 use crate::backups::Memory;
 
 #[test]
-fn an_interrupted_backup_goes_on_and_halves_are_not_trusted() {
+fn an_interrupted_backup_resumes_and_discards_partial_objects() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
@@ -74,7 +74,7 @@ fn an_interrupted_backup_goes_on_and_halves_are_not_trusted() {
 }
 
 #[test]
-fn keys_that_were_not_written_before_a_crash_are_as_they_are_in_the_next_backup() {
+fn the_backup_after_a_crash_has_the_recovered_kv_state() {
     let folder = tempfile::tempdir().unwrap();
     let [path, crashed, restored] =
         ["one", "crashed", "restored"].map(|name| folder.path().join(name));

@@ -32,7 +32,7 @@ fn a_backup_to_another_location_does_not_wait() {
 /// Backups have tokens and private keys, and every user of the machine could read them.
 #[test]
 #[cfg(unix)]
-fn backups_are_for_their_owner_alone() {
+fn backup_files_have_owner_only_permissions() {
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
 

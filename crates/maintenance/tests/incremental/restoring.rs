@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::fixtures::{Note, Office, Tag, open};
 
 #[test]
-fn a_backup_that_is_not_there_is_an_error() {
+fn a_missing_backup_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let repository = IncrementalBackups::new(&storage, folder.path().join("missing"));
@@ -56,7 +56,7 @@ fn documents_are_not_restored_under_keys_of_another_type() {
 }
 
 #[test]
-fn groups_of_users_come_back() {
+fn group_memberships_are_restored() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     let user = storage.create_user("mira").unwrap();

@@ -55,7 +55,7 @@ fn count_warnings(words: &[&str], work: impl FnOnce()) -> usize {
 
 /// Regression: backups and restores skipped its documents silently.
 #[test]
-fn a_collection_that_the_schema_lacks_is_warned_of_once() {
+fn a_collection_missing_from_the_schema_logs_one_warning() {
     #[derive(Debug, Schema)]
     #[schema(name = "office", collections = [Note])]
     struct WithoutTags;
@@ -89,7 +89,7 @@ fn a_collection_that_the_schema_lacks_is_warned_of_once() {
 
 /// Regression: the other shards stayed empty without a warning.
 #[test]
-fn restoring_one_shard_is_warned_of() {
+fn restoring_one_shard_logs_a_warning() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
     let storage = open(&path("storage"));
@@ -107,7 +107,7 @@ fn restoring_one_shard_is_warned_of() {
 
 /// Regression: the newest backup was chosen silently, even from a lagging node.
 #[test]
-fn a_later_transaction_in_an_older_backup_is_warned_of() {
+fn a_later_transaction_in_an_older_backup_logs_a_warning() {
     let folder = tempfile::tempdir().unwrap();
     let restored = open(&folder.path().join("restored"));
     // Ids grow with the time at which a database is created.

@@ -106,7 +106,7 @@ fn interrupted(source: &Up, bytes: usize) -> (Arc<FaultyFolder>, Up) {
 }
 
 #[test]
-fn a_resumed_copy_of_a_newer_snapshot_sends_only_what_differs() {
+fn a_resumed_transfer_of_a_newer_snapshot_sends_only_differences() {
     let source = source(500);
     let (_, up) = interrupted(&source, 4_700_000);
     set(&source, [700, 30_000].into_iter(), Some(2));
@@ -120,7 +120,7 @@ fn a_resumed_copy_of_a_newer_snapshot_sends_only_what_differs() {
 }
 
 #[test]
-fn a_resumed_copy_loses_the_rows_behind_the_last_of_the_sender() {
+fn a_resumed_transfer_drops_rows_past_the_end_of_the_source() {
     let source = source(40);
     let (_, up) = interrupted(&source, usize::MAX);
     set(&source, (5..40).map(|row| row * 100), None);
@@ -129,7 +129,7 @@ fn a_resumed_copy_loses_the_rows_behind_the_last_of_the_sender() {
 }
 
 #[test]
-fn a_damaged_partial_copy_fails_one_attempt_at_most() {
+fn a_damaged_partial_snapshot_fails_at_most_one_attempt() {
     let source = source(40);
     for start in [0, 4_096, 100_000] {
         let (folder, up) = interrupted(&source, usize::MAX);
@@ -144,7 +144,7 @@ fn a_damaged_partial_copy_fails_one_attempt_at_most() {
 }
 
 #[test]
-fn a_partial_copy_is_removed_on_a_full_disk() {
+fn a_partial_snapshot_is_removed_on_a_full_disk() {
     let source = source(200);
     let (folder, up) = interrupted(&source, 1);
     folder.set_faults(Faults {
@@ -156,7 +156,7 @@ fn a_partial_copy_is_removed_on_a_full_disk() {
 }
 
 #[test]
-fn a_partial_copy_is_removed_when_the_replica_gets_entries() {
+fn a_partial_snapshot_is_removed_when_the_replica_gets_entries() {
     let (folder, up) = interrupted(&source(40), 1);
     append_empty(up.replica.entries(), 1, 2);
     up.replica.trim_log().unwrap();
@@ -164,7 +164,7 @@ fn a_partial_copy_is_removed_when_the_replica_gets_entries() {
 }
 
 #[test]
-fn an_empty_copy_has_nothing_of_a_partial_one() {
+fn an_empty_snapshot_discards_a_partial_one() {
     let (folder, up) = interrupted(&source(40), 1);
     let empty = up
         .store
@@ -184,7 +184,7 @@ fn the_size_of_a_replica_includes_its_memtables() {
 }
 
 #[test]
-fn a_replica_is_read_as_long_as_an_old_snapshot_is_held() {
+fn an_old_snapshot_counts_as_a_reader_of_the_replica() {
     let up = source(1);
     let snapshot = up.database.snapshot().unwrap();
     set(&up, 1..2, Some(1));

@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn batches_have_everything_once() {
+    fn batches_cover_each_id_once() {
         let batches = batches(0..2_500).collect::<Vec<_>>();
         assert_eq!(batches, [0..1_000, 1_000..2_000, 2_000..2_500]);
     }

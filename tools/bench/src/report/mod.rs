@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn units_suit() {
+    fn units_match_the_magnitude() {
         assert_eq!(time(0.5), "0.500 us");
         assert_eq!(time(1_500.0), "1.50 ms");
         assert_eq!(time(2_000_000.0), "2.00 s");

@@ -127,7 +127,7 @@ mod tests {
     use crate::summary::tests::summary;
 
     #[test]
-    fn bars_are_as_long_as_rates_are_high() {
+    fn bar_lengths_are_proportional_to_rates() {
         let picture = plot(&summary());
         assert!(picture.starts_with("<svg ") && picture.ends_with("</svg>\n"));
         assert!(
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn names_cannot_break_the_picture() {
+    fn names_are_escaped() {
         assert_eq!(escaped("a<b>&c"), "a&lt;b&gt;&amp;c");
     }
 }

@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_write_may_take_effect_late_but_stays_then() {
+    fn an_indeterminate_write_may_apply_late_but_never_reverts() {
         let history = |a, b| [(Write(1), UNKNOWN), (Read, Value(a)), (Read, Value(b))];
         assert!(accepts(1, &history(0, 0)));
         assert!(accepts(1, &history(0, 1)));

@@ -10,13 +10,13 @@ use bonsaidb_macros::twin;
 use super::schema::{ByRating, ByTag, Note};
 
 behaviours! { $ access_policies:
-    not_updating_answers_what_was_indexed,
-    updating_afterwards_answers_what_was_indexed,
+    no_update_returns_the_stale_index,
+    update_after_returns_the_stale_index,
     concurrent_queries_of_an_outdated_view_agree,
-    not_updating_answers_documents_as_they_were_indexed,
-    updating_afterwards_answers_documents_of_its_mappings,
-    compacting_leaves_queries_right,
-    each_mapping_matches_its_document_while_others_write,
+    no_update_returns_documents_as_they_were_indexed,
+    update_after_returns_documents_that_match_their_mappings,
+    compaction_preserves_query_results,
+    each_mapping_matches_its_document_under_concurrent_writes,
 }
 
 type MappedNotes = MappedDocuments<CollectionDocument<Note>, ByRating>;
@@ -36,7 +36,7 @@ mod behaviours_async {
     use super::*;
     use crate::suite::{AsyncWorld, at_once_async, basic_async, tagged_notes_async};
 
-    pub async fn not_updating_answers_what_was_indexed<W: AsyncWorld>(world: &W) {
+    pub async fn no_update_returns_the_stale_index<W: AsyncWorld>(world: &W) {
         let db = tagged_notes_async(world).await;
         assert_eq!(db.view::<ByRating>().query().await.unwrap().len(), 4);
         let mut note = Note::get_async(&4, &db).await.unwrap().unwrap();
@@ -61,7 +61,7 @@ mod behaviours_async {
         assert_eq!(keys(&now.query().await.unwrap()), [-1, 2, 3, 40, 50]);
     }
 
-    pub async fn updating_afterwards_answers_what_was_indexed<W: AsyncWorld>(world: &W) {
+    pub async fn update_after_returns_the_stale_index<W: AsyncWorld>(world: &W) {
         let db = tagged_notes_async(world).await;
         assert_eq!(db.view::<ByRating>().query().await.unwrap().len(), 4);
         Note::push_async(Note::new("five").rated(50), &db)
@@ -129,7 +129,7 @@ mod behaviours_async {
         found
     }
 
-    pub async fn not_updating_answers_documents_as_they_were_indexed<W: AsyncWorld>(world: &W) {
+    pub async fn no_update_returns_documents_as_they_were_indexed<W: AsyncWorld>(world: &W) {
         let db = tagged_notes_async(world).await;
         assert!(found_async(&db, AccessPolicy::NoUpdate).await.is_empty());
         assert_eq!(db.view::<ByRating>().query().await.unwrap().len(), 4);
@@ -148,7 +148,9 @@ mod behaviours_async {
         assert_eq!(now.documents, fresh.documents);
     }
 
-    pub async fn updating_afterwards_answers_documents_of_its_mappings<W: AsyncWorld>(world: &W) {
+    pub async fn update_after_returns_documents_that_match_their_mappings<W: AsyncWorld>(
+        world: &W,
+    ) {
         let db = tagged_notes_async(world).await;
         // Without an index there is nothing to answer from.
         let first = found_async(&db, AccessPolicy::UpdateAfter).await;
@@ -169,7 +171,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn compacting_leaves_queries_right<W: AsyncWorld>(world: &W) {
+    pub async fn compaction_preserves_query_results<W: AsyncWorld>(world: &W) {
         let db = tagged_notes_async(world).await;
         found_async(&db, AccessPolicy::UpdateAfter).await;
         change_async(&db).await;
@@ -207,7 +209,9 @@ mod behaviours_async {
         }
     }
 
-    pub async fn each_mapping_matches_its_document_while_others_write<W: AsyncWorld>(world: &W) {
+    pub async fn each_mapping_matches_its_document_under_concurrent_writes<W: AsyncWorld>(
+        world: &W,
+    ) {
         let db = tagged_notes_async(world).await;
         at_once_async(4, &db, write_or_read::<W::Database>).await;
         let found = found_async(&db, AccessPolicy::UpdateBefore).await;

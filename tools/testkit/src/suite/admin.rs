@@ -13,18 +13,18 @@ use bonsaidb_macros::twin;
 
 behaviours! { $ admin:
     users_have_ids_and_names,
-    a_username_is_given_once,
+    usernames_are_unique,
     users_are_deleted_by_name_or_id,
     groups_are_joined_and_left,
-    roles_are_given_and_taken,
+    roles_are_assigned_and_removed,
     linking_twice_changes_nothing,
     unknown_users_groups_and_roles_are_not_found,
     identities_are_assumed,
     unknown_identities_have_invalid_credentials,
     permissions_come_from_groups_and_roles,
-    live_sessions_follow_what_their_identity_may_do,
+    live_sessions_follow_permission_changes,
     a_deleted_user_may_do_nothing,
-    a_restricted_handle_assumes_only_what_it_may,
+    assuming_an_identity_needs_permission,
     entries_are_inserted_or_updated_by_name,
 }
 
@@ -72,7 +72,7 @@ mod behaviours_async {
         assert!(User::load_async("cy", &admin).await.unwrap().is_none());
     }
 
-    pub async fn a_username_is_given_once<W: AsyncWorld>(world: &W) {
+    pub async fn usernames_are_unique<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         storage.create_user("ada").await.unwrap();
         let stored = User::load_async("ada", &storage.admin().await)
@@ -137,7 +137,7 @@ mod behaviours_async {
         assert!(user(&storage, "ada").await.groups.is_empty());
     }
 
-    pub async fn roles_are_given_and_taken<W: AsyncWorld>(world: &W) {
+    pub async fn roles_are_assigned_and_removed<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
@@ -300,7 +300,7 @@ mod behaviours_async {
         ada.list_available_schemas().await.unwrap();
     }
 
-    pub async fn live_sessions_follow_what_their_identity_may_do<W: AsyncWorld>(world: &W) {
+    pub async fn live_sessions_follow_permission_changes<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         let admin = storage.admin().await;
         storage.create_user("ada").await.unwrap();
@@ -356,7 +356,7 @@ mod behaviours_async {
         assert_error!(ada.list_databases().await, Error::PermissionDenied(_));
     }
 
-    pub async fn a_restricted_handle_assumes_only_what_it_may<W: AsyncWorld>(world: &W) {
+    pub async fn assuming_an_identity_needs_permission<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         let ada = storage.create_user("ada").await.unwrap();
         storage.create_user("bo").await.unwrap();

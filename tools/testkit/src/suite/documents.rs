@@ -23,9 +23,9 @@ behaviours! { $ documents:
     updating_needs_the_stored_revision,
     updating_an_absent_document_fails,
     identical_contents_keep_the_header,
-    modify_starts_over_with_what_is_stored,
+    modify_retries_from_the_stored_document,
     modify_and_refresh_fail_once_the_document_is_gone,
-    concurrent_modifications_all_count,
+    concurrent_modifications_lose_no_update,
     deleting_needs_the_stored_revision,
     a_deleted_document_can_be_inserted_as_new,
     get_multiple_skips_absent_documents,
@@ -35,13 +35,13 @@ behaviours! { $ documents:
     counts_obey_ranges_and_limits,
     headers_are_those_of_the_documents,
     prefixes_select_ids,
-    builders_of_bytes_store_bytes,
+    raw_builders_store_bytes,
     documents_may_be_empty_or_large,
-    the_builder_of_a_collection_does_everything,
-    lists_of_a_collection_are_bytes,
-    encoded_ids_stand_for_keys,
-    ids_may_be_long_but_not_too_long,
-    collections_are_apart,
+    the_collection_builder_supports_all_operations,
+    collection_lists_return_raw_documents,
+    encoded_ids_are_accepted_as_keys,
+    ids_have_a_length_limit,
+    collections_are_isolated,
     an_unknown_collection_is_not_found,
 }
 
@@ -261,7 +261,7 @@ mod behaviours_async {
         assert_eq!(read.header, header);
     }
 
-    pub async fn modify_starts_over_with_what_is_stored<W: AsyncWorld>(world: &W) {
+    pub async fn modify_retries_from_the_stored_document<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let mut stale = note.clone();
@@ -305,7 +305,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn concurrent_modifications_all_count<W: AsyncWorld>(world: &W) {
+    pub async fn concurrent_modifications_lose_no_update<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         Note::push_async(Note::new("counter"), &db).await.unwrap();
         at_once_async(4, &db, add_ten::<W::Database>).await;
@@ -537,7 +537,7 @@ mod behaviours_async {
         assert_eq!(raw.list_with_prefix("ab").query().await.unwrap().len(), 2);
     }
 
-    pub async fn builders_of_bytes_store_bytes<W: AsyncWorld>(world: &W) {
+    pub async fn raw_builders_store_bytes<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let lines = db.collection::<Line>();
         let pushed = lines.push_bytes(b"any \xff bytes".to_vec()).await.unwrap();
@@ -585,7 +585,7 @@ mod behaviours_async {
         assert_eq!(read.contents.as_slice(), b"small");
     }
 
-    pub async fn the_builder_of_a_collection_does_everything<W: AsyncWorld>(world: &W) {
+    pub async fn the_collection_builder_supports_all_operations<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let notes = db.collection::<Note>();
         let pushed = notes.push(&Note::new("a")).await.unwrap();
@@ -624,7 +624,7 @@ mod behaviours_async {
         assert_eq!(left[0].contents, Note::new("e"));
     }
 
-    pub async fn lists_of_a_collection_are_bytes<W: AsyncWorld>(world: &W) {
+    pub async fn collection_lists_return_raw_documents<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         five_notes(&db).await;
         let notes = db.collection::<Note>();
@@ -642,7 +642,7 @@ mod behaviours_async {
         assert_eq!(Document::<Note>::contents(&found[0]).unwrap().text, "one");
     }
 
-    pub async fn encoded_ids_stand_for_keys<W: AsyncWorld>(world: &W) {
+    pub async fn encoded_ids_are_accepted_as_keys<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let id = DocumentId::from_u64(6);
         let inserted = Note::insert_async(&id, Note::new("a"), &db).await.unwrap();
@@ -655,7 +655,7 @@ mod behaviours_async {
         assert_eq!(raw.unwrap().unwrap().header.id, id);
     }
 
-    pub async fn ids_may_be_long_but_not_too_long<W: AsyncWorld>(world: &W) {
+    pub async fn ids_have_a_length_limit<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let long = "x".repeat(DocumentId::MAX_LENGTH);
         Named::push_async(Named::new(&long), &db).await.unwrap();
@@ -673,7 +673,7 @@ mod behaviours_async {
         assert_error!(Err::<(), _>(refused.error), Error::DocumentIdTooLong);
     }
 
-    pub async fn collections_are_apart<W: AsyncWorld>(world: &W) {
+    pub async fn collections_are_isolated<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let account = Account::push_async(Account::of("Ada"), &db).await.unwrap();

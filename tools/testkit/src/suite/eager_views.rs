@@ -9,7 +9,7 @@ use bonsaidb_macros::twin;
 use super::schema::{EagerlyTroubled, FailingEagerly, Note, TagsEagerly};
 
 behaviours! { $ eager_views:
-    every_write_shows_without_updating,
+    writes_are_visible_without_an_index_update,
     reduce_is_current_without_updating,
     sources_have_the_current_revision,
     a_failing_map_fails_the_transaction,
@@ -42,7 +42,7 @@ mod behaviours_async {
         tags.collect()
     }
 
-    pub async fn every_write_shows_without_updating<W: AsyncWorld>(world: &W) {
+    pub async fn writes_are_visible_without_an_index_update<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         assert!(tags(&db).await.is_empty());
         let mut note = Note::push_async(Note::new("x").tagged(&["a", "b"]), &db)

@@ -20,8 +20,8 @@ behaviours! { $ executed:
     identical_contents_are_recorded_and_checks_are_not,
     deletion_by_view_is_recorded,
     the_last_id_is_that_of_the_last_commit,
-    only_transactions_of_programs_have_ids,
-    databases_have_records_of_their_own,
+    only_user_transactions_have_ids,
+    each_database_has_its_own_transaction_log,
 }
 
 /// The changes as (collection, id, deleted).
@@ -231,7 +231,7 @@ mod behaviours_async {
         assert_eq!(executed(&db).await.len(), 3);
     }
 
-    pub async fn only_transactions_of_programs_have_ids<W: AsyncWorld>(world: &W) {
+    pub async fn only_user_transactions_have_ids<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         assert_eq!(db.last_transaction_id().await.unwrap(), None);
         let note = Note::new("x").tagged(&["a"]);
@@ -245,7 +245,7 @@ mod behaviours_async {
         assert_eq!(second, Some(first + 1));
     }
 
-    pub async fn databases_have_records_of_their_own<W: AsyncWorld>(world: &W) {
+    pub async fn each_database_has_its_own_transaction_log<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let other = db
             .storage()

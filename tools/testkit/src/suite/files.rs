@@ -16,19 +16,19 @@ use super::schema::{Album, Caption, Photos};
 behaviours! { $ files:
     a_file_is_created_with_its_contents_or_not_at_all,
     appended_bytes_follow_each_other,
-    appends_of_many_handles_come_one_after_the_other,
+    concurrent_appends_are_serialized,
     a_buffered_writer_appends_whole_blocks,
     any_part_of_a_file_can_be_read,
-    a_reader_keeps_the_file_of_its_moment,
-    a_reader_notices_what_was_removed,
-    a_reader_notices_what_was_written_in_the_place_of_removed_blocks,
+    a_reader_keeps_its_view_of_the_file,
+    a_reader_detects_removed_blocks,
+    a_reader_detects_replaced_blocks,
     whole_blocks_are_removed_at_either_end,
     a_file_moves_and_keeps_its_id_and_contents,
     metadata_and_appends_do_not_disturb_each_other,
     the_first_change_of_a_path_wins,
     a_deleted_file_is_gone_with_its_contents,
-    one_of_many_creates_a_file,
-    folders_are_what_paths_begin_with,
+    one_of_many_racing_creators_wins,
+    folders_are_path_prefixes,
     statistics_follow_the_files,
     reading_files_needs_no_permission_to_write,
 }
@@ -123,7 +123,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn appends_of_many_handles_come_one_after_the_other<W: AsyncWorld>(world: &W) {
+    pub async fn concurrent_appends_are_serialized<W: AsyncWorld>(world: &W) {
         let db = album(world).await;
         let file = Photos::build("log").create_async(&db).await.unwrap();
         at_once_async(4, &db, append_records::<W::Database>).await;
@@ -179,7 +179,7 @@ mod behaviours_async {
         assert_eq!(contents.into_vec().await.unwrap(), bytes[491..]);
     }
 
-    pub async fn a_reader_keeps_the_file_of_its_moment<W: AsyncWorld>(world: &W) {
+    pub async fn a_reader_keeps_its_view_of_the_file<W: AsyncWorld>(world: &W) {
         let db = album(world).await;
         let file = Photos::build("f").contents(b"before").create_async(&db);
         let file = file.await.unwrap();
@@ -189,7 +189,7 @@ mod behaviours_async {
         assert_eq!(contents.into_string().await.unwrap(), "before");
     }
 
-    pub async fn a_reader_notices_what_was_removed<W: AsyncWorld>(world: &W) {
+    pub async fn a_reader_detects_removed_blocks<W: AsyncWorld>(world: &W) {
         let db = album(world).await;
         let bytes = pattern(100);
         let file = Photos::build("f").contents(&bytes).create_async(&db);
@@ -206,9 +206,7 @@ mod behaviours_async {
         assert!(contents.to_vec().await.is_err());
     }
 
-    pub async fn a_reader_notices_what_was_written_in_the_place_of_removed_blocks<W: AsyncWorld>(
-        world: &W,
-    ) {
+    pub async fn a_reader_detects_replaced_blocks<W: AsyncWorld>(world: &W) {
         let db = album(world).await;
         let file = Photos::build("f").contents(&[1; 50]).create_async(&db);
         let file = file.await.unwrap();
@@ -323,13 +321,13 @@ mod behaviours_async {
         file.await.unwrap().id()
     }
 
-    pub async fn one_of_many_creates_a_file<W: AsyncWorld>(world: &W) {
+    pub async fn one_of_many_racing_creators_wins<W: AsyncWorld>(world: &W) {
         let db = album(world).await;
         let ids = at_once_async(8, &db, create_or_load::<W::Database>).await;
         assert!(ids.iter().all(|id| *id == ids[0]), "{ids:?}");
     }
 
-    pub async fn folders_are_what_paths_begin_with<W: AsyncWorld>(world: &W) {
+    pub async fn folders_are_path_prefixes<W: AsyncWorld>(world: &W) {
         let db = album(world).await;
         for path in ["/so/b", "/so/a", "/some/c", "/so/x/d", "/so", "/so\u{1}/e"] {
             Photos::build(path).create_async(&db).await.unwrap();

@@ -12,10 +12,10 @@ use super::schema::{Account, Note};
 
 behaviours! { $ following:
     changes_come_once_and_in_order,
-    changes_of_one_collection_leave_out_the_others,
-    changes_from_now_on_leave_out_the_past,
-    what_a_database_does_not_have_yet_is_an_error,
-    following_needs_a_permission,
+    changes_of_one_collection_omit_the_others,
+    a_new_feed_omits_past_changes,
+    a_future_position_is_an_error,
+    the_change_feed_needs_a_permission,
 }
 
 #[twin]
@@ -64,7 +64,7 @@ mod behaviours_async {
         assert_eq!((seen[0].len(), distinct.len()), (180, 180));
     }
 
-    pub async fn changes_of_one_collection_leave_out_the_others<W: AsyncWorld>(world: &W) {
+    pub async fn changes_of_one_collection_omit_the_others<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let mut notes = db.changes_after(0).of::<Note>();
         for name in ["a", "b", "c"] {
@@ -82,7 +82,7 @@ mod behaviours_async {
         assert_eq!(all.next_change().await.unwrap().id, third + 2);
     }
 
-    pub async fn changes_from_now_on_leave_out_the_past<W: AsyncWorld>(world: &W) {
+    pub async fn a_new_feed_omits_past_changes<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         Note::push_async(Note::new("past"), &db).await.unwrap();
         let mut changes = db.changes().await.unwrap();
@@ -92,7 +92,7 @@ mod behaviours_async {
         assert_eq!(changes.next_change().await.unwrap().id, past + 1);
     }
 
-    pub async fn what_a_database_does_not_have_yet_is_an_error<W: AsyncWorld>(world: &W) {
+    pub async fn a_future_position_is_an_error<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         Note::push_async(Note::new("x"), &db).await.unwrap();
         let last = last_id(&db).await;
@@ -104,7 +104,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn following_needs_a_permission<W: AsyncWorld>(world: &W) {
+    pub async fn the_change_feed_needs_a_permission<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let limited = world
             .restricted(&db.storage(), Permissions::default())

@@ -14,11 +14,11 @@ use super::schema::{Color, Keyed, Line, Named, Note, SampleKey};
 behaviours! { $ ids:
     the_first_id_follows_the_first_value,
     a_deleted_greatest_id_is_not_reused,
-    given_ids_raise_the_mark,
-    lower_ids_do_not_lower_the_mark,
+    explicit_ids_raise_the_high_water_mark,
+    lower_ids_keep_the_high_water_mark,
     pushes_of_one_transaction_are_consecutive,
     an_id_given_in_the_same_transaction_counts,
-    ids_go_on_below_the_last_possible_one,
+    ids_continue_below_a_taken_maximum,
     exhausted_ids_undo_the_transaction,
     key_types_without_next_value_are_unsupported,
     natural_ids_are_used,
@@ -79,7 +79,7 @@ mod behaviours_async {
         assert_eq!(notes[0].header.id, 5);
     }
 
-    pub async fn given_ids_raise_the_mark<W: AsyncWorld>(world: &W) {
+    pub async fn explicit_ids_raise_the_high_water_mark<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         Note::insert_async(&10, Note::new("a"), &db).await.unwrap();
         let next = Note::push_async(Note::new("b"), &db).await.unwrap();
@@ -92,7 +92,7 @@ mod behaviours_async {
         assert_eq!(next.header.id, 21);
     }
 
-    pub async fn lower_ids_do_not_lower_the_mark<W: AsyncWorld>(world: &W) {
+    pub async fn lower_ids_keep_the_high_water_mark<W: AsyncWorld>(world: &W) {
         let db = keys_async(world).await;
         insert::<i32, _>(&db, 5).await;
         insert::<i32, _>(&db, -5).await;
@@ -132,7 +132,7 @@ mod behaviours_async {
         assert_eq!(ids, [8, 9, 30, 31]);
     }
 
-    pub async fn ids_go_on_below_the_last_possible_one<W: AsyncWorld>(world: &W) {
+    pub async fn ids_continue_below_a_taken_maximum<W: AsyncWorld>(world: &W) {
         let db = keys_async(world).await;
         insert::<u8, _>(&db, 3).await;
         assert_eq!(push::<u8, _>(&db).await.unwrap(), 4);

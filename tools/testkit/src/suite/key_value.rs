@@ -15,23 +15,23 @@ use bonsaidb_macros::twin;
 
 behaviours! { $ key_value:
     a_key_is_set_read_and_deleted,
-    namespaces_are_apart,
+    namespaces_are_isolated,
     conditions_decide_whether_a_key_is_set,
-    the_value_before_is_returned,
+    the_previous_value_is_returned,
     numbers_take_the_type_of_the_amount,
     numbers_saturate_or_wrap,
     incrementing_a_non_number_changes_nothing,
-    counts_of_many_tasks_add_up,
-    a_key_is_absent_from_its_expiration_on,
-    setting_a_key_again_decides_on_its_expiration,
+    concurrent_increments_lose_no_update,
+    an_expired_key_is_absent,
+    a_set_replaces_or_keeps_the_expiration,
     changed_keys_are_recorded,
     each_key_has_a_permission_of_its_own,
-    keys_are_as_long_as_half_a_mebibyte,
-    several_keys_change_together_or_not_at_all,
-    changes_of_several_keys_are_seen_together,
+    keys_may_have_half_a_mebibyte,
+    kv_transactions_are_atomic,
+    kv_transactions_are_isolated,
     a_key_is_compared_and_set,
     keys_are_listed_by_prefix,
-    documents_and_keys_change_together_or_not_at_all,
+    documents_and_kv_entries_change_atomically,
     changes_of_documents_and_keys_are_recorded_one_after_the_other,
 }
 
@@ -133,7 +133,7 @@ mod behaviours_async {
         assert_eq!(read(&db, "a").await, None);
     }
 
-    pub async fn namespaces_are_apart<W: AsyncWorld>(world: &W) {
+    pub async fn namespaces_are_isolated<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let names = [None, Some("a"), Some("a\0b"), Some("b"), Some("a\0")];
         let of = |namespace: Option<&str>, key: &str, command| KeyOperation {
@@ -184,7 +184,7 @@ mod behaviours_async {
         assert_eq!(read(&db, "a").await, Some(bytes(b"2")));
     }
 
-    pub async fn the_value_before_is_returned<W: AsyncWorld>(world: &W) {
+    pub async fn the_previous_value_is_returned<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let returning = |value, check| {
             Command::Set(SetCommand {
@@ -247,14 +247,14 @@ mod behaviours_async {
         assert_eq!(read(&db, "n").await, Some(number(f64::INFINITY)));
     }
 
-    pub async fn counts_of_many_tasks_add_up<W: AsyncWorld>(world: &W) {
+    pub async fn concurrent_increments_lose_no_update<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         at_once_async(8, &db, count_up::<W::Database>).await;
         assert_eq!(read(&db, "all").await, Some(number(200_u64)));
         assert_eq!(read(&db, "half").await, Some(number(100_u64)));
     }
 
-    pub async fn a_key_is_absent_from_its_expiration_on<W: AsyncWorld>(world: &W) {
+    pub async fn an_expired_key_is_absent<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let until = |expiration: Timestamp, value| {
             Command::Set(SetCommand {
@@ -287,7 +287,7 @@ mod behaviours_async {
         assert_eq!(read(&db, "later").await, Some(number(2_u64)));
     }
 
-    pub async fn setting_a_key_again_decides_on_its_expiration<W: AsyncWorld>(world: &W) {
+    pub async fn a_set_replaces_or_keeps_the_expiration<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let command = |expiration, keep_existing_expiration| {
             Command::Set(SetCommand {
@@ -351,7 +351,7 @@ mod behaviours_async {
         assert_error!(other, Error::PermissionDenied(_));
     }
 
-    pub async fn keys_are_as_long_as_half_a_mebibyte<W: AsyncWorld>(world: &W) {
+    pub async fn keys_may_have_half_a_mebibyte<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let longest = "k".repeat(1 << 19);
         run(&db, &longest, Command::Set(set(bytes(b"1")))).await;
@@ -363,7 +363,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn several_keys_change_together_or_not_at_all<W: AsyncWorld>(world: &W) {
+    pub async fn kv_transactions_are_atomic<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let sale = || {
             KeyTransaction::new()
@@ -392,7 +392,7 @@ mod behaviours_async {
         assert_eq!(values, [Some(number(4_u64)), Some(bytes(b"x")), None]);
     }
 
-    pub async fn changes_of_several_keys_are_seen_together<W: AsyncWorld>(world: &W) {
+    pub async fn kv_transactions_are_isolated<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         at_once_async(6, &db, change_or_read_both::<W::Database>).await;
         assert_eq!(read(&db, "a").await, Some(number(300_u64)));
@@ -468,7 +468,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn documents_and_keys_change_together_or_not_at_all<W: AsyncWorld>(world: &W) {
+    pub async fn documents_and_kv_entries_change_atomically<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let push = |count: usize| {
             let collection = Note::collection_name();

@@ -12,16 +12,16 @@ use super::schema::{
 };
 
 behaviours! { $ lazy_views:
-    a_query_without_filter_answers_all_mappings_by_key,
+    an_unfiltered_query_returns_all_mappings_in_key_order,
     a_key_selects_its_mappings,
-    keys_count_once_and_come_in_order,
+    query_keys_are_deduplicated_and_sorted,
     ranges_select_keys,
     prefixes_select_keys,
     order_and_limit_hold_for_every_filter,
     limits_count_mappings,
     a_later_filter_replaces_an_earlier_one,
     queries_with_documents_hold_each_document_once,
-    queries_with_contents_hold_them_typed,
+    queries_return_typed_documents,
     updates_move_mappings,
     sources_have_the_current_revision,
     deleted_documents_leave_the_view,
@@ -29,7 +29,7 @@ behaviours! { $ lazy_views:
     a_document_may_emit_nothing_or_many_keys,
     documents_share_keys,
     many_documents_are_all_indexed,
-    a_view_may_have_its_functions_elsewhere,
+    a_view_may_define_its_functions_on_another_type,
     a_view_of_another_schema_is_not_found,
     views_list_their_entries_themselves,
     deleting_by_view_deletes_each_document_once,
@@ -61,7 +61,7 @@ mod behaviours_async {
     use super::*;
     use crate::suite::{AsyncWorld, Schemas, basic_async, tagged_notes_async};
 
-    pub async fn a_query_without_filter_answers_all_mappings_by_key<W: AsyncWorld>(world: &W) {
+    pub async fn an_unfiltered_query_returns_all_mappings_in_key_order<W: AsyncWorld>(world: &W) {
         let db = tagged_notes_async(world).await;
         let all = db.view::<ByTag>().query().await.unwrap();
         let expected = [("a", 1), ("ab", 3), ("b", 1), ("b", 2), ("c", 3)];
@@ -86,7 +86,7 @@ mod behaviours_async {
         assert_eq!(keys(&found), [-1]);
     }
 
-    pub async fn keys_count_once_and_come_in_order<W: AsyncWorld>(world: &W) {
+    pub async fn query_keys_are_deduplicated_and_sorted<W: AsyncWorld>(world: &W) {
         let db = tagged_notes_async(world).await;
         let listed = ["c", "none", "a", "c"];
         let found = db.view::<ByTag>().with_keys(listed).query().await.unwrap();
@@ -310,7 +310,7 @@ mod behaviours_async {
         assert!(found.documents.is_empty());
     }
 
-    pub async fn queries_with_contents_hold_them_typed<W: AsyncWorld>(world: &W) {
+    pub async fn queries_return_typed_documents<W: AsyncWorld>(world: &W) {
         let db = tagged_notes_async(world).await;
         let range = db.view::<ByRating>().with_key_range(0..).descending();
         let found = range.query_with_collection_docs().await.unwrap();
@@ -467,7 +467,7 @@ mod behaviours_async {
         assert!(reduced == "-".repeat(5_000));
     }
 
-    pub async fn a_view_may_have_its_functions_elsewhere<W: AsyncWorld>(world: &W) {
+    pub async fn a_view_may_define_its_functions_on_another_type<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         let db = storage
             .create_database::<Other>("other", false)

@@ -11,12 +11,12 @@ use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;
 
 behaviours! { $ logins:
-    a_password_proves_a_user,
+    a_password_authenticates_a_user,
     a_password_can_be_changed,
-    a_token_proves_its_identity,
+    a_token_authenticates_its_identity,
     a_challenge_can_be_answered_once,
     a_failed_login_does_not_reveal_its_reason,
-    sessions_have_ids_of_their_own,
+    session_ids_are_unique,
 }
 
 const LIST: BonsaiAction = BonsaiAction::Server(ServerAction::ListDatabases);
@@ -45,7 +45,7 @@ mod behaviours_async {
         ada
     }
 
-    pub async fn a_password_proves_a_user<W: AsyncWorld>(world: &W) {
+    pub async fn a_password_authenticates_a_user<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         let ada = ada_async(&storage).await;
         for login in [
@@ -103,7 +103,7 @@ mod behaviours_async {
         Ok((token.header.id, token.contents.clone()))
     }
 
-    pub async fn a_token_proves_its_identity<W: AsyncWorld>(world: &W) {
+    pub async fn a_token_authenticates_its_identity<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = ada_async(&storage).await;
@@ -215,7 +215,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn sessions_have_ids_of_their_own<W: AsyncWorld>(world: &W) {
+    pub async fn session_ids_are_unique<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         ada_async(&storage).await;
         let mut ids = Vec::new();

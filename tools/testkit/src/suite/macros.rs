@@ -134,27 +134,27 @@ macro_rules! conformance {
 macro_rules! sample {
     ($how:ident, $world:expr) => {
         $crate::sample! { $how, $world,
-            documents: pushed_documents_are_read_back documents_may_be_empty_or_large concurrent_modifications_all_count;
+            documents: pushed_documents_are_read_back documents_may_be_empty_or_large concurrent_modifications_lose_no_update;
             transactions: a_conflict_carries_the_stored_header many_operations_fit compaction_keeps_everything;
             versions: a_migration_converts_each_document_once;
             ids: concurrent_pushes_never_share_an_id;
             keys: tuples;
             lazy_views: queries_with_documents_hold_each_document_once;
-            reducing: grouped_reduce_answers_by_key;
-            access_policies: updating_afterwards_answers_what_was_indexed;
+            reducing: grouped_reduce_returns_a_value_per_key;
+            access_policies: update_after_returns_the_stale_index;
             failing_views: a_panicking_map_fails_its_calls_only;
-            eager_views: every_write_shows_without_updating;
+            eager_views: writes_are_visible_without_an_index_update;
             unique_views: a_violation_names_both_headers;
-            streaming: a_stream_does_not_see_later_writes a_stream_belongs_to_nobody_else;
+            streaming: a_stream_does_not_see_later_writes a_stream_borrows_nothing;
             executed: changes_are_recorded_in_order;
             following: changes_come_once_and_in_order;
-            key_value: keys_are_as_long_as_half_a_mebibyte documents_and_keys_change_together_or_not_at_all;
+            key_value: keys_may_have_half_a_mebibyte documents_and_kv_entries_change_atomically;
             publishing: messages_come_in_the_order_of_their_publisher a_subscriber_ends_with_its_session;
             files: any_part_of_a_file_can_be_read;
             storage: a_deleted_database_is_gone;
             admin: identities_are_assumed;
-            permissions: a_database_leads_back_to_a_restricted_storage;
-            logins: a_password_proves_a_user a_token_proves_its_identity;
+            permissions: the_storage_of_a_restricted_database_is_restricted;
+            logins: a_password_authenticates_a_user a_token_authenticates_its_identity;
         }
     };
     ($how:ident, $world:expr, $($topic:ident: $($name:ident)*;)*) => {

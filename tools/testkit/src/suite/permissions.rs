@@ -32,7 +32,7 @@ behaviours! { $ permissions:
     transactions_are_listed_with_their_actions,
     compaction_needs_its_action,
     the_administration_database_is_restricted_too,
-    a_database_leads_back_to_a_restricted_storage,
+    the_storage_of_a_restricted_database_is_restricted,
 }
 
 const DATABASE: &str = "basic";
@@ -582,7 +582,7 @@ mod behaviours_async {
         assert_refused(refused, document(DocumentAction::Insert));
     }
 
-    pub async fn a_database_leads_back_to_a_restricted_storage<W: AsyncWorld>(world: &W) {
+    pub async fn the_storage_of_a_restricted_database_is_restricted<W: AsyncWorld>(world: &W) {
         let db = three_notes(world).await;
         let get = vec![allow(the_document(1), document(DocumentAction::Get))];
         let limited = restricted(world, &db, get).await;

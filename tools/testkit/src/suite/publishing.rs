@@ -12,16 +12,16 @@ use bonsaidb_macros::twin;
 
 behaviours! { $ publishing:
     a_message_reaches_the_subscribers_of_its_topic,
-    equal_topics_are_one,
+    equal_topics_share_one_subscription,
     a_message_to_several_topics_comes_once_for_each,
     messages_come_in_the_order_of_their_publisher,
     topics_belong_to_one_database,
     unsubscribing_ends_a_topic,
-    receivers_have_what_came_before_their_subscriber_was_dropped,
+    receivers_keep_queued_messages_after_the_subscriber_is_dropped,
     clones_of_a_receiver_share_the_messages,
     each_topic_has_a_permission_of_its_own,
     a_subscriber_ends_with_its_session,
-    a_subscriber_loses_what_its_user_may_not_hear_any_more,
+    revoking_a_permission_ends_its_subscriptions,
 }
 
 /// Receives all messages before the text "end". Over a network, delivery takes a while.
@@ -77,7 +77,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn equal_topics_are_one<W: AsyncWorld>(world: &W) {
+    pub async fn equal_topics_share_one_subscription<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let subscriber = db.create_subscriber().await.unwrap();
         subscriber.subscribe_to(&String::from("1")).await.unwrap();
@@ -158,7 +158,7 @@ mod behaviours_async {
         assert_eq!(texts_async(subscriber.receiver()).await, ["x"]);
     }
 
-    pub async fn receivers_have_what_came_before_their_subscriber_was_dropped<W: AsyncWorld>(
+    pub async fn receivers_keep_queued_messages_after_the_subscriber_is_dropped<W: AsyncWorld>(
         world: &W,
     ) {
         let db = basic_async(world).await;
@@ -250,7 +250,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_subscriber_loses_what_its_user_may_not_hear_any_more<W: AsyncWorld>(world: &W) {
+    pub async fn revoking_a_permission_ends_its_subscriptions<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let storage = db.storage();
         let everything = vec![Statement::allow_all_for_any_resource()];

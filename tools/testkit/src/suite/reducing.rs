@@ -10,11 +10,11 @@ use super::schema::{ByRating, ByTag, ByWord, Line, Note, TagPositions, TextsByRa
 behaviours! { $ reducing:
     reduce_covers_exactly_the_matching_keys,
     reduce_joins_keys_in_order,
-    reduce_of_nothing_asks_the_view,
-    grouped_reduce_answers_by_key,
+    an_empty_reduction_calls_the_reduce_function,
+    grouped_reduce_returns_a_value_per_key,
     reduce_follows_changes,
-    what_order_and_limit_select_is_reduced_ascending,
-    a_view_without_reduce_says_so,
+    a_limited_selection_is_reduced_in_ascending_order,
+    a_view_without_reduce_returns_an_error,
     borrowed_keys_are_borrowed,
 }
 
@@ -78,7 +78,7 @@ mod behaviours_async {
         assert_eq!(some.unwrap(), "50;100;150;");
     }
 
-    pub async fn reduce_of_nothing_asks_the_view<W: AsyncWorld>(world: &W) {
+    pub async fn an_empty_reduction_calls_the_reduce_function<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let nothing = "nothing, rereduce = true";
         assert_eq!(db.view::<TextsByRating>().reduce().await.unwrap(), nothing);
@@ -99,7 +99,7 @@ mod behaviours_async {
         assert_eq!(db.view::<TextsByRating>().reduce().await.unwrap(), nothing);
     }
 
-    pub async fn grouped_reduce_answers_by_key<W: AsyncWorld>(world: &W) {
+    pub async fn grouped_reduce_returns_a_value_per_key<W: AsyncWorld>(world: &W) {
         let db = tagged_notes_async(world).await;
         let group = |key: &str, value| MappedValue::new(key.to_owned(), value);
         let groups = db.view::<ByTag>().reduce_grouped().await.unwrap();
@@ -139,7 +139,7 @@ mod behaviours_async {
         assert_eq!(db.view::<ByTag>().reduce_grouped().await.unwrap().len(), 2);
     }
 
-    pub async fn what_order_and_limit_select_is_reduced_ascending<W: AsyncWorld>(world: &W) {
+    pub async fn a_limited_selection_is_reduced_in_ascending_order<W: AsyncWorld>(world: &W) {
         let db = tagged_notes_async(world).await;
         let expected = db.view::<TextsByRating>().reduce().await.unwrap();
         assert_eq!(expected, "twofourthreeone");
@@ -160,7 +160,7 @@ mod behaviours_async {
         assert_eq!(keys, [3, 2]);
     }
 
-    pub async fn a_view_without_reduce_says_so<W: AsyncWorld>(world: &W) {
+    pub async fn a_view_without_reduce_returns_an_error<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         assert_error!(
             db.view::<ByRating>().reduce().await,

@@ -9,12 +9,12 @@ use bonsaidb_macros::twin;
 use super::schema::{Basic, ByTag, Keys, Note, Number, Other, Unregistered};
 
 behaviours! { $ storage:
-    databases_are_apart,
+    databases_are_isolated,
     databases_of_several_schemas_share_a_storage,
     every_handle_sees_the_same_data,
-    a_connection_leads_back_to_its_storage,
+    a_connection_returns_its_storage,
     a_connection_knows_its_schema,
-    an_existing_database_is_returned_if_that_is_enough,
+    only_if_needed_returns_an_existing_database,
     creating_checks_name_then_schema_then_existence,
     opening_checks_existence_and_schema,
     creating_by_name_does_not_compare_schemas,
@@ -47,7 +47,7 @@ mod behaviours_async {
         Ok(db)
     }
 
-    pub async fn databases_are_apart<W: AsyncWorld>(world: &W) {
+    pub async fn databases_are_isolated<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         let one = storage
             .create_database::<Basic>("one", false)
@@ -105,7 +105,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_connection_leads_back_to_its_storage<W: AsyncWorld>(world: &W) {
+    pub async fn a_connection_returns_its_storage<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         Note::push_async(Note::new("a"), &db).await.unwrap();
         let storage = db.storage();
@@ -123,7 +123,7 @@ mod behaviours_async {
         assert_eq!(admin.schematic().name, Admin::schema_name());
     }
 
-    pub async fn an_existing_database_is_returned_if_that_is_enough<W: AsyncWorld>(world: &W) {
+    pub async fn only_if_needed_returns_an_existing_database<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         let first = storage
             .create_database::<Basic>("basic", true)

@@ -20,14 +20,14 @@ behaviours! { $ streaming:
     a_stream_of_a_view_yields_what_its_query_returns,
     mappings_come_with_their_documents,
     a_stream_does_not_see_later_writes,
-    a_list_goes_on_behind_a_token,
-    a_view_goes_on_behind_a_token_in_the_middle_of_a_key,
-    a_unique_view_goes_on_behind_a_token,
-    a_token_selects_nothing_that_its_query_does_not,
+    a_list_resumes_after_a_token,
+    a_view_resumes_after_a_token_within_a_key,
+    a_unique_view_resumes_after_a_token,
+    a_token_cannot_widen_its_query,
     a_malformed_token_is_an_error,
     filters_look_at_contents,
     an_unreadable_document_is_one_error,
-    a_stream_belongs_to_nobody_else,
+    a_stream_borrows_nothing,
     a_stream_needs_the_permissions_of_its_query,
 }
 
@@ -168,7 +168,7 @@ mod behaviours_async {
         assert_eq!(take_async(&mut mappings, usize::MAX).await.len(), 400);
     }
 
-    pub async fn a_list_goes_on_behind_a_token<W: AsyncWorld>(world: &W) {
+    pub async fn a_list_resumes_after_a_token<W: AsyncWorld>(world: &W) {
         let db = many_notes_async(world).await;
         for is_descending in [false, true] {
             let list = |token: &str| {
@@ -206,7 +206,7 @@ mod behaviours_async {
         assert_eq!(list.query().await.unwrap()[0].header.id, 101);
     }
 
-    pub async fn a_view_goes_on_behind_a_token_in_the_middle_of_a_key<W: AsyncWorld>(world: &W) {
+    pub async fn a_view_resumes_after_a_token_within_a_key<W: AsyncWorld>(world: &W) {
         let db = many_notes_async(world).await;
         for is_descending in [false, true] {
             let view = |token: &str| {
@@ -243,7 +243,7 @@ mod behaviours_async {
         assert_eq!((rest.len(), rest[0].source.id), (150, 151));
     }
 
-    pub async fn a_unique_view_goes_on_behind_a_token<W: AsyncWorld>(world: &W) {
+    pub async fn a_unique_view_resumes_after_a_token<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         for emails in [["b", "c"], ["a", "d"]] {
             let account = Account {
@@ -263,7 +263,7 @@ mod behaviours_async {
         assert_eq!(emails(&before), ["a"]);
     }
 
-    pub async fn a_token_selects_nothing_that_its_query_does_not<W: AsyncWorld>(world: &W) {
+    pub async fn a_token_cannot_widen_its_query<W: AsyncWorld>(world: &W) {
         let db = many_notes_async(world).await;
         let mut notes = Note::all_async(&db).stream().await.unwrap();
         take_async(&mut notes, 5).await;
@@ -336,7 +336,7 @@ mod behaviours_async {
         assert!(documents.next().await.is_none());
     }
 
-    pub async fn a_stream_belongs_to_nobody_else<W: AsyncWorld>(world: &W) {
+    pub async fn a_stream_borrows_nothing<W: AsyncWorld>(world: &W) {
         fn movable<T: Send + 'static>(value: T) -> T {
             value
         }

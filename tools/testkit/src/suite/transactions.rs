@@ -14,11 +14,11 @@ behaviours! { $ transactions:
     an_empty_transaction_succeeds,
     the_first_failure_undoes_everything,
     each_operation_sees_the_earlier_ones,
-    an_unknown_collection_stops_everything_first,
+    an_unknown_collection_fails_before_any_operation,
     a_conflict_carries_the_stored_header,
     a_revision_needs_number_and_digest,
     absent_documents_are_not_found,
-    checks_hold_or_undo_everything,
+    a_failed_check_rolls_back_the_transaction,
     identical_contents_are_a_success_with_the_stored_header,
     a_deleted_id_starts_at_revision_zero,
     many_operations_fit,
@@ -257,7 +257,7 @@ mod behaviours_async {
         assert_eq!(contents(&db).await, expected);
     }
 
-    pub async fn an_unknown_collection_stops_everything_first<W: AsyncWorld>(world: &W) {
+    pub async fn an_unknown_collection_fails_before_any_operation<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         lines([insert(1, "a")]).apply_async(&db).await.unwrap();
         let unknown = Operation::push_serialized::<Number>(&Number(1)).unwrap();
@@ -332,7 +332,7 @@ mod behaviours_async {
         assert!(contents(&db).await.is_empty());
     }
 
-    pub async fn checks_hold_or_undo_everything<W: AsyncWorld>(world: &W) {
+    pub async fn a_failed_check_rolls_back_the_transaction<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let exists = Operation::check_document_exists::<Note>(&1).unwrap();

@@ -12,15 +12,15 @@ use super::schema::{Account, ByEmail, ByHolder, ByTag, Note};
 behaviours! { $ unique_views:
     a_key_of_another_document_is_a_violation,
     a_violation_names_both_headers,
-    a_violation_knows_its_view,
+    a_violation_identifies_its_view,
     a_document_may_keep_its_key,
-    every_write_shows_without_updating,
-    a_key_given_up_is_free,
-    a_key_changes_hands_in_one_transaction,
+    writes_are_visible_without_an_index_update,
+    a_released_key_can_be_reused,
+    a_key_moves_to_another_document_in_one_transaction,
     two_documents_of_one_transaction_cannot_share_a_key,
     one_key_of_several_is_enough_to_violate,
     one_of_many_racing_writers_wins,
-    queries_and_documents_belong_together,
+    mappings_match_their_documents,
 }
 
 #[twin]
@@ -121,7 +121,7 @@ mod behaviours_async {
         assert_eq!(conflicting_document.revision, Revision::with_id(1, &bytes));
     }
 
-    pub async fn a_violation_knows_its_view<W: AsyncWorld>(world: &W) {
+    pub async fn a_violation_identifies_its_view<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let ada = Account::of("Ada").reached_at("a@b");
         Account::push_async(ada, &db).await.unwrap();
@@ -152,7 +152,7 @@ mod behaviours_async {
         assert!(db.view::<ByEmail>().query().await.unwrap().is_empty());
     }
 
-    pub async fn every_write_shows_without_updating<W: AsyncWorld>(world: &W) {
+    pub async fn writes_are_visible_without_an_index_update<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let mut account = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         assert_eq!(holders(&db).await, expected(&[("Ada", 1)]));
@@ -175,7 +175,7 @@ mod behaviours_async {
         assert!(holders(&db).await.is_empty());
     }
 
-    pub async fn a_key_given_up_is_free<W: AsyncWorld>(world: &W) {
+    pub async fn a_released_key_can_be_reused<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let mut ada = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         ada.contents.holder = String::from("Eve");
@@ -186,7 +186,7 @@ mod behaviours_async {
         assert_eq!(holders(&db).await, expected(&[("Ada", 2), ("Eve", 3)]));
     }
 
-    pub async fn a_key_changes_hands_in_one_transaction<W: AsyncWorld>(world: &W) {
+    pub async fn a_key_moves_to_another_document_in_one_transaction<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let ada = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         let mut transaction = Transaction::new();
@@ -272,7 +272,7 @@ mod behaviours_async {
         assert_eq!(holders, ["0", "1", "2", "3", "4"]);
     }
 
-    pub async fn queries_and_documents_belong_together<W: AsyncWorld>(world: &W) {
+    pub async fn mappings_match_their_documents<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         Account::push_all_async(["Cy", "Ada", "Bo"].map(Account::of), &db)
             .await

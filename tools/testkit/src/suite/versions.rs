@@ -11,11 +11,11 @@ use super::schema::{Memo, MemosByTitle};
 behaviours! { $ versions:
     earlier_documents_are_read_as_the_present_type,
     writes_use_the_current_version,
-    views_map_what_was_converted,
+    views_map_converted_documents,
     a_migration_converts_each_document_once,
     a_migration_may_end_after_any_step,
-    writers_and_a_migration_lose_nothing_to_each_other,
-    later_documents_are_refused_and_left_alone,
+    a_migration_with_concurrent_writers_loses_no_update,
+    newer_versions_are_rejected_and_unchanged,
 }
 
 #[twin]
@@ -81,7 +81,7 @@ mod behaviours_async {
         assert_eq!(read.contents, Memo::new("B", 3));
     }
 
-    pub async fn views_map_what_was_converted<W: AsyncWorld>(world: &W) {
+    pub async fn views_map_converted_documents<W: AsyncWorld>(world: &W) {
         let db = memos_async(world).await;
         let found = db
             .view::<MemosByTitle>()
@@ -160,7 +160,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn writers_and_a_migration_lose_nothing_to_each_other<W: AsyncWorld>(world: &W) {
+    pub async fn a_migration_with_concurrent_writers_loses_no_update<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let memos = (0..40).map(|number| First(number.to_string()));
         First::push_all_async(memos, &db).await.unwrap();
@@ -171,7 +171,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn later_documents_are_refused_and_left_alone<W: AsyncWorld>(world: &W) {
+    pub async fn newer_versions_are_rejected_and_unchanged<W: AsyncWorld>(world: &W) {
         let db = memos_async(world).await;
         let later = Later(1).push_into_async(&db).await.map_err(Error::from);
         if world.is_remote() {

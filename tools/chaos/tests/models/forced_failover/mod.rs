@@ -13,7 +13,7 @@ use self::properties::{FENCED, FOUNDER_LEADS, KEPT, ONE_LEADER, PREFIXES, REPORT
 use self::protocol::{Protocol, Rule};
 
 #[test]
-fn forced_failover_keeps_its_promises() {
+fn forced_failover_satisfies_its_properties() {
     let bounds = std::env::var("FAILOVER_BOUNDS").unwrap_or_else(|_| "3,2,2 2,3,2".to_owned());
     for bounds in bounds.split(' ') {
         let mut numbers = bounds.split(',').map(|text| text.parse::<u8>().unwrap());

@@ -8,7 +8,7 @@ use super::{SHARDS, check, shard_of};
 const EXPLAINED: &str = "the answer is that of one state per shard between call and answer";
 
 #[test]
-fn reads_keep_their_promise_and_need_every_rule() {
+fn reads_satisfy_their_property_and_need_every_rule() {
     let rules = [
         Rule::ReadCurrent,
         Rule::MergeInOrder,

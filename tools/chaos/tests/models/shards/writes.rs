@@ -14,7 +14,7 @@ const ATOMIC: &str = "a transaction is applied as a whole or not at all";
 const UNIQUE: &str = "a unique view has a key once";
 
 #[test]
-fn writes_keep_their_promises_and_need_every_rule() {
+fn writes_satisfy_their_properties_and_need_every_rule() {
     check(
         |without| Writes { without },
         &[
