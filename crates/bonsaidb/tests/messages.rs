@@ -706,7 +706,7 @@ fn rare(page: &mut Page) {
         ),
         (
             "A large backup is restored over a database that is there.",
-            Local::TooMuchToRestore {
+            Local::RestoreTooLarge {
                 database: "garden".to_owned(),
             }
             .into(),

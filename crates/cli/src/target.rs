@@ -229,7 +229,7 @@ async fn send_remote(client: &AsyncClient, request: Request) -> Result<Response,
             body: Body::Stream(Box::new(RemoteBody(body))),
         });
     }
-    let response = client.ask_gateway(&request).await?;
+    let response = client.send_gateway_request(&request).await?;
     Ok(Response {
         status: response.status,
         headers: response.headers,

@@ -6,16 +6,16 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use bonsaidb_core::connection::Bookmark;
 
 #[derive(Debug, Default)]
-pub(crate) struct Bookmarks(Mutex<OfEpoch>);
+pub(crate) struct Bookmarks(Mutex<EpochBookmarks>);
 
 #[derive(Debug, Default)]
-struct OfEpoch {
+struct EpochBookmarks {
     epoch: (u32, u64),
     indexes: HashMap<String, u64>,
 }
 
 impl Bookmarks {
-    fn lock(&self) -> MutexGuard<'_, OfEpoch> {
+    fn lock(&self) -> MutexGuard<'_, EpochBookmarks> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -82,7 +82,7 @@ enum Waiter {
         on_message: Option<OnMessage>,
     },
     /// It streams the pages. Flow control bounds the queue.
-    InPages(UnboundedSender<Result<Part, Failure>>),
+    Streamed(UnboundedSender<Result<Part, Failure>>),
 }
 
 /// A guard that closes the connection when it is dropped.
@@ -161,9 +161,9 @@ impl Connection {
     /// Waits for the handshake, and returns the identity of the server.
     pub async fn server(&self) -> Result<Identity, Error> {
         let mut server = self.server.subscribe();
-        let said = server.wait_for(|server| server.is_some() || self.is_closed());
-        let said = said.await.ok().and_then(|server| *server);
-        said.ok_or_else(|| self.close_reason())
+        let identity = server.wait_for(|server| server.is_some() || self.is_closed());
+        let identity = identity.await.ok().and_then(|server| *server);
+        identity.ok_or_else(|| self.close_reason())
     }
 
     /// Whether the connection accepts no more requests.
@@ -250,7 +250,7 @@ impl Connection {
 
                         let _ = response.send(Ok(EncodedResponse { pages, last }));
                     }
-                    Some(Waiter::InPages(parts)) => _ = parts.send(Ok(Part::Last(last))),
+                    Some(Waiter::Streamed(parts)) => _ = parts.send(Ok(Part::Last(last))),
                     None => _ = in_flight.listening.remove(&id), // A second response ends a subscriber.
                 }
             }
@@ -295,7 +295,7 @@ impl Connection {
                     return self.driver.with(|connection| connection.cancel(id));
                 }
             }
-            Some(Waiter::InPages(parts)) => {
+            Some(Waiter::Streamed(parts)) => {
                 let _ = parts.send(Ok(Part::More(message)));
                 return; // Credit is returned when the program consumes the page.
             }
@@ -389,7 +389,7 @@ impl Waiter {
         // The caller may be gone.
         match self {
             Self::Whole { response, .. } => _ = response.send(Err(failure)),
-            Self::InPages(parts) => _ = parts.send(Err(failure)),
+            Self::Streamed(parts) => _ = parts.send(Err(failure)),
         }
     }
 }

@@ -33,7 +33,7 @@ const PLACEMENT: &[u8] = b"placement/";
 pub(crate) struct Catalog {
     pub index: u64,
     /// The count of writes by other leaders, which fences layout changes that were planned from this catalog.
-    pub writes_of_others: u64,
+    pub foreign_writes: u64,
     pub layout: Layout,
     pub ids: HashMap<String, u64>,
     /// Databases that are older than the cluster have none.
@@ -42,17 +42,17 @@ pub(crate) struct Catalog {
     pub orphans: Vec<u64>,
     /// Whether all running groups agree with this catalog. A lease requires that, but does not wait for file
     /// operations.
-    pub is_in_force: AtomicBool,
+    pub is_applied: AtomicBool,
 }
 
 impl Catalog {
     /// Reads the local replica of `_admin`, in time linear in the number of databases.
     pub fn read(storage: &Storage) -> Result<Self> {
         let admin = storage.store().database(ADMIN_DATABASE_NAME)?;
-        let (writes_of_others, snapshot) = (admin.writes_of_others(), admin.snapshot()?);
+        let (foreign_writes, snapshot) = (admin.foreign_writes(), admin.snapshot()?);
         let mut catalog = Self {
             index: snapshot.index().as_u64(),
-            writes_of_others,
+            foreign_writes,
             ..Self::default()
         };
         let (layout, mut placements) = (&mut catalog.layout, BTreeMap::new());

@@ -79,7 +79,7 @@ pub fn is_node(folder: &Path) -> bool {
 }
 
 impl NodeState {
-    pub fn was_in(&self, group: u64) -> bool {
+    pub fn was_member_of(&self, group: u64) -> bool {
         self.groups.contains(&group) || self.left.contains_key(&group)
     }
 

@@ -84,12 +84,12 @@ impl PeerTable {
     /// Whether any live peer lacks a lease of this epoch.
     pub fn is_any_starting(&self, epoch: EpochId) -> bool {
         !self
-            .up(|peer| !peer.heartbeat.status.is_fit || peer.heartbeat.lineage.id() != epoch)
+            .up(|peer| !peer.heartbeat.status.is_eligible || peer.heartbeat.lineage.id() != epoch)
             .is_empty()
     }
 
     pub fn fit(&self) -> Nodes {
-        self.up(|peer| peer.heartbeat.status.is_fit)
+        self.up(|peer| peer.heartbeat.status.is_eligible)
     }
 
     /// The live peers with a matching replica.
@@ -153,8 +153,9 @@ impl PeerTable {
         let same_incarnation = peers
             .get_mut(&heartbeat.node)
             .filter(|peer| peer.heartbeat.incarnation == heartbeat.incarnation);
-        let was_fit = |peer: &&mut PeerState| peer.is_up && peer.heartbeat.status.is_fit;
-        heartbeat.status.is_fit &= is_response || same_incarnation.as_ref().is_some_and(was_fit);
+        let was_fit = |peer: &&mut PeerState| peer.is_up && peer.heartbeat.status.is_eligible;
+        heartbeat.status.is_eligible &=
+            is_response || same_incarnation.as_ref().is_some_and(was_fit);
         let mut roster = same_incarnation
             .map(|peer| std::mem::take(&mut peer.roster))
             .unwrap_or_default();
@@ -173,7 +174,7 @@ impl PeerTable {
             .get(&node)
             .map_or_else(NodeStatus::default, |peer| NodeStatus {
                 is_up: peer.is_up,
-                silent_for: Some(peer.at.elapsed()),
+                heartbeat_age: Some(peer.at.elapsed()),
                 replicas: peer.roster.all(),
                 ..peer.heartbeat.status.clone()
             })
@@ -194,21 +195,21 @@ mod tests {
             lineage: Lineage::default(),
             members: Members::default(),
             status: NodeStatus {
-                is_fit: true,
+                is_eligible: true,
                 ..NodeStatus::default()
             },
             has: (0, 0),
             changes: RosterDelta::default(),
         };
         let peers = PeerTable::default();
-        for (incarnation, is_response, is_fit) in [
+        for (incarnation, is_response, is_eligible) in [
             (1, false, false),
             (1, true, true),
             (1, false, true),
             (2, false, false),
         ] {
             peers.insert(heartbeat(incarnation), is_response);
-            assert_eq!(peers.fit().contains(&1), is_fit);
+            assert_eq!(peers.fit().contains(&1), is_eligible);
         }
     }
 

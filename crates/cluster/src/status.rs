@@ -59,19 +59,19 @@ pub struct NodeStatus {
     /// Whether it responds to heartbeats.
     pub is_up: bool,
     /// Whether it is eligible for replicas and leaderships: it holds a lease, and is not stopping.
-    pub is_fit: bool,
+    pub is_eligible: bool,
     /// Whether it is being drained for removal.
     pub is_leaving: bool,
     /// Its labels.
     pub labels: Labels,
     /// The age of its last heartbeat. `None` if the reporting node has received none.
-    pub silent_for: Option<Duration>,
+    pub heartbeat_age: Option<Duration>,
     /// The version of BonsaiDb that it runs.
     pub version: String,
     /// Its replicas, by database name.
     pub replicas: BTreeMap<String, ReplicaStatus>,
     /// Its quarantine folders, with data that the cluster lacks, usually after a forced failover.
-    pub set_aside: Vec<PathBuf>,
+    pub quarantined: Vec<PathBuf>,
 }
 
 impl NodeStatus {
@@ -98,15 +98,15 @@ pub struct ReplicaStatus {
     /// Whether it is the leader, and admits writes.
     pub is_leading: bool,
     /// Whether it has completed its initial sync.
-    pub has_copy: bool,
+    pub is_initialized: bool,
     /// Whether the node cannot write it, for example because the disk is full.
     pub has_failed: bool,
     /// Whether the group is quiesced: idle, and without heartbeats.
-    pub is_asleep: bool,
+    pub is_quiesced: bool,
     /// Its size in bytes.
     pub bytes: u64,
     /// The received and the estimated total bytes of an incoming snapshot.
-    pub copied: Option<(u64, u64)>,
+    pub snapshot_progress: Option<(u64, u64)>,
     /// The term of the last entry of its log.
     pub term: u64,
     /// The index of that entry.
@@ -179,7 +179,7 @@ impl Status {
     /// The size of the smallest complete replica in bytes, which best estimates a snapshot.
     pub fn bytes(&self, database: &str) -> Option<u64> {
         self.replicas_of(database)
-            .filter(|(_, replica)| replica.has_copy)
+            .filter(|(_, replica)| replica.is_initialized)
             .map(|(_, replica)| replica.bytes)
             .min()
     }
@@ -207,7 +207,7 @@ impl Status {
     }
 
     /// The number of databases that still depend on a node, without `_admin`.
-    pub fn left_on(&self, node: NodeId) -> usize {
+    pub fn databases_left_on(&self, node: NodeId) -> usize {
         let has_part = |(name, database): &(&String, &DatabaseStatus)| {
             // Without a leader, the node may have the only replica.
             let is_member = self
@@ -279,7 +279,7 @@ impl Status {
         for id in &goal.nodes & &up {
             match self.replica(id, database) {
                 Some(ReplicaStatus {
-                    copied: Some((done, all)),
+                    snapshot_progress: Some((done, all)),
                     ..
                 }) => {
                     return Some(format!(
@@ -288,7 +288,7 @@ impl Status {
                         all.max(done).div_ceil(1_000_000)
                     ));
                 }
-                Some(replica) if replica.has_copy => {}
+                Some(replica) if replica.is_initialized => {}
                 Some(replica) if replica.applied > 0 => {
                     return Some(format!(
                         "{id:016x} builds views and catches up, at entry {} of {}",
@@ -340,13 +340,13 @@ impl Status {
             .collect::<Vec<_>>();
         steps.sort_by_cached_key(|(name, _)| {
             self.replicas_of(name)
-                .all(|(_, replica)| replica.copied.is_none())
+                .all(|(_, replica)| replica.snapshot_progress.is_none())
         });
         let leaving = self.nodes.iter().filter(|(_, node)| node.is_leaving);
         let leaving = leaving.map(|(id, _)| {
             format!(
                 "node {id:016x} is leaving, and has {} databases left",
-                self.left_on(*id)
+                self.databases_left_on(*id)
             )
         });
         steps

@@ -16,7 +16,7 @@ pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// Awaits a future while polling `should_abort`. Both an abort and a failure yield the retryable [`Error::NoLeader`].
 pub(crate) async fn abort_if<T>(
     should_abort: impl Fn() -> bool,
-    answer: impl Future<Output = Result<T>>,
+    response: impl Future<Output = Result<T>>,
 ) -> Result<T> {
     let aborted = async {
         while !should_abort() {
@@ -26,7 +26,7 @@ pub(crate) async fn abort_if<T>(
     tokio::select! {
         biased;
         () = aborted => Err(Error::NoLeader),
-        answer = answer => answer.map_err(|_| Error::NoLeader),
+        response = response => response.map_err(|_| Error::NoLeader),
     }
 }
 

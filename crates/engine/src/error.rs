@@ -162,7 +162,7 @@ pub enum Error {
     #[error(
         "database `{database}` already exists, so the restore is one transaction and limited to 1 GiB: delete it first, or restore it under another name by `Storage::restore_with`"
     )]
-    TooMuchToRestore {
+    RestoreTooLarge {
         /// The database.
         database: String,
     },
@@ -307,7 +307,7 @@ pub enum VaultError {
         "the vault key is in the folder of the storage, and encrypted backups cannot be read without it: give the configuration a \
          `vault_key_storage` elsewhere, or make the backups `plain`"
     )]
-    VaultKeyBeside,
+    VaultKeyInDataFolder,
 }
 
 /// An error of reading a password from the terminal.
@@ -338,7 +338,7 @@ impl Error {
 
     /// Whether files of the storage are missing.
     #[doc(hidden)]
-    pub const fn is_about_lost_files(&self) -> bool {
+    pub const fn is_missing_files(&self) -> bool {
         matches!(
             self,
             Self::MissingList { .. }
@@ -521,7 +521,7 @@ fn to_core(error: &Error) -> core::Error {
         Error::TooManyLogins => return core::Error::TooManyLogins,
         Error::OutdatedWrite { .. } => return core::Error::Expired(message),
         Error::Elsewhere(_) => return core::Error::Unsupported(message),
-        Error::KeyTooLong { .. } | Error::ValueTooLong { .. } | Error::TooMuchToRestore { .. } => {
+        Error::KeyTooLong { .. } | Error::ValueTooLong { .. } | Error::RestoreTooLarge { .. } => {
             return core::Error::LimitExceeded(message);
         }
         Error::ReusedWriteToken { .. }

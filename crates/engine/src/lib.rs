@@ -49,7 +49,7 @@ pub use context::Context;
 #[cfg(feature = "replication")]
 pub use database::follower::apply_remote_entry;
 pub use database::kinds::{drop_indexes, is_index_table, stored_indexes};
-pub use database::{Engine, described, stored_schema, unrepaired, update_tables};
+pub use database::{Engine, described, recovery_marker, stored_schema, update_tables};
 pub use documents::IdPartition;
 use error::Result;
 #[cfg(feature = "encryption")]

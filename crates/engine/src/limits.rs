@@ -98,7 +98,7 @@ impl PageCapacity {
     }
 
     /// Admits the item that did not fit, and exhausts the capacity. Returns true.
-    pub const fn take_anyway(&mut self) -> bool {
+    pub const fn force_take(&mut self) -> bool {
         (self.bytes, self.is_full) = (0, false);
         true
     }

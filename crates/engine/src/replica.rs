@@ -63,7 +63,7 @@ impl ReplicaState {
 
     /// Whether no other node has written since [`set_prepared`](Self::set_prepared).
     pub fn is_prepared(&self, store: &Database) -> bool {
-        self.prepared_at.load(Ordering::Acquire) == store.writes_of_others()
+        self.prepared_at.load(Ordering::Acquire) == store.foreign_writes()
     }
 
     /// Records that the tables matched the schema of this node after `remote_writes` writes of other nodes.
@@ -73,7 +73,7 @@ impl ReplicaState {
 
     /// Returns the number of writes by other nodes since the last call.
     pub fn take_remote_writes(&self, store: &Database) -> u64 {
-        let now = store.writes_of_others();
+        let now = store.foreign_writes();
         now.saturating_sub(self.counted_at.swap(now, Ordering::Relaxed))
     }
 }

@@ -23,11 +23,11 @@ pub struct Latch<T>(Mutex<T>);
 #[derive(Debug)]
 pub struct LatchGuard<'a, T> {
     guard: MutexGuard<'a, T>,
-    held: Held,
+    held: LatchMarker,
 }
 
 #[derive(Debug)]
-struct Held;
+struct LatchMarker;
 
 impl<T> Latch<T> {
     /// Returns an unlocked latch.
@@ -41,7 +41,10 @@ impl<T> Latch<T> {
         if cfg!(debug_assertions) {
             HELD.set(HELD.get() + 1);
         }
-        LatchGuard { guard, held: Held }
+        LatchGuard {
+            guard,
+            held: LatchMarker,
+        }
     }
 }
 
@@ -88,7 +91,7 @@ impl<T> DerefMut for LatchGuard<'_, T> {
     }
 }
 
-impl Drop for Held {
+impl Drop for LatchMarker {
     fn drop(&mut self) {
         if cfg!(debug_assertions) {
             HELD.set(HELD.get() - 1);

@@ -18,9 +18,9 @@ thread_local! {
     static IS_INSIDE: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Calls `function`, and turns a panic into an error. `what` names the function in error messages.
+/// Calls `function`, and turns a panic into an error. `label` names the function in error messages.
 pub fn call<T, E: Into<core::Error>>(
-    what: impl Display,
+    label: impl Display,
     function: impl FnOnce() -> Result<T, E>,
 ) -> Result<T> {
     assert_unlatched();
@@ -29,10 +29,10 @@ pub fn call<T, E: Into<core::Error>>(
     IS_INSIDE.set(outside);
     match result {
         Ok(result) => {
-            result.map_err(|error| Error::Core(error.into().context(|| what.to_string())))
+            result.map_err(|error| Error::Core(error.into().context(|| label.to_string())))
         }
         Err(panic) => Err(Error::Core(core::Error::user_code(format!(
-            "{what} panicked: {}",
+            "{label} panicked: {}",
             message(&*panic)
         )))),
     }

@@ -38,15 +38,15 @@ impl Watch {
     /// Runs `work` under this watch. Work that it delegates to other threads is not tracked.
     pub fn during<T>(&self, work: impl FnOnce() -> T) -> T {
         /// Restores the previous watch, even after a panic.
-        struct Former(Option<Watch>);
+        struct RestoreOnDrop(Option<Watch>);
 
-        impl Drop for Former {
+        impl Drop for RestoreOnDrop {
             fn drop(&mut self) {
                 CURRENT.replace(self.0.take());
             }
         }
 
-        let _former = Former(CURRENT.replace(Some(self.clone())));
+        let _former = RestoreOnDrop(CURRENT.replace(Some(self.clone())));
         work()
     }
 

@@ -166,7 +166,7 @@ fn for_anonymous(problem: Problem, storage: &AsyncStorage, access: Access<'_>) -
     {
         return problem;
     }
-    problem.asking_for_login()
+    problem.into_login_required()
 }
 
 async fn handle(

@@ -61,7 +61,7 @@ impl Problem {
     }
 
     /// Turns a denial into a request to log in.
-    pub(crate) fn asking_for_login(mut self) -> Self {
+    pub(crate) fn into_login_required(mut self) -> Self {
         self.status = 401;
         self.detail.insert_str(0, "log in: ");
         self
@@ -72,7 +72,7 @@ impl Problem {
         Self::new(400, "invalid-request", detail)
     }
 
-    pub(crate) fn in_line(self, line: usize) -> Self {
+    pub(crate) fn at_line(self, line: usize) -> Self {
         let line = Some(line);
         Self { line, ..self }
     }

@@ -34,7 +34,7 @@ impl From<Result<Health, Error>> for Checks {
 
 impl Checks {
     /// Returns whether all checks passed.
-    pub fn are_passed(&self) -> bool {
+    pub fn all_passed(&self) -> bool {
         self.0.iter().all(|(_, problem)| problem.is_none())
     }
 
@@ -68,16 +68,16 @@ mod tests {
     fn a_full_disk_is_named_until_there_is_room() {
         let (disk, folder) = (FaultyFolder::new(0), tempfile::tempdir().unwrap());
         let storage = open(&disk, &folder);
-        assert!(Checks::from(storage.health()).are_passed());
+        assert!(Checks::from(storage.health()).all_passed());
         disk.set_faults(Faults {
             room_bytes: Some(1_000),
             ..Faults::default()
         });
         let checks = Checks::from(storage.health());
-        assert!(!checks.are_passed());
+        assert!(!checks.all_passed());
         assert_eq!(checks.text(), "storage: ok\nlog: ok\ndisk: is full\n");
         disk.set_faults(Faults::default());
-        assert!(Checks::from(storage.health()).are_passed());
+        assert!(Checks::from(storage.health()).all_passed());
     }
 
     #[test]
@@ -90,7 +90,7 @@ mod tests {
         });
         storage.create_user("ada").unwrap_err();
         let checks = Checks::from(storage.health());
-        assert!(!checks.are_passed() && checks.text().contains("log: cannot be written"));
+        assert!(!checks.all_passed() && checks.text().contains("log: cannot be written"));
         assert!(checks.text().contains("storage: ok") && checks.text().contains("disk: ok"));
     }
 
@@ -100,7 +100,7 @@ mod tests {
         let storage = open(&disk, &folder);
         storage.clone().close().unwrap();
         let checks = Checks::from(storage.health());
-        assert!(!checks.are_passed());
+        assert!(!checks.all_passed());
         assert!(checks.text().starts_with("storage: is closed\n"));
     }
 }

@@ -81,7 +81,7 @@ async fn serve(has_json_api: bool, peer: SocketAddr) -> (TempDir, AsyncClient) {
 async fn ask(client: &AsyncClient, path: [&str; 2], body: &str) -> (u16, Vec<u8>) {
     let path = path.into_iter().filter(|name| !name.is_empty());
     let request = Request::new(Method::Post, path).with_body(body);
-    let response = client.ask_gateway(&request).await.unwrap();
+    let response = client.send_gateway_request(&request).await.unwrap();
     (response.status, response.body.into_vec())
 }
 
@@ -119,6 +119,6 @@ async fn custom_apis_accept_and_return_json() {
 async fn a_server_without_the_json_api_says_how_to_enable_it() {
     let (_folder, client) = serve(false, ([127, 0, 0, 1], 1).into()).await;
     let request = Request::new(Method::Post, ["call", "half"]);
-    let error = client.ask_gateway(&request).await.unwrap_err();
+    let error = client.send_gateway_request(&request).await.unwrap_err();
     assert!(error.to_string().contains("enable_json_api"), "{error}");
 }

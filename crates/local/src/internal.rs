@@ -17,8 +17,8 @@ use crate::backup_locks::LocationGuard;
 use crate::config::StorageConfiguration;
 use crate::folder::LockedFolder;
 pub use crate::shards::name as shard_name;
-pub use crate::shards::refusals::no_history;
-use crate::shards::{Part, refusals};
+pub use crate::shards::unsupported::no_history;
+use crate::shards::{Part, unsupported};
 pub use crate::unreadable::unreadable_documents;
 #[cfg(feature = "encryption")]
 pub use crate::vault::Vault;
@@ -59,7 +59,7 @@ pub fn has_database(storage: &Storage, name: &str) -> Result<bool, Error> {
 
 /// Opens the files of a database and of its shards, without the schema.
 pub fn stored_parts(storage: &Storage, name: &str) -> Result<(Database, Vec<Database>), Error> {
-    refusals::check_not_shard(name)?;
+    unsupported::check_not_shard(name)?;
     let (database, mut shards) = (storage.catalog().stored(name)?, Vec::new());
     if name != ADMIN_DATABASE_NAME {
         for shard in Part::all(storage.catalog().shard_count(name)?).skip(1) {

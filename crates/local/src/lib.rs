@@ -41,11 +41,11 @@ mod folder;
 mod host;
 #[cfg(feature = "encryption")]
 mod key_rotation;
+#[doc(hidden)]
+pub mod node_support;
 #[cfg(feature = "password-hashing")]
 mod passwords;
 mod registry;
-#[doc(hidden)]
-pub mod replication;
 mod service;
 mod shards;
 mod span;

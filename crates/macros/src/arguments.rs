@@ -449,11 +449,14 @@ mod tests {
     /// The tests in `tests/ui` check the spans.
     #[track_caller]
     fn mistakes(attributes: &str, expected: &[&str]) {
-        let told: Vec<_> = match arguments(attributes) {
+        let reported: Vec<_> = match arguments(attributes) {
             Ok(_) => panic!("no mistake in {attributes}"),
-            Err(mistakes) => mistakes.into_iter().map(|told| told.to_string()).collect(),
+            Err(mistakes) => mistakes
+                .into_iter()
+                .map(|reported| reported.to_string())
+                .collect(),
         };
-        assert_eq!(told, expected);
+        assert_eq!(reported, expected);
     }
 
     #[test]

@@ -30,7 +30,7 @@ pub fn expand(
     let mut emitted = with(&used);
     for argument in given {
         // Replace its default, or append it.
-        let position = used.iter().position(|used| starts_alike(used, &argument));
+        let position = used.iter().position(|used| has_same_start(used, &argument));
         let mut tried = used.clone();
         match position {
             Some(position) => tried[position] = argument,
@@ -48,7 +48,7 @@ fn is_open(argument: &TokenStream) -> bool {
     last.is_some_and(|token| token.to_string() == "_")
 }
 
-fn starts_alike(a: &TokenStream, b: &TokenStream) -> bool {
+fn has_same_start(a: &TokenStream, b: &TokenStream) -> bool {
     let first = |tokens: &TokenStream| tokens.clone().into_iter().next().map(|t| t.to_string());
     first(a) == first(b)
 }

@@ -35,12 +35,12 @@ pub fn contains(derive: Derive, input: &str, expected: &str) {
 #[track_caller]
 pub fn mistakes(derive: Derive, input: &str, expected: &[&str]) {
     let input = syn::parse_str(input).expect("an item");
-    let told: Vec<String> = match derive(&input) {
+    let reported: Vec<String> = match derive(&input) {
         Ok(emitted) => panic!("no mistake: {emitted}"),
         Err(mistakes) => mistakes
             .into_iter()
             .map(|mistake| mistake.to_string())
             .collect(),
     };
-    assert_eq!(told, expected);
+    assert_eq!(reported, expected);
 }

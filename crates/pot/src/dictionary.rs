@@ -144,7 +144,7 @@ impl Dictionary {
                 end = copy_to(rest, rest.len() - after.len(), value, end)?;
                 rest = after;
             }
-            open = still_open(open, header);
+            open = atoms_remaining(open, header);
         }
         Some(end)
     }
@@ -152,7 +152,7 @@ impl Dictionary {
 
 /// Returns how many atoms a value still lacks after one, given how many it lacked before.
 #[inline]
-const fn still_open(open: u64, header: Header) -> u64 {
+const fn atoms_remaining(open: u64, header: Header) -> u64 {
     open.saturating_sub(1).saturating_add(match header.kind {
         atom::LIST => header.argument,
         atom::MAP => header.argument.saturating_mul(2),
@@ -252,7 +252,7 @@ fn strip_atoms(
         } else {
             stripped.extend_from_slice(&rest[..rest.len() - after.len()]);
         }
-        (rest, open) = (after, still_open(open, header));
+        (rest, open) = (after, atoms_remaining(open, header));
     }
     if !is_struct && next == 0 {
         return Err(Unstripped::Unsuitable);

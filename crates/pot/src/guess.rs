@@ -37,7 +37,7 @@ pub(crate) struct Guesses {
 impl Guesses {
     /// Returns whether this attempt takes the second reading.
     #[inline]
-    pub fn ask(&mut self, guess: Guess) -> bool {
+    pub fn takes_alternative(&mut self, guess: Guess) -> bool {
         let bit = 1 << guess as u8;
         self.made |= bit;
         self.chosen & bit != 0

@@ -217,7 +217,8 @@ impl<'de> Reader<'de> {
     /// Returns whether the variant whose name was just read has fields, for a reader without its type.
     pub fn has_fields(&mut self) -> bool {
         let is_ambiguous = self.is_version_0() && self.rest.first() == Some(&atom::VARIANT);
-        self.may_have_fields() && !(is_ambiguous && self.guesses.ask(Guess::VariantIsUnit))
+        self.may_have_fields()
+            && !(is_ambiguous && self.guesses.takes_alternative(Guess::VariantIsUnit))
     }
 
     /// Reads a value, and drops it.

@@ -196,9 +196,9 @@ impl<'de> Reader<'de> {
 
     fn is_none(&mut self) -> Result<bool> {
         Ok(match self.peek()? {
-            Token::Unit(_) if !self.is_marked => self.guesses.ask(Guess::NullIsNone),
+            Token::Unit(_) if !self.is_marked => self.guesses.takes_alternative(Guess::NullIsNone),
             Token::None(somes) | Token::Unit(somes) => {
-                somes <= self.entered_somes() || self.guesses.ask(Guess::NullIsNone)
+                somes <= self.entered_somes() || self.guesses.takes_alternative(Guess::NullIsNone)
             }
             _ => false,
         })

@@ -71,7 +71,7 @@ impl Database {
 
     /// Returns the number of write sets from other leaders applied since opening. A change invalidates the caller's
     /// caches.
-    pub fn writes_of_others(&self) -> u64 {
+    pub fn foreign_writes(&self) -> u64 {
         self.inner
             .pipeline
             .quorum()
@@ -246,7 +246,7 @@ impl Database {
     ///
     /// # Errors
     ///
-    /// Those of [`transact`](Self::transact), [`Error::ReplicatedInImport`] and [`Error::ImportDisturbed`]. When
+    /// Those of [`transact`](Self::transact), [`Error::ReplicatedInImport`] and [`Error::ImportConflict`]. When
     /// [the disk was full](Error::is_disk_full), the rows may be there all the same: all of them or none.
     pub fn import(&self, rows: &mut Import) -> Result<Option<DuplicateKey>> {
         import::import(&self.inner, rows)

@@ -254,7 +254,7 @@ pub enum Error {
     },
     /// An import overlapped concurrent writes.
     #[error("an import into database `{database}` overlapped concurrent writes")]
-    ImportDisturbed {
+    ImportConflict {
         /// The database.
         database: String,
     },

@@ -47,9 +47,9 @@ impl FileCache {
         let mut clock = lock(&self.clock);
         clock.push_back(Weak::clone(database));
         // Each is passed over once if it was used, and once more if it cannot be suspended.
-        let mut looks = 2 * clock.len();
-        while clock.len() > self.count_max && looks > 0 {
-            looks -= 1;
+        let mut steps_left = 2 * clock.len();
+        while clock.len() > self.count_max && steps_left > 0 {
+            steps_left -= 1;
             let Some(next) = clock.pop_front() else {
                 return;
             };
@@ -177,7 +177,7 @@ impl CachedFile {
             // The freeze may need pending transactions of this thread to commit.
             self.pipeline.freeze()?;
             if !self.pipeline.is_stalled() && self.checkpointer.start_checkpoint() {
-                self.pipeline.wait_for_room();
+                self.pipeline.wait_for_capacity();
             } else {
                 self.checkpointer.step()?;
             }

@@ -72,7 +72,7 @@ fn load(
         catalog: Arc::default(),
     };
     let loaded = StoredMetadata::from_rows(&unread)?;
-    let name = &btree.identity.database;
+    let name = &btree.info.database;
     let is_named = check_name(&unread, name)?;
     let stream = loaded.stream.unwrap_or_else(Stream::pick);
     if let Some(wal) = wal
@@ -80,7 +80,7 @@ fn load(
         && wal.has_successor(name, stream, created)
     {
         // The WAL would take the writes of the later database for those of a deleted one, and drop them.
-        return Err(btree.identity.missing_wal());
+        return Err(btree.info.missing_wal());
     }
     let is_current = loaded.format == FORMAT && is_named;
     if let Some(wal) = wal
@@ -115,7 +115,7 @@ fn load(
         let records = wal.recovered(stream).unwrap_or_default();
         let cache = RaftLogCache::read(hard_state, &records, files)?;
         if wal.lacks_records(stream, cache.last_record) {
-            return Err(published.identity().missing_wal());
+            return Err(published.info().missing_wal());
         }
         raft_log = Some((stream, cache));
     }
@@ -129,7 +129,7 @@ fn load(
         cache.advance_start(last_entry(&published)?);
     }
     if wal.is_some_and(|wal| wal.lacks_records(stream, published.progress.records)) {
-        return Err(btree.identity.missing_wal());
+        return Err(btree.info.missing_wal());
     }
     Ok(RecoveredDatabase {
         published,
@@ -156,7 +156,7 @@ pub(crate) fn detach_from_wal(btree: &BTreeFile) -> Result<()> {
 fn check_name(published: &Version, name: &str) -> Result<bool> {
     match published.row(TableId::META, NAME_KEY)? {
         Some(found) if *found != *name.as_bytes() => Err(Error::OtherDatabase {
-            path: published.identity().path.clone(),
+            path: published.info().path.clone(),
             database: String::from_utf8_lossy(&found).into_owned(),
         }),
         found => Ok(found.is_some()),
@@ -186,14 +186,14 @@ fn replay(
         if after.records <= before.records {
             continue;
         }
-        let corrupted = |detail: &str| Err(published.identity().corrupted(detail));
+        let corrupted = |detail: &str| Err(published.info().corrupted(detail));
         if after.records != before.records + 1 {
-            return Err(published.identity().missing_wal());
+            return Err(published.info().missing_wal());
         }
         let mut position = published.position + 1;
         if let Some(raft_log) = raft_log {
             let Some(raft_log) = raft_log.all(before.index, after.index) else {
-                return Err(published.identity().missing_wal());
+                return Err(published.info().missing_wal());
             };
             for entry in raft_log {
                 let Some(writes) = entry.writes() else {
@@ -230,8 +230,8 @@ pub(crate) struct StoredMetadata {
 impl StoredMetadata {
     /// Reads and validates the system rows.
     pub(crate) fn from_rows(published: &Version) -> Result<Self> {
-        let identity = published.identity();
-        let corrupted = |detail: &str| identity.corrupted(detail);
+        let info = published.info();
+        let corrupted = |detail: &str| info.corrupted(detail);
         let number = |bytes: &[u8]| <[u8; 4]>::try_from(bytes).map(u32::from_be_bytes);
         let long = |bytes: &[u8]| <[u8; 8]>::try_from(bytes).map(u64::from_be_bytes);
         let meta = |key| published.row(TableId::META, key);
@@ -240,7 +240,7 @@ impl StoredMetadata {
         let format = number(&format).map_err(|_| corrupted("its format is unreadable"))?;
         if format > FORMAT {
             return Err(Error::NewerFormat {
-                path: identity.path.clone(),
+                path: info.path.clone(),
                 found: format,
                 supported: FORMAT,
             });
@@ -282,8 +282,7 @@ impl StoredMetadata {
         for row in published.range(TableId::DROPPED, ALL_KEYS, Direction::Ascending)? {
             dropped.insert(table(&row?.0)?);
         }
-        let catalog =
-            Catalog::load(scopes, dropped).map_err(|detail| identity.corrupted(detail))?;
+        let catalog = Catalog::load(scopes, dropped).map_err(|detail| info.corrupted(detail))?;
         Ok(Self {
             format,
             progress: Progress::new(records, index, sequence),

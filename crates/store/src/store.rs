@@ -285,8 +285,8 @@ impl Store {
         self.registry.check_open()?;
         let lower = name.to_lowercase();
         for other in self.registry.folder_names()? {
-            let is_alike = other != name && other.to_lowercase() == lower;
-            if is_alike && self.database_exists(&other)? {
+            let is_case_variant = other != name && other.to_lowercase() == lower;
+            if is_case_variant && self.database_exists(&other)? {
                 return Ok(Some(other));
             }
         }

@@ -45,8 +45,8 @@ struct WriteBuffer {
     bytes: Vec<u8>,
     sent: usize,
     /// The time since which the peer has not read.
-    stuck_since: Option<Duration>,
-    has_to_flush: bool,
+    stalled_since: Option<Duration>,
+    needs_flush: bool,
 }
 
 /// The reason why a connection has ended.
@@ -181,11 +181,11 @@ impl Driver {
                 }
                 Poll::Ready(Ok(written)) => {
                     sending.sent += written;
-                    (sending.has_to_flush, sending.stuck_since) = (true, None);
+                    (sending.needs_flush, sending.stalled_since) = (true, None);
                 }
                 Poll::Ready(Err(error)) => return Poll::Ready(error.to_string()),
                 Poll::Pending => {
-                    let since = sending.stuck_since.get_or_insert(self.begin.elapsed());
+                    let since = sending.stalled_since.get_or_insert(self.begin.elapsed());
                     let is_over = self.begin.elapsed() >= *since + self.limits.io_timeout;
                     return if is_over {
                         Poll::Ready("the peer is not reading".to_owned())
@@ -205,7 +205,7 @@ impl Driver {
         sending: &WriteBuffer,
     ) -> Poll<Result<(), End>> {
         let stuck = sending
-            .stuck_since
+            .stalled_since
             .map(|since| since + self.limits.io_timeout);
         let due = self.lock().connection.deadline();
         let due = self.begin + stuck.map_or(due, |stuck| stuck.min(due));
@@ -238,9 +238,9 @@ impl WriteBuffer {
         is_done: bool,
     ) -> Poll<End> {
         let describe = |error: io::Error| Poll::Ready(error.to_string());
-        if self.has_to_flush {
+        if self.needs_flush {
             match stream.as_mut().poll_flush(context) {
-                Poll::Ready(Ok(())) => self.has_to_flush = false,
+                Poll::Ready(Ok(())) => self.needs_flush = false,
                 Poll::Ready(Err(error)) => return describe(error),
                 Poll::Pending => return Poll::Pending,
             }

@@ -255,7 +255,7 @@ async fn join(
     let storage = AsyncStorage::open(configuration).await?;
     let host = reached_at.unwrap_or_else(|| addresses::own_host(address));
     let is_same_machine = addresses::host(address) == host;
-    let mut joined = Err(addresses::none_free());
+    let mut joined = Err(addresses::no_free_port());
     for own in addresses::candidates(&host) {
         print(&format!(
             "Waiting up to 30 s to be reached at {own} (UDP)..."

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use bonsaidb_local::cli::parse_time;
-use bonsaidb_local::replication::is_part_of;
+use bonsaidb_local::node_support::is_part_of;
 use bonsaidb_server::Error;
 use bonsaidb_server::cluster::admin::{AdminRequest, call};
 use bonsaidb_server::cluster::{

@@ -236,7 +236,7 @@ pub(super) fn status(status: &Status) -> String {
     }
     parts.extend(zone_warning(status));
     for (id, node) in &status.nodes {
-        let folders = node.set_aside.iter().map(|folder| folder.display());
+        let folders = node.quarantined.iter().map(|folder| folder.display());
         parts.extend(folders.map(|folder| {
             format!("Node {id:016x} has quarantined data in {folder}: look at it, then delete it.")
         }));
@@ -294,7 +294,7 @@ pub(super) fn loss(status: &Status) -> String {
             notes.push(format!("Node {id:016x} is running and has newer data than this one: it is the better one to promote."));
         }
         let known = if ahead.is_empty() { "none" } else { &ahead };
-        let (heard, ahead) = match node.silent_for {
+        let (heard, ahead) = match node.heartbeat_age {
             _ if node.is_up => ("now".to_owned(), known.to_owned()),
             Some(time) => (format!("{} s ago", time.as_secs()), format!("{known} then; what it took later is not known")),
             None => ("not since this node started".to_owned(), "not known".to_owned()),

@@ -44,8 +44,9 @@ impl Builder<Blocking> {
     /// [`Error::InvalidUrl`].
     pub fn build(self) -> Result<BlockingClient, Error> {
         // A single-threaded runtime makes no progress while its thread blocks.
-        let is_fit = |runtime: &Handle| runtime.runtime_flavor() != RuntimeFlavor::CurrentThread;
-        let current_connection = || Handle::try_current().ok().filter(is_fit);
+        let is_eligible =
+            |runtime: &Handle| runtime.runtime_flavor() != RuntimeFlavor::CurrentThread;
+        let current_connection = || Handle::try_current().ok().filter(is_eligible);
         let runtime = self.runtime.clone().or_else(current_connection);
         let runtime = runtime.map_or_else(own_runtime, Ok)?;
         Ok(self.finish(runtime)?.into())

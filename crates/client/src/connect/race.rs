@@ -14,7 +14,7 @@ const ATTEMPT_DELAY: Duration = Duration::from_millis(300);
 
 /// The timeout for the remaining addresses of a host after one has failed.
 #[cfg(not(target_family = "wasm"))] // where browsers choose the address
-pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const FALLBACK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Starts each attempt when the previous one has failed or is slow. Once all have started and one has failed, the
 /// others have `timeout` left. Without attempts, the error is `none`.

@@ -31,7 +31,7 @@ impl ResponseStream {
         request: Vec<u8>,
     ) -> Result<(Option<Vec<u8>>, Self), Failure> {
         let (sender, parts) = mpsc::unbounded_channel();
-        let id = connection.send(request, Waiter::InPages(sender)).await?;
+        let id = connection.send(request, Waiter::Streamed(sender)).await?;
         let mut response_stream = Self {
             parts: Some(parts),
             id,

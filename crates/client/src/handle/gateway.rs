@@ -33,7 +33,10 @@ impl GatewayBody {
 impl AsyncClient {
     /// Sends a request to the JSON API.
     #[doc(hidden)]
-    pub async fn ask_gateway(&self, request: &impl Serialize) -> Result<HttpResponse, Error> {
+    pub async fn send_gateway_request(
+        &self,
+        request: &impl Serialize,
+    ) -> Result<HttpResponse, Error> {
         let request = Bytes::from(encode(request)?);
         Ok(self.control(Control::Http(request)).await?)
     }

@@ -114,10 +114,10 @@ impl Gossip {
     pub fn local_status(&self) -> NodeStatus {
         NodeStatus {
             is_up: true,
-            is_fit: self.groups.is_fit(),
-            silent_for: Some(Duration::ZERO),
+            is_eligible: self.groups.is_eligible(),
+            heartbeat_age: Some(Duration::ZERO),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            set_aside: self.files.quarantine_folders(),
+            quarantined: self.files.quarantine_folders(),
             ..NodeStatus::default()
         }
     }
@@ -132,10 +132,10 @@ impl Gossip {
         {
             let group = &running.group;
             let is_unchanged = |last: &ReplicaStatus| {
-                last.is_asleep
-                    && last.has_copy
+                last.is_quiesced
+                    && last.is_initialized
                     && !last.has_failed
-                    && last.copied.is_none()
+                    && last.snapshot_progress.is_none()
                     && last.lag.values().all(|lag| *lag == 0)
                     && last.applied == group.progress().0.index.as_u64()
                     && last.is_leading == group.is_leading()
@@ -164,18 +164,18 @@ impl Gossip {
 
     fn replica_status(running: &RunningGroup) -> ReplicaStatus {
         let group = &running.group;
-        let (is_asleep, (applied, last)) = (group.is_quiesced(), group.progress());
+        let (is_quiesced, (applied, last)) = (group.is_quiesced(), group.progress());
         let (applied, replicated) = (applied.index.as_u64(), group.replicated().into_iter());
         ReplicaStatus {
             voters: group.voters(),
             voter_sets: group.voter_sets(),
             is_changing: group.is_changing(),
             is_leading: group.is_leading(),
-            is_asleep,
-            has_copy: running.has_copy() && !running.is_catching_up(),
+            is_quiesced,
+            is_initialized: running.is_initialized() && !running.is_catching_up(),
             has_failed: group.is_terminated() || lock(&running.snapshot_error).is_some(),
             bytes: group.replica().bytes(),
-            copied: group.received(),
+            snapshot_progress: group.received(),
             term: last.term,
             last: last.index.as_u64(),
             applied,

@@ -164,7 +164,7 @@ impl Membership {
             .keys()
             .filter(|node| catalog.layout.is_leaving(**node));
         let Some(&node) =
-            leaving.find(|node| !voters.contains(node) && status.left_on(**node) == 0)
+            leaving.find(|node| !voters.contains(node) && status.databases_left_on(**node) == 0)
         else {
             return Ok(());
         };
@@ -230,7 +230,7 @@ impl Membership {
     pub async fn reconcile_admin(&self) -> Result<()> {
         let _changing = self.changing.lock().await;
         let group = &self.groups.admin()?.group;
-        if !(group.is_leading() && self.groups.is_fit()) {
+        if !(group.is_leading() && self.groups.is_eligible()) {
             return Ok(());
         }
         self.groups.sync_catalog().await?;
@@ -285,7 +285,7 @@ impl Membership {
     /// Completes removals and repairs placements, if this node leads `_admin`.
     pub async fn maintain_layout(&self) -> Result<()> {
         let _changing = self.changing.lock().await;
-        if !(self.groups.admin()?.group.is_leading() && self.groups.is_fit()) {
+        if !(self.groups.admin()?.group.is_leading() && self.groups.is_eligible()) {
             return Ok(());
         }
         self.groups.sync_catalog().await?;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::keyvalue::Timestamp;
-use bonsaidb_local::replication::is_part_of;
+use bonsaidb_local::node_support::is_part_of;
 use bonsaidb_store::Scope;
 use tokio::time::sleep;
 
@@ -134,12 +134,12 @@ impl Placer {
         let mut planner = self.planner(&catalog, &status);
         let decided = self.offload(move |_| {
             planner.repair();
-            let is_calm = || {
+            let is_stable = || {
                 planner.changes().next().is_none()
                     && status.databases().all(|name| status.step(name).is_none())
             };
             // One round at a time, so that few moves outlast the maintenance window.
-            if hours.is_some_and(|hours| hours.contain(Timestamp::now().seconds)) && is_calm() {
+            if hours.is_some_and(|hours| hours.contain(Timestamp::now().seconds)) && is_stable() {
                 planner.balance();
                 planner.keep_first_round();
             }
@@ -217,11 +217,11 @@ impl Placer {
         if rows.is_empty() {
             return Ok(());
         }
-        let writes_of_others = catalog.writes_of_others;
+        let foreign_writes = catalog.foreign_writes;
         let written = self.offload(move |this| {
             let admin = this.node.store().database(ADMIN_DATABASE_NAME)?;
             admin.transact(|plan| {
-                if admin.writes_of_others() != writes_of_others {
+                if admin.foreign_writes() != foreign_writes {
                     return Err(Error::NoLeader);
                 }
                 let table = plan.table(TABLE, Scope::Replicated)?;

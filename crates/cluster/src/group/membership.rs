@@ -138,8 +138,8 @@ impl Group {
     #[boxed]
     pub async fn transfer_leadership(&self, to: NodeId) -> io::Result<()> {
         self.touch();
-        let handed = self.raft.trigger().transfer_leader(to).await;
-        handed.map_err(io::Error::other)
+        let transferred = self.raft.trigger().transfer_leader(to).await;
+        transferred.map_err(io::Error::other)
     }
 
     /// Starts an election without waiting for the election timeout.

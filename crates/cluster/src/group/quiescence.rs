@@ -55,12 +55,12 @@ impl Leadership {
         if is_busy || !self.may_quiesce {
             self.activity.touch();
         }
-        let is_asleep = self.activity.quiesce_after(if self.is_leader() {
+        let is_quiesced = self.activity.quiesce_after(if self.is_leader() {
             LEADER_IDLE
         } else {
             FOLLOWER_IDLE
         });
-        if is_asleep {
+        if is_quiesced {
             // No timer would release a writer that waits.
             let replica = self.handle.get();
             replica.expect_lead(false);
@@ -68,7 +68,7 @@ impl Leadership {
                 replica.abandon();
             }
         }
-        is_asleep
+        is_quiesced
     }
 
     /// Stops the timers until the group is used or changes. Returns the time at which a follower restarts them, which

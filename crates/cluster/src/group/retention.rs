@@ -25,14 +25,14 @@ pub(crate) struct Retention {
     /// A follower needs all entries that are written during its snapshot transfer, or it would need another snapshot.
     pub responsive_bytes: usize,
     /// A follower is unresponsive after this time without an acknowledgement.
-    pub silence: Duration,
+    pub ack_timeout: Duration,
 }
 
 const RETENTION: Retention = Retention {
     spare_bytes: 16 << 20,
     unresponsive_bytes: 64 << 20,
     responsive_bytes: 1 << 30,
-    silence: Duration::from_secs(10),
+    ack_timeout: Duration::from_secs(10),
 };
 
 impl Group {
@@ -83,7 +83,7 @@ impl Group {
             }
             let limit = if silent
                 .get(&node)
-                .is_some_and(|time| *time > retention.silence)
+                .is_some_and(|time| *time > retention.ack_timeout)
             {
                 entries
                     .before_last(retention.unresponsive_bytes)

@@ -19,7 +19,7 @@ pub(super) struct Coalescing;
 
 impl Runtime for Coalescing {
     fn spawn(&self, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
-        tokio::spawn(after_others(task));
+        tokio::spawn(yield_on_wake(task));
     }
 
     fn new_timer(&self, at: Instant) -> Pin<Box<dyn AsyncTimer>> {
@@ -36,7 +36,7 @@ impl Runtime for Coalescing {
 }
 
 /// Yields once whenever the task is woken.
-fn after_others(mut task: impl Future<Output = ()> + Unpin) -> impl Future<Output = ()> {
+fn yield_on_wake(mut task: impl Future<Output = ()> + Unpin) -> impl Future<Output = ()> {
     let mut has_yielded = false;
     poll_fn(move |context| {
         has_yielded = !has_yielded;

@@ -94,7 +94,11 @@ impl Services {
         // Applied indexes are otherwise persisted with the next write, which may never come.
         let admin = self.node.store().database(ADMIN_DATABASE_NAME)?;
         let mut result = admin.flush().map_err(Into::into);
-        for running in self.due(SECOND / 4).iter().filter(|one| one.has_copy()) {
+        for running in self
+            .due(SECOND / 4)
+            .iter()
+            .filter(|one| one.is_initialized())
+        {
             result = result.and(self.node.storage.maintain_replica(&running.database));
         }
         Ok(result?)

@@ -10,7 +10,7 @@ use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::Storage;
-use bonsaidb_local::replication::{Cluster, apply_remote_entry};
+use bonsaidb_local::node_support::{Cluster, apply_remote_entry};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::timeout;

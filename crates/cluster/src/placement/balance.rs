@@ -68,8 +68,8 @@ impl Planner {
             .copied()
             .filter(is_free)
             .collect::<Vec<_>>();
-        while self.spread(&free) | self.even_out_bytes(&free) {}
-        while self.even_out_leaders(&free) {}
+        while self.spread(&free) | self.balance_bytes(&free) {}
+        while self.balance_leaders(&free) {}
         self.fix_leaders();
         let moves = self.changes().map(|(id, placement)| Move {
             database: self.layout.databases[&id].name.clone(),
@@ -169,7 +169,7 @@ impl Planner {
     }
 
     /// Repeatedly moves the largest replica that improves the balance off the fullest node.
-    fn even_out_bytes(&mut self, free: &[u64]) -> bool {
+    fn balance_bytes(&mut self, free: &[u64]) -> bool {
         let mut held = BTreeMap::<NodeId, BTreeSet<(u64, u64)>>::new();
         for &id in free {
             for node in self.nodes_of(id) {
@@ -197,7 +197,7 @@ impl Planner {
         has_moved
     }
 
-    fn even_out_leaders(&mut self, free: &[u64]) -> bool {
+    fn balance_leaders(&mut self, free: &[u64]) -> bool {
         let mut has_moved = false;
         for &id in free {
             let goal = self.layout.goal(self.placement(id), &self.admin);

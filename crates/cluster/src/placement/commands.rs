@@ -24,7 +24,7 @@ impl Planner {
             (placement.policy, placement.leader) = (policy, leader);
         });
         self.place(id);
-        if self.placement(id).has_admins_voters() {
+        if self.placement(id).uses_admin_voters() {
             self.change(id, |placement| placement.leader = None);
         }
         Ok(())
@@ -77,7 +77,7 @@ impl Planner {
         for id in self.ids() {
             if self.placement(id).includes(node) {
                 self.change(id, |placement| {
-                    placement.leader = (!placement.has_admins_voters()).then_some(node);
+                    placement.leader = (!placement.uses_admin_voters()).then_some(node);
                 });
             }
         }

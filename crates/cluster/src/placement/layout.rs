@@ -79,7 +79,7 @@ impl Placement {
     }
 
     /// Whether the voters are those of `_admin`.
-    pub fn has_admins_voters(&self) -> bool {
+    pub fn uses_admin_voters(&self) -> bool {
         self.nodes.is_none() && self.policy.mode.is_none()
     }
 }
@@ -151,7 +151,7 @@ impl Layout {
                 .flatten()
                 .find(|node| among.contains(node))
         };
-        if placement.has_admins_voters() {
+        if placement.uses_admin_voters() {
             let voters = &admin.voters & &nodes;
             return Goal {
                 leader: preferred(&voters),

@@ -27,7 +27,7 @@ enum Claim {
     Fits,
     /// It should lose its replica, but no other node can take it.
     UnreplaceableHolder,
-    FitsWhenBack,
+    FitsButDown,
 }
 
 /// A layout that is being changed.
@@ -172,7 +172,7 @@ impl Planner {
         }
         chosen.dead.clear();
         let nodes = chosen.nodes.as_ref().unwrap_or(&self.admin.nodes);
-        if nodes.len() > VOTERS_MAX && !chosen.has_admins_voters() {
+        if nodes.len() > VOTERS_MAX && !chosen.uses_admin_voters() {
             chosen.dead.extend(
                 nodes
                     .iter()
@@ -190,7 +190,7 @@ impl Planner {
             .into_iter()
             .chain(policy.nodes.first().copied())
             .find(may_lead);
-        if leader.is_none() && !chosen.has_admins_voters() {
+        if leader.is_none() && !chosen.uses_admin_voters() {
             let nodes = self.admin.nodes.iter().copied().filter(may_lead);
             leader = nodes.min_by_key(|node| {
                 (
@@ -251,7 +251,7 @@ impl Planner {
             (true, true) => Some(Claim::Holder),
             (true, false) if health == Health::Up => Some(Claim::Fits),
             (_, true) if !self.layout.is_leaving(node) => Some(Claim::UnreplaceableHolder),
-            _ => fits.then_some(Claim::FitsWhenBack),
+            _ => fits.then_some(Claim::FitsButDown),
         }
     }
 }

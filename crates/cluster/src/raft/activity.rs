@@ -27,11 +27,11 @@ pub(crate) struct Activity {
 impl Activity {
     /// Records a use. Returns whether that woke the group.
     pub fn touch(&self) -> bool {
-        let was_asleep = lock(&self.used_at).replace(Instant::now()).is_none();
-        if was_asleep {
+        let was_quiesced = lock(&self.used_at).replace(Instant::now()).is_none();
+        if was_quiesced {
             self.woken.notify_waiters();
         }
-        was_asleep
+        was_quiesced
     }
 
     pub fn is_quiesced(&self) -> bool {

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::StorageNonBlocking;
-use bonsaidb_local::replication::ELSEWHERE_FILE;
+use bonsaidb_local::node_support::ELSEWHERE_FILE;
 use bonsaidb_store::{EntryId, write_secret};
 use tokio::time::sleep;
 
@@ -41,7 +41,7 @@ impl GroupRegistry {
             loop {
                 sleep(POLL_INTERVAL * 2).await;
                 let catalog = self.catalog();
-                if catalog.is_in_force.load(Ordering::Acquire)
+                if catalog.is_applied.load(Ordering::Acquire)
                     && (catalog.index >= index
                         || self.read_catalog().await?.layout == catalog.layout)
                 {
@@ -62,7 +62,7 @@ impl GroupRegistry {
         self.start_group(ADMIN_GROUP, guard).await;
         if let Err(error) = self.reload_catalog(guard).await {
             // A new node has nothing to read yet.
-            if self.admin()?.has_copy() && !std::mem::replace(&mut guard.is_reported, true) {
+            if self.admin()?.is_initialized() && !std::mem::replace(&mut guard.is_reported, true) {
                 tracing::error!(%error, "this node cannot read the list of databases, and takes no writes until it can");
             }
             return Err(error);
@@ -75,14 +75,14 @@ impl GroupRegistry {
                 .is_founder(catalog.origins.get(&id).unwrap_or(&first_origin));
             let takes_part = {
                 let state = &self.node.file().state;
-                state.groups.contains(&id) || is_founder && !state.was_in(id)
+                state.groups.contains(&id) || is_founder && !state.was_member_of(id)
             };
             // A failed bootstrap is retried as well.
             if takes_part || self.failed().contains(&catalog.layout.databases[&id].name) {
                 self.start_group(id, guard).await;
             }
         }
-        catalog.is_in_force.store(true, Ordering::Release);
+        catalog.is_applied.store(true, Ordering::Release);
         self.synced.store(catalog.index, Ordering::Release);
         Ok(())
     }
@@ -101,12 +101,12 @@ impl GroupRegistry {
             .throttle
             .set_rate(catalog.layout.settings.copy_bytes_per_second);
         // A node without a lease starts all its groups first: others trust the roster of a node that has one.
-        let mut is_in_force = self.holds_lease();
+        let mut is_applied = self.holds_lease();
         for &id in catalog.layout.databases.keys().filter(|id| {
             self.node.first_term(&former, **id) != self.node.first_term(&catalog, **id)
         }) {
             self.routes.forget(id); // The new generation reuses indexes.
-            is_in_force = false; // The old generation still runs.
+            is_applied = false; // The old generation still runs.
         }
         let mut deleted = Vec::from_iter(&former.layout.databases);
         deleted.retain(|(id, _)| catalog.placement(**id).is_none());
@@ -115,9 +115,9 @@ impl GroupRegistry {
             self.routes.forget(id);
             lock(&self.failed).remove(&listing.name);
             // Its files must not pass for those of the next database of this name.
-            is_in_force &= !catalog.ids.contains_key(&listing.name);
+            is_applied &= !catalog.ids.contains_key(&listing.name);
         }
-        catalog.is_in_force.store(is_in_force, Ordering::Release);
+        catalog.is_applied.store(is_applied, Ordering::Release);
         for (&id, listing) in deleted {
             let name = listing.name.clone();
             if let Err(error) = self

@@ -133,7 +133,7 @@ impl GroupRegistry {
     }
 
     /// Whether this node is eligible for replicas and leaderships.
-    pub fn is_fit(&self) -> bool {
+    pub fn is_eligible(&self) -> bool {
         self.holds_lease() && !self.node.is_stopping()
     }
 

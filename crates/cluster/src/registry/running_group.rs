@@ -67,7 +67,7 @@ impl RunningGroup {
     }
 
     /// Whether this node has the database as of some moment since it became a member.
-    pub fn has_copy(&self) -> bool {
+    pub fn is_initialized(&self) -> bool {
         self.group.progress().0 >= self.floor && self.group.is_member(self.group.node())
     }
 

@@ -14,7 +14,7 @@ mod quarantine;
 use std::sync::Arc;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_local::replication::apply_remote_entry;
+use bonsaidb_local::node_support::apply_remote_entry;
 use bonsaidb_store::Replica;
 
 use crate::catalog::{Catalog, Origin};
@@ -31,7 +31,7 @@ pub(crate) struct ReplicaFiles {
 impl ReplicaFiles {
     /// Creates the replica of a group unless it exists.
     pub fn ensure_replica(&self, catalog: &Catalog, id: u64, name: &str) -> Result<()> {
-        let was_member = self.node.file().state.was_in(id);
+        let was_member = self.node.file().state.was_member_of(id);
         match self.replica(name)? {
             Some((group, _)) if group == id => Ok(()),
             _ if was_member => Err(Error::Refused(format!(
@@ -115,7 +115,7 @@ impl ReplicaFiles {
             self.node.store().database(ADMIN_DATABASE_NAME)?.flush()?;
             self.node.storage.catalog().delete_replica(name)?;
         }
-        if self.node.file().state.was_in(id) && catalog.placement(id).is_none() {
+        if self.node.file().state.was_member_of(id) && catalog.placement(id).is_none() {
             self.node
                 .update_file(|state| state.retain_groups(|group| group != id))?;
         }

@@ -14,7 +14,7 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::request::RequestContext;
 use bonsaidb_engine::{Error, write};
-use bonsaidb_local::replication::LocalService;
+use bonsaidb_local::node_support::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 
 use super::backoff::Backoff;
@@ -115,7 +115,7 @@ async fn decide(
     is_retry: bool,
 ) -> WriteResult {
     let engine = here.access().engine;
-    let writes_of_others = engine.store.writes_of_others();
+    let foreign_writes = engine.store.foreign_writes();
     let keys = write
         .keys
         .as_ref()
@@ -140,7 +140,7 @@ async fn decide(
     }
     let current = RequestContext::at(ReadLevel::Current);
     if peers.catch_up(here.name(), &current, deadline()).await?
-        && engine.store.writes_of_others() == writes_of_others
+        && engine.store.foreign_writes() == foreign_writes
         && !engine.store.is_replaced()
     {
         return refusal;

@@ -22,7 +22,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncPages, Selection};
 use bonsaidb_core::request::{AsyncService, Request, Response, Scope};
 use bonsaidb_local::DatabaseNonBlocking;
-use bonsaidb_local::replication::LocalService;
+use bonsaidb_local::node_support::LocalService;
 pub(crate) use leader::{lead, retryable};
 pub(crate) use peers::{
     ForwardedRead, LeaderRequest, Peers, ReadOutput, ReplicaRead, WriteResult, deadline,

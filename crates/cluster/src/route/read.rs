@@ -8,7 +8,7 @@ use bonsaidb_core::connection::{HasSession, ReadLevel};
 use bonsaidb_core::keyvalue::Output;
 use bonsaidb_core::request::{AsyncService, Request, RequestContext};
 use bonsaidb_engine::tables::ABSENT;
-use bonsaidb_local::replication::LocalService;
+use bonsaidb_local::node_support::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 
 use super::backoff::Backoff;

@@ -11,7 +11,7 @@ use bonsaidb_core::schema::Collection;
 use bonsaidb_core::transaction::{OperationResult, Transaction};
 use bonsaidb_engine::DeletionRetries;
 use bonsaidb_engine::write::Restored;
-use bonsaidb_local::replication::LocalService;
+use bonsaidb_local::node_support::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 
 use super::leader;

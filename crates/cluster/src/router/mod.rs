@@ -16,7 +16,7 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::request::RequestContext;
-use bonsaidb_local::replication::Cluster;
+use bonsaidb_local::node_support::Cluster;
 use tokio::sync::Semaphore;
 use tokio::time::{timeout, timeout_at};
 
@@ -92,7 +92,7 @@ impl Router {
             || running.group.is_elected() && !running.group.is_terminated()
             || has_arrived
                 && self.groups.catalog().is_assigned(running.id, self.node.id)
-                && running.has_copy()
+                && running.is_initialized()
     }
 
     /// The local replica of a database, if it serves reads.
@@ -117,10 +117,10 @@ impl Router {
                 // Only the leader knows the writes that went through this node before its restart.
                 let has_no_voter = || group.voters().iter().all(|node| self.peers.is_down(*node));
                 (passed.is_some() || self.leases.is_isolated() || has_no_voter())
-                    && running.has_copy()
+                    && running.is_initialized()
                     && group.applied().is_ok_and(|applied| applied >= needed)
             }
-            ReadLevel::Within(Duration::MAX) => running.has_copy(),
+            ReadLevel::Within(Duration::MAX) => running.is_initialized(),
             ReadLevel::Within(time) => passed.is_some_and(|passed| passed.elapsed() <= time),
             _ => false,
         }
@@ -216,10 +216,10 @@ impl Router {
             && entries().is_ok_and(|entries| entries.iter().all(|(_, one)| one.name != database))
     }
 
-    fn has_copy(&self, database: &str) -> bool {
+    fn is_initialized(&self, database: &str) -> bool {
         self.groups
             .named(database)
-            .is_some_and(|running| running.has_copy() && !running.is_catching_up())
+            .is_some_and(|running| running.is_initialized() && !running.is_catching_up())
     }
 }
 
@@ -233,7 +233,7 @@ impl Peers for Router {
                     self.confirm_until(admin, None, since, deadline).await
                 } else {
                     // The renewal in the background succeeds or fails soon.
-                    self.leases.is_isolated() && admin.has_copy()
+                    self.leases.is_isolated() && admin.is_initialized()
                 };
                 if is_done {
                     break;
@@ -281,7 +281,7 @@ impl Peers for Router {
         let catalog = self.groups.catalog();
         // Until the catalog is in force, the handle may belong to a deleted database of this name.
         let is_current =
-            database == ADMIN_DATABASE_NAME || catalog.is_in_force.load(Ordering::Acquire);
+            database == ADMIN_DATABASE_NAME || catalog.is_applied.load(Ordering::Acquire);
         let (group, request) = (catalog.id(database).filter(|_| is_current), request.clone());
         let response = self.spawned(|this| async move {
             let group = group.ok_or(Error::NoLeader)?;
@@ -327,7 +327,7 @@ impl Peers for Router {
         if self.readable(database).is_none()
             && let Some((this, id)) = self.this.upgrade().zip(self.groups.catalog().id(database))
         {
-            this.watch_elsewhere(id, database.to_owned());
+            this.watch_remote(id, database.to_owned());
         }
     }
 

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncPages, Page};
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_local::replication::LocalService;
+use bonsaidb_local::node_support::LocalService;
 use tokio::time::{sleep, timeout};
 
 use super::Router;
@@ -116,7 +116,7 @@ impl Router {
     }
 
     /// Wakes the local change feeds of a remote database at its next commit.
-    pub fn watch_elsewhere(self: Arc<Self>, id: u64, database: String) {
+    pub fn watch_remote(self: Arc<Self>, id: u64, database: String) {
         let route = self.groups.routes.get(id);
         let after = route.written();
         if route.is_watched.swap(true, Ordering::AcqRel) {

@@ -10,7 +10,7 @@ use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::request::{AsyncService, Request, block_on};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_engine::write::Restored;
-use bonsaidb_local::replication::{Cluster, LocalService};
+use bonsaidb_local::node_support::{Cluster, LocalService};
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 
 use super::Router;
@@ -53,7 +53,7 @@ impl Cluster for Router {
             Err(error) => return Err(error),
         };
         let here = block_on(local.current())?;
-        if !self.has_copy(name) {
+        if !self.is_initialized(name) {
             return Err(error);
         }
         tracing::warn!(db.namespace = name, "this replica may lack the last writes");
@@ -82,7 +82,7 @@ impl Cluster for Router {
     }
 }
 
-impl bonsaidb_local::replication::Placement for Router {
+impl bonsaidb_local::node_support::Placement for Router {
     fn provide(&self, database: &str) -> Result<(), core::Error> {
         let provided = self.spawned(|_| Arc::clone(&self.groups).provide(database.to_owned()));
         block_on(provided).map_err(core::Error::unavailable)
@@ -94,7 +94,7 @@ impl bonsaidb_local::replication::Placement for Router {
         placement.is_some_and(|placement| {
             placement.nodes.is_some() || catalog.layout.is_leaving(self.node.id)
         }) && !self.groups.failed().contains(database)
-            && !self.has_copy(database)
+            && !self.is_initialized(database)
     }
 
     fn origins(

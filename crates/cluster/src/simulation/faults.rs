@@ -149,7 +149,7 @@ impl Cluster {
                 if let Some(leader) = self.leader()
                     && let Some(up) = &mut self.nodes[leader].up
                 {
-                    up.has_handed_over = true;
+                    up.has_transferred_leadership = true;
                     let group = up.groups[0].clone();
                     let to = pick(&Vec::from_iter(group.members().1));
                     tokio::spawn(async move { group.transfer_leadership(to).await });

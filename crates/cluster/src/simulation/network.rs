@@ -67,7 +67,7 @@ impl Transport for SimulatedTransport {
             network: self.0.clone(),
             link,
             is_snapshot: matches!(kind, StreamKind::Snapshot(_)),
-            is_answering: link.0 == to,
+            is_responding: link.0 == to,
             sender,
             receiver,
         };
@@ -96,7 +96,7 @@ struct End {
     network: Network,
     link: (NodeId, NodeId),
     is_snapshot: bool,
-    is_answering: bool,
+    is_responding: bool,
     sender: mpsc::UnboundedSender<Sent>,
     receiver: mpsc::UnboundedReceiver<Sent>,
 }
@@ -109,8 +109,8 @@ impl MessageStream for End {
         let mut delay = up_to_ms(if is_late { 2_000 } else { links.delay_ms_max });
         if self.is_snapshot {
             delay += links.snapshot_delay;
-            is_lost |= links.loses_snapshot_ends && !self.is_answering && message.is_empty();
-            links.snapshots += usize::from(self.is_answering && message.is_empty());
+            is_lost |= links.loses_snapshot_ends && !self.is_responding && message.is_empty();
+            links.snapshots += usize::from(self.is_responding && message.is_empty());
         }
         (self.link, delay, message).hash(&mut links.digest);
         let _ = self

@@ -31,7 +31,7 @@ const RETENTION: Retention = Retention {
     spare_bytes: 500,
     unresponsive_bytes: 1_000,
     responsive_bytes: 1 << 20,
-    silence: Duration::from_millis(500),
+    ack_timeout: Duration::from_millis(500),
 };
 
 /// The disk that each founder begins with.
@@ -79,7 +79,7 @@ pub(super) struct Up {
     pub waiting: Vec<Write>,
     had_disk_fault: bool,
     /// The group of a sole voter restarts after that.
-    pub has_handed_over: bool,
+    pub has_transferred_leadership: bool,
 }
 
 impl Node {
@@ -139,7 +139,7 @@ impl Node {
             groups,
             waiting: Vec::new(),
             had_disk_fault: false,
-            has_handed_over: false,
+            has_transferred_leadership: false,
         });
     }
 
@@ -210,7 +210,8 @@ impl Node {
         for (id, group) in up.groups.iter_mut().enumerate() {
             if group.is_terminated() {
                 assert!(
-                    up.had_disk_fault || (up.has_handed_over && group.members().1.len() == 1),
+                    up.had_disk_fault
+                        || (up.has_transferred_leadership && group.members().1.len() == 1),
                     "5: a group of node {} has failed",
                     self.id
                 );

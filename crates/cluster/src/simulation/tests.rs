@@ -164,14 +164,14 @@ fn an_asymmetric_partition_does_not_prevent_elections() {
     simulate(0, async {
         let mut cluster = Cluster::start(|_| ()).await;
         cluster.load(3, 1).await;
-        let deaf = cluster.wait_for_leader().await;
+        let cut_off = cluster.wait_for_leader().await;
         let partitions = cluster
             .ids()
             .into_iter()
-            .map(|other| (other, cluster.nodes[deaf].id));
+            .map(|other| (other, cluster.nodes[cut_off].id));
         cluster.network.links().partitions.extend(partitions);
         cluster.load(30, 0).await;
-        assert_ne!(cluster.wait_for_leader().await, deaf);
+        assert_ne!(cluster.wait_for_leader().await, cut_off);
     });
 }
 

@@ -21,7 +21,7 @@ fn follow(machine: &Machine, leader: &Machine) {
 }
 
 fn lost_writes(machine: &Machine) -> String {
-    let folder = &machine.status().nodes[&machine.node().id()].set_aside[0];
+    let folder = &machine.status().nodes[&machine.node().id()].quarantined[0];
     fs::read_to_string(folder.join("lost-writes.jsonl")).unwrap()
 }
 
@@ -58,7 +58,7 @@ fn an_old_leader_quarantines_its_lost_writes_and_follows() {
     for part in [r#""number":100"#, r#""number":101"#, r#""value":"value""#] {
         assert!(lost.contains(part), "{lost}");
     }
-    let folder = &old.status().nodes[&old.node().id()].set_aside[0];
+    let folder = &old.status().nodes[&old.node().id()].quarantined[0];
     assert!(
         bonsaidb_cluster::is_node(folder),
         "commands would open it for writing"
@@ -94,7 +94,7 @@ fn replicas_without_divergent_writes_keep_their_data() {
         new.status()
             .nodes
             .values()
-            .all(|node| node.set_aside.is_empty())
+            .all(|node| node.quarantined.is_empty())
     );
 }
 

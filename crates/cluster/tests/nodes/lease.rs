@@ -20,7 +20,7 @@ fn a_node_that_cannot_read_the_layout_has_no_lease() {
         Ok::<_, bonsaidb_store::Error>(())
     });
     damaged.unwrap();
-    until(|| !machine.status().nodes[&machine.id()].is_fit);
+    until(|| !machine.status().nodes[&machine.id()].is_eligible);
 }
 
 /// Removes no folder while `gate` is locked.

@@ -160,7 +160,7 @@ fn streams_and_change_feeds_survive_a_move() {
     a.push([3]);
     until(|| follower.is_finished());
     follower.join().unwrap();
-    until(|| a.status().leader_of("notes").unwrap().1.is_asleep);
+    until(|| a.status().leader_of("notes").unwrap().1.is_quiesced);
     assert_eq!(
         std::iter::from_fn(|| pages.next_page().unwrap())
             .flat_map(|page| page.documents)
@@ -298,7 +298,7 @@ fn a_quiesced_database_replaces_its_dead_leader_on_a_write() {
             .nodes
             .values()
             .filter_map(|node| node.replicas.get("notes"))
-            .all(|replica| replica.is_asleep)
+            .all(|replica| replica.is_quiesced)
     });
     b.kill();
     a.push([1]);
@@ -317,7 +317,7 @@ fn a_leaving_node_with_the_only_replica_stays_while_it_is_missing() {
     let leaving = b.id();
     run(a.node().begin_removal(leaving)).unwrap();
     b.kill();
-    assert_eq!(a.status().left_on(leaving), 1);
+    assert_eq!(a.status().databases_left_on(leaving), 1);
     b.start().unwrap();
     a.wait_converged();
     assert_eq!(a.status().nodes.len(), 1);

@@ -61,7 +61,7 @@ impl Session {
         action: &P,
     ) -> bool {
         let resource = resource_name.as_ref();
-        if is_on_secrets(resource, action) {
+        if accesses_credentials(resource, action) {
             return self.permissions.allowed_by_name(resource, action, 1);
         }
         self.permissions.allowed_to(resource, action)
@@ -119,7 +119,7 @@ impl Session {
 }
 
 /// Returns whether this reads or changes the contents of a database that holds credentials.
-fn is_on_secrets(resource: &[Identifier<'_>], action: &impl Action) -> bool {
+fn accesses_credentials(resource: &[Identifier<'_>], action: &impl Action) -> bool {
     let [root, database, ..] = resource else {
         return false;
     };

@@ -235,7 +235,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// The errors of the list or query. They may come with the first page.
     async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>, Error> {
-        unpaged::read_at_once_async(self, selection).await
+        unpaged::read_unpaged_async(self, selection).await
     }
 
     /// Stores `contents` as a new document of `C`; without an `id` the next free one is assigned.

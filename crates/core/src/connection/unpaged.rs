@@ -25,7 +25,7 @@ impl AsyncPages for SinglePage {
 
 /// Reads everything by the operations that every connection has.
 #[twin(optional)]
-pub(crate) async fn read_at_once_async<C: AsyncLowLevelConnection + ?Sized>(
+pub(crate) async fn read_unpaged_async<C: AsyncLowLevelConnection + ?Sized>(
     connection: &C,
     selection: Selection,
 ) -> Result<Box<dyn AsyncPages>, Error> {

@@ -139,11 +139,11 @@ fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Slot) -> Resu
         let holds = holds_forms(slot, &reading);
         Ok::<_, Error>((unknown.into_iter().next(), holds))
     };
-    let mut applied = apply(patch, Absent::Stays, slot);
+    let mut applied = apply(patch, Absent::Unchanged, slot);
     if !matches!(applied, Ok((.., true))) {
         // The patch alone is taken literally: the forms of the document stay forms.
         patch::escape(patch, &mut literal).map_err(invalid)?;
-        applied = apply(Json::parse(&literal)?, Absent::Stays, slot).or(applied);
+        applied = apply(Json::parse(&literal)?, Absent::Unchanged, slot).or(applied);
     }
     let (mut unknown, _) = applied?;
     if unknown.is_none() && patch.as_str().contains("null") {
@@ -182,7 +182,7 @@ fn probe_path(path: &[Segment], read: for<'de> fn(&Reading<'de>, Json<'de>)) -> 
     let nearest = known
         .iter()
         .min_by_key(|other| strsim::damerau_levenshtein(&name, other));
-    let meant = nearest.map(|nearest| {
+    let suggestion = nearest.map(|nearest| {
         format!(
             ": did you mean `{nearest}`? There are `{}`",
             known.join("`, `")
@@ -190,7 +190,7 @@ fn probe_path(path: &[Segment], read: for<'de> fn(&Reading<'de>, Json<'de>)) -> 
     });
     Err(Error::invalid_request(format_args!(
         "filter: there is no field `{name}`{}",
-        meant.unwrap_or_default()
+        suggestion.unwrap_or_default()
     )))
 }
 

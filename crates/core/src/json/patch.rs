@@ -12,7 +12,7 @@ use super::write::Object;
 /// The effect of `null` on a field that the target lacks.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Absent {
-    Stays,
+    Unchanged,
     /// The field is added, so that deserialization detects whether the type has it.
     BecomesNull,
 }
@@ -44,7 +44,7 @@ pub(super) fn merge(
         };
         if change.is_some()
             && next.as_str() == "null"
-            && (value.is_some() || absent == Absent::Stays)
+            && (value.is_some() || absent == Absent::Unchanged)
         {
             continue;
         }

@@ -153,8 +153,8 @@ impl KeyLayout {
                 },
             ) => {
                 // A discriminant of variable length ends with `00` where fields may follow.
-                let is_alike = length.is_some() || is_plain(variants) == is_plain(former);
-                length == former_length && is_alike && variants_read(variants, former)
+                let is_compatible = length.is_some() || is_plain(variants) == is_plain(former);
+                length == former_length && is_compatible && variants_read(variants, former)
             }
             _ => self == former,
         }

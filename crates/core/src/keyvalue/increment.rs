@@ -25,7 +25,7 @@ pub struct AsyncBuilder<'a, K, V> {
     amount: Numeric,
     increment: bool,
     saturating: bool,
-    answer: PhantomData<fn() -> V>,
+    output: PhantomData<fn() -> V>,
     #[only(async)]
     running: Running<'a, V>,
 }
@@ -42,7 +42,7 @@ where
             amount,
             increment,
             saturating: true,
-            answer: PhantomData,
+            output: PhantomData,
             #[only(async)]
             running: None,
         }

@@ -13,7 +13,7 @@ pub struct TransactionsAfter {
     /// The last id scanned. The next request starts after it.
     pub last_id: u64,
     /// The id of the oldest retained transaction.
-    pub oldest_kept: u64,
+    pub oldest_retained: u64,
     /// The id of the newest transaction. If it equals the requested id, there is nothing new.
     pub newest: u64,
     /// The time at which the database was created, by a restore or otherwise, in microseconds since 1970. Its transaction ids count
@@ -28,13 +28,16 @@ impl TransactionsAfter {
     ///
     /// [`ChangesError::OtherHistory`], [`ChangesError::Ahead`], [`ChangesError::Trimmed`].
     pub fn check(&self, after: u64) -> Result<(), ChangesError> {
-        let (oldest_kept, newest, epoch) = (self.oldest_kept, self.newest, self.epoch);
+        let (oldest_retained, newest, epoch) = (self.oldest_retained, self.newest, self.epoch);
         if (1..epoch).contains(&after) {
             Err(ChangesError::OtherHistory { after })
         } else if after > newest {
             Err(ChangesError::Ahead { after, newest })
-        } else if after.max(epoch) + 1 < oldest_kept {
-            Err(ChangesError::Trimmed { after, oldest_kept })
+        } else if after.max(epoch) + 1 < oldest_retained {
+            Err(ChangesError::Trimmed {
+                after,
+                oldest_retained,
+            })
         } else {
             Ok(())
         }
@@ -46,13 +49,13 @@ impl TransactionsAfter {
 pub enum ChangesError {
     /// The next transactions are no longer retained. Read the documents again, and follow the changes from now on.
     #[error(
-        "the transactions after {after} are not all kept any more: the oldest retained one has the id {oldest_kept}"
+        "the transactions after {after} are not all kept any more: the oldest retained one has the id {oldest_retained}"
     )]
     Trimmed {
         /// The last id that was seen.
         after: u64,
         /// The oldest retained id.
-        oldest_kept: u64,
+        oldest_retained: u64,
     },
     /// The id is ahead of the database, which was replaced by an older state, perhaps from a backup.
     #[error("the database has no transaction {after} yet: its newest one has the id {newest}")]

@@ -23,5 +23,5 @@ pub struct WriteToken {
 
 impl WriteToken {
     /// The retention time of results. A later retry would count as a new write, so clients stop retrying earlier.
-    pub const REMEMBERED_FOR: Duration = Duration::from_secs(15 * 60);
+    pub const RETENTION: Duration = Duration::from_secs(15 * 60);
 }

@@ -289,7 +289,7 @@ fn uuid(text: &str) -> Result<[u8; 16], Error> {
 
 fn moment(text: &str) -> Result<i128, Error> {
     let example = "write one like 2031-03-20T04:31:47Z";
-    let nanos = text::parse_moment(text);
+    let nanos = text::parse_timestamp(text);
     nanos.ok_or_else(|| invalid(format!("`{text}` is no time: {example}")))
 }
 

@@ -12,8 +12,8 @@ use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{self as store, Scope};
 
 use super::kinds::KINDS;
-use super::migrate::{update_own_tables, update_replicated_tables, update_tables};
-use super::unrepaired;
+use super::recovery_marker;
+use super::table_setup::{update_local_tables, update_replicated_tables, update_tables};
 use crate::context::Context;
 use crate::documents::{self, Collection};
 use crate::housekeeping::Housekeeper;
@@ -55,7 +55,7 @@ impl Engine {
         options: EngineOptions,
         outdated: Option<&Self>,
     ) -> Result<Self> {
-        unrepaired::refuse(name, &store.snapshot()?)?;
+        recovery_marker::refuse(name, &store.snapshot()?)?;
         description::check_keys(name, &store.snapshot()?, &schematic)?;
         let is_replica = store.is_replicated() && !options.read_only;
         if !is_replica && !options.read_only {
@@ -66,7 +66,7 @@ impl Engine {
         if is_replica {
             // The leader's entries keep arriving, so the change logs must exist before an index relies on them.
             store.derive(|plan| documents::update(plan, &schematic, Scope::Node))?;
-            update_own_tables(&store, &schematic)?;
+            update_local_tables(&store, &schematic)?;
         }
 
         let snapshot = store.snapshot()?;
@@ -211,7 +211,7 @@ impl Engine {
             return Err(store::Error::NotLeading { database }.into());
         }
         if !self.is_prepared() {
-            let now = self.store.writes_of_others();
+            let now = self.store.foreign_writes();
             self.key_value.disable_cache()?;
             update_replicated_tables(&self.store, &self.schematic)?;
             history::update(&self.store, self.options.keeps_history)?;

@@ -5,12 +5,12 @@ mod engine;
 #[cfg(feature = "replication")]
 pub mod follower;
 pub mod kinds;
-mod migrate;
+pub mod recovery_marker;
 mod schema;
+mod table_setup;
 #[cfg(test)]
 mod tests;
-pub mod unrepaired;
 
 pub use engine::Engine;
-pub use migrate::update_tables;
 pub use schema::stored_schema;
+pub use table_setup::update_tables;

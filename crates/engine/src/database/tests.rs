@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::changeset::{key_of, split_key};
 use crate::context::Context;
 use crate::documents::changes::{self, ChangePosition};
-use crate::index::{Batch, Changed, Cursor};
+use crate::index::{Batch, Changed, IndexProgress};
 use crate::index::{Index, IndexKind, StoredIndex, TableUpdate};
 use crate::statistics::{BEHIND_MAX, ViewCounters, ViewStatistics};
 use crate::sync::lock;
@@ -38,15 +38,15 @@ struct WordIndex {
     updating: Mutex<()>,
 }
 
-struct Progress(Cursor);
+struct Progress(IndexProgress);
 
-impl AsMut<Cursor> for Progress {
-    fn as_mut(&mut self) -> &mut Cursor {
+impl AsMut<IndexProgress> for Progress {
+    fn as_mut(&mut self) -> &mut IndexProgress {
         &mut self.0
     }
 }
 
-fn put_cursor(plan: &mut Plan<'_>, table: TableId, cursor: &Cursor) {
+fn put_cursor(plan: &mut Plan<'_>, table: TableId, cursor: &IndexProgress) {
     let mut row = Vec::new();
     cursor.push(&mut row);
     plan.put(table, CURSOR_KEY.to_vec(), row);
@@ -64,11 +64,11 @@ impl WordIndex {
         })
     }
 
-    fn cursor(&self, snapshot: &Snapshot) -> Cursor {
+    fn cursor(&self, snapshot: &Snapshot) -> IndexProgress {
         let row = snapshot.get(self.table, CURSOR_KEY).unwrap().unwrap();
         let mut rest = &row[..];
-        Cursor {
-            scan_from: Cursor::split_scan_position(&mut rest).unwrap(),
+        IndexProgress {
+            scan_from: IndexProgress::split_scan_position(&mut rest).unwrap(),
             next_change: ChangePosition::decode(rest).unwrap(),
         }
     }
@@ -124,7 +124,7 @@ impl IndexKind for Words {
                 Some(table) if !is_wanted => plan.drop_table(table)?,
                 None if is_wanted && scope == Scope::Node => {
                     let table = plan.table(TABLE, scope)?;
-                    put_cursor(plan, table, &Cursor::restart(plan.index()));
+                    put_cursor(plan, table, &IndexProgress::restart(plan.index()));
                 }
                 _ => {}
             }

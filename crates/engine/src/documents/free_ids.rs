@@ -109,9 +109,9 @@ impl FreeIdCursor {
             match collection.ids.id_after(self.id.clone()) {
                 // The successor of a user's key type need not be greater.
                 Ok(next) if self.id.as_ref() < Some(&next) => self.id = Some(next),
-                Ok(_) => self.begin_again(),
+                Ok(_) => self.restart(),
                 Err(_) if self.id.is_none() => return Ok(None),
-                Err(error) if error.is_last_id() => self.begin_again(),
+                Err(error) if error.is_last_id() => self.restart(),
                 Err(error) => return Err(error),
             }
             if *self > end {
@@ -125,7 +125,7 @@ impl FreeIdCursor {
         }
     }
 
-    fn begin_again(&mut self) {
+    fn restart(&mut self) {
         self.round = self.round.saturating_add(1);
         self.id = None;
     }

@@ -64,7 +64,7 @@ impl IdAssigner {
             plan.guard(collection.meta, &collection.gap_key);
         }
         let count = self.pushes.saturating_sub(self.pushed);
-        let greatest = self.attempt.greatest_ever(plan, collection)?;
+        let greatest = self.attempt.high_water_mark(plan, collection)?;
         // A retry keeps its ids to leave no gap, except under replication, where another leader may have assigned them.
         let kept = (self.is_retry && !is_replicated)
             .then(|| collection.ids.next_reserved(&mut self.reservation));
@@ -102,7 +102,7 @@ impl IdAssigner {
         if attempt.greatest.as_ref() >= Some(id) || !collection.ids.is_followed(id) {
             return Ok(());
         }
-        let greatest = attempt.greatest_ever(plan, collection)?.cloned();
+        let greatest = attempt.high_water_mark(plan, collection)?.cloned();
         if greatest.as_ref() < Some(id) {
             attempt.record_gap(plan, collection, greatest.as_ref(), id)?;
             attempt.greatest = Some(id.clone());
@@ -124,7 +124,7 @@ impl IdAssigner {
 
 impl Attempt {
     /// Returns the high-water mark.
-    fn greatest_ever(
+    fn high_water_mark(
         &mut self,
         plan: &mut Plan<'_>,
         collection: &Collection,

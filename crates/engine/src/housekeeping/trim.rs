@@ -285,7 +285,7 @@ mod tests {
         push(1, 1, 1);
         assert_eq!(rows(), 4);
         db.housekeeper.trimmer.trim().unwrap();
-        let kept_ms = u64::try_from(WriteToken::REMEMBERED_FOR.as_millis()).unwrap();
+        let kept_ms = u64::try_from(WriteToken::RETENTION.as_millis()).unwrap();
         db.housekeeper
             .trimmer
             .trim_idempotency_records(retention::now_ms() + kept_ms - 60_000)

@@ -9,7 +9,7 @@ use bonsaidb_store::{self as store, Direction, Read, Snapshot, TableId};
 use crate::documents::changes::{self, ChangePosition};
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{Collection, packed};
-use crate::index::{Cursor, multi_get};
+use crate::index::{IndexProgress, multi_get};
 use crate::{Error, Result};
 
 /// The entries of a short or deleted document take memory too.
@@ -18,9 +18,9 @@ fn documents_max(collection: &Collection) -> usize {
 }
 
 /// The most documents in one multi-get.
-const AT_ONCE_MAX: usize = 1_024;
+const MULTI_GET_MAX: usize = 1_024;
 /// The size of the first multi-get, while document sizes are unknown.
-const AT_ONCE_MIN: usize = 16;
+const MULTI_GET_MIN: usize = 16;
 
 /// Documents to index. `S` is the index's stored state, which contains its cursor.
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub struct Batch<S> {
     pub is_last: bool,
 }
 
-impl<S: AsMut<Cursor>> Batch<S> {
+impl<S: AsMut<IndexProgress>> Batch<S> {
     /// Reads the next batch after the cursor of `state`.
     pub fn read(snapshot: &Snapshot, collection: &Collection, mut state: S) -> Result<Self> {
         match state.as_mut().scan_from.clone() {
@@ -75,7 +75,12 @@ impl<S: AsMut<Cursor>> Batch<S> {
 
     /// Adds the deleted documents in the batch's id range, which starts at `from`. `emitted` is a table keyed by
     /// indexed ids.
-    pub fn add_gone(&mut self, snapshot: &Snapshot, emitted: TableId, from: &[u8]) -> Result<()> {
+    pub fn add_deleted(
+        &mut self,
+        snapshot: &Snapshot,
+        emitted: TableId,
+        from: &[u8],
+    ) -> Result<()> {
         let end = self.next.as_mut().scan_from.clone();
         let end = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let mut gone = Vec::new();
@@ -83,14 +88,14 @@ impl<S: AsMut<Cursor>> Batch<S> {
         for (count, row) in rows.enumerate() {
             let (key, _) = row?;
             let id = DocumentId::try_from(&key[..])?;
-            if count >= 2 * self.documents.len().max(AT_ONCE_MAX) {
+            if count >= 2 * self.documents.len().max(MULTI_GET_MAX) {
                 self.documents.retain(|document| *document.id() < id);
                 self.next.as_mut().scan_from = Some(key);
                 break;
             }
             let found = self.documents.binary_search_by(|one| one.id().cmp(&id));
             if found.is_err() {
-                gone.push(Changed::Gone(id));
+                gone.push(Changed::Deleted(id));
             }
         }
         self.documents.append(&mut gone);
@@ -176,10 +181,11 @@ impl DocumentLoader {
     /// Whether the group must be read now, so that the batch stays near its size limit.
     fn is_full(&self, collection: &Collection) -> bool {
         let at_once = match self.documents.len() {
-            0 => AT_ONCE_MIN,
+            0 => MULTI_GET_MIN,
             count => {
                 let average = self.bytes / count + 1;
-                (collection.batch_bytes.saturating_sub(self.bytes) / average).clamp(1, AT_ONCE_MAX)
+                (collection.batch_bytes.saturating_sub(self.bytes) / average)
+                    .clamp(1, MULTI_GET_MAX)
             }
         };
         self.ids.len() >= at_once
@@ -199,7 +205,7 @@ impl DocumentLoader {
         for (id, value) in ids.into_iter().zip(values) {
             let document = match value.transpose() {
                 Some(value) => read(snapshot, collection, id, value)?,
-                None => Changed::Gone(id),
+                None => Changed::Deleted(id),
             };
             self.bytes += document.length();
             self.documents.push(document);
@@ -242,7 +248,7 @@ pub enum Changed {
     /// The document is unreadable; its revision may be unknown.
     Damaged(Header),
     /// The document is deleted.
-    Gone(DocumentId),
+    Deleted(DocumentId),
 }
 
 impl Changed {
@@ -251,7 +257,7 @@ impl Changed {
         match self {
             Self::Present(document) => &document.header.id,
             Self::Damaged(header) => &header.id,
-            Self::Gone(id) => id,
+            Self::Deleted(id) => id,
         }
     }
 
@@ -259,7 +265,7 @@ impl Changed {
     pub fn length(&self) -> usize {
         match self {
             Self::Present(document) => document.contents.len(),
-            Self::Damaged(_) | Self::Gone(_) => 0,
+            Self::Damaged(_) | Self::Deleted(_) => 0,
         }
     }
 }

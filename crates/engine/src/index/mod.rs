@@ -4,12 +4,12 @@
 //! snapshot shows it without the schema. The engine then builds, trims, replicates and verifies its indexes. Queries are specific to the
 //! kind, and find their index by [`Indexes::of_type`].
 //!
-//! A lazy index stores a [`Cursor`]. It catches up by reading a [`Batch`], and committing the batch's effects together with the next
-//! cursor. It rebuilds by [restarting](Cursor::restart) the cursor. Only views can be eager, that is, written by transactions.
+//! A lazy index stores a [`IndexProgress`]. It catches up by reading a [`Batch`], and committing the batch's effects together with the next
+//! cursor. It rebuilds by [restarting](IndexProgress::restart) the cursor. Only views can be eager, that is, written by transactions.
 
 pub mod batch;
-mod cursor;
 pub mod multi_get;
+mod progress;
 
 use std::any::Any;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub use batch::{Batch, Changed};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{Plan, Scope, Snapshot};
-pub use cursor::Cursor;
+pub use progress::IndexProgress;
 
 use crate::Result;
 use crate::context::Context;

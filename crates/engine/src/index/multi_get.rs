@@ -8,7 +8,7 @@ use bonsaidb_store::{Direction, Read, TableId};
 use crate::Result;
 
 /// The number of rows that the scan may skip, beyond one for each key served.
-const PASSED_MAX: usize = 16;
+const SKIPPED_MAX: usize = 16;
 
 /// The values of `keys`, which ascend, in the same order.
 pub fn values(
@@ -22,7 +22,7 @@ pub fn values(
         let mut rows = reader.range(table, range, Direction::Ascending)?;
         let (mut row, mut passed) = (rows.next().transpose()?, 0);
         while let Some(key) = keys.get(values.len())
-            && passed <= PASSED_MAX + values.len()
+            && passed <= SKIPPED_MAX + values.len()
         {
             match row.take_if(|(at, _)| at[..] <= key[..]) {
                 Some((at, value)) if at == key[..] => values.push(Some(value)),

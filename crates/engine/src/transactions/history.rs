@@ -95,10 +95,10 @@ pub fn visit(
 }
 
 /// A key and its before-image.
-type Former<'a> = (Vec<u8>, State<&'a [u8]>);
+type BeforeImage<'a> = (Vec<u8>, State<&'a [u8]>);
 
 /// Decodes the before-images of a changeset, in order.
-pub fn read(mut changes: &[u8]) -> Result<Vec<Former<'_>>> {
+pub fn read(mut changes: &[u8]) -> Result<Vec<BeforeImage<'_>>> {
     let mut read = Vec::new();
     let mut key = Vec::new();
     while !changes.is_empty() {

@@ -43,7 +43,7 @@ impl TransactionLog {
         let mut page = TransactionsAfter {
             executed: Vec::new(),
             last_id: id,
-            oldest_kept: 0,
+            oldest_retained: 0,
             newest,
             epoch,
         };
@@ -55,7 +55,7 @@ impl TransactionLog {
             let limit = Some(LIST_TRANSACTIONS_MAX_RESULTS);
             let mut executed = list(snapshot, self.table, Some(next), limit)?;
             let first = executed.first().map_or(newest + 1, |first| first.id);
-            page.oldest_kept = page.oldest_kept.max(first);
+            page.oldest_retained = page.oldest_retained.max(first);
             if first != next {
                 return Ok(page);
             }
@@ -64,7 +64,7 @@ impl TransactionLog {
                 .retain(|executed| collection.is_none_or(|wanted| has_changed(executed, wanted)));
             page.executed = executed;
         }
-        page.oldest_kept = page.oldest_kept.min(id + 1);
+        page.oldest_retained = page.oldest_retained.min(id + 1);
         Ok(page)
     }
 }

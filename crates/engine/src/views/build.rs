@@ -26,7 +26,7 @@ use crate::{Error, Result};
 /// Fewer documents are not worth the syncs that an import takes.
 pub(super) const IMPORTED_MIN: usize = 1_024;
 /// The divisor of the memory budget that gives the buffer size of all builds together.
-const GATHERED_SHARE: usize = 5;
+const BUFFER_DIVISOR: usize = 5;
 
 impl Indexer<'_> {
     /// Indexes the next unscanned documents of `snapshot`.
@@ -37,7 +37,7 @@ impl Indexer<'_> {
         let is_tracking = self.index.dirty_log()?.is_tracking(&snapshot)?;
         let mut batch = Batch::read(&snapshot, self.collection, state)?;
         if is_left_over {
-            batch.add_gone(&snapshot, tables.emitted, &scan_from)?;
+            batch.add_deleted(&snapshot, tables.emitted, &scan_from)?;
         }
         let is_small =
             batch.next.cursor.scan_from.is_none() && batch.documents.len() < IMPORTED_MIN;
@@ -98,7 +98,7 @@ impl Indexer<'_> {
             };
             done = Some(state);
             reservation.resize(rows.bytes());
-            let has_room = memory.reserved_bytes(Usage::Imports) < memory.bytes() / GATHERED_SHARE;
+            let has_room = memory.reserved_bytes(Usage::Imports) < memory.bytes() / BUFFER_DIVISOR;
             match following {
                 Some(following) if has_room && jobs.check_open().is_ok() => {
                     batch = following;

@@ -150,8 +150,10 @@ impl Layout {
 
     /// The serialized values of a stored entry.
     pub fn values(self, stored: &[u8]) -> Result<EntryValues<'_>> {
-        let parts = self.split(stored).ok_or_else(|| Error::damaged(AN_ENTRY))?;
-        parts.values(|| AN_ENTRY.to_owned())
+        let parts = self
+            .split(stored)
+            .ok_or_else(|| Error::damaged(ENTRY_LABEL))?;
+        parts.values(|| ENTRY_LABEL.to_owned())
     }
 
     /// Returns the source document of an entry, or `None` if the entry is damaged.
@@ -194,7 +196,7 @@ impl Layout {
 }
 
 /// The name of an entry in errors when its view is unknown.
-const AN_ENTRY: &str = "an entry of a view";
+const ENTRY_LABEL: &str = "an entry of a view";
 
 /// The parts of an entry's stored value.
 struct Parts<'b> {

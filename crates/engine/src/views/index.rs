@@ -16,11 +16,11 @@ use crate::sync::Latch;
 use crate::tables::ABSENT;
 use crate::views::State;
 use crate::views::entry::Layout;
-use crate::views::migrate::TableRole;
 use crate::views::reduce::ReduceState;
 use crate::views::reduce_tree::DirtyLog;
 use crate::views::single_flight::SingleFlight;
 use crate::views::snapshot::PinnedSnapshot;
+use crate::views::table_setup::TableRole;
 use crate::views::unreadable::SkippedDocuments;
 use crate::{Error, Result};
 
@@ -60,7 +60,7 @@ pub struct ViewIndex {
     /// Set while a background refresh is queued.
     pub(super) is_queued: AtomicBool,
     /// The number of background catch-ups left until the next query.
-    pub(super) follows_left: AtomicU8,
+    pub(super) catch_ups_left: AtomicU8,
     /// Set once an eager view is built.
     pub(super) complete: AtomicBool,
     /// Set once the entries are known to come from the map function of this program.
@@ -150,7 +150,7 @@ impl ViewIndex {
             updates: SingleFlight::default(),
             last: PinnedSnapshot::default(),
             is_queued: AtomicBool::new(false),
-            follows_left: AtomicU8::new(0),
+            catch_ups_left: AtomicU8::new(0),
             complete: AtomicBool::new(false),
             is_map_checked: AtomicBool::new(is_new),
             count_changes_at: AtomicU64::new(0),

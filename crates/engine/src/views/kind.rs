@@ -13,7 +13,7 @@ use crate::description::{Description, view_row};
 use crate::index::{Index, IndexKind, StoredIndex, TableUpdate};
 use crate::tables::{ABSENT, has_rows};
 use crate::views::index::Tables;
-use crate::views::migrate::{self, ViewDefinition};
+use crate::views::table_setup::{self, ViewDefinition};
 use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State, ViewIndex, stored_views};
 
 /// Map/reduce views, including those that `#[index]` declares.
@@ -21,7 +21,7 @@ pub struct MapReduce;
 
 impl IndexKind for MapReduce {
     fn owns_table(&self, name: &str) -> bool {
-        migrate::is_view_table(name)
+        table_setup::is_view_table(name)
     }
 
     fn follows_changes(&self, schematic: &Schematic, collection: &CollectionName) -> bool {
@@ -33,7 +33,7 @@ impl IndexKind for MapReduce {
         let wanted = schematic.map_or_else(Vec::new, |schematic| {
             ViewDefinition::all(schematic, is_replicated)
         });
-        Box::new(move |plan, scope| migrate::update(plan, &wanted, scope))
+        Box::new(move |plan, scope| table_setup::update(plan, &wanted, scope))
     }
 
     fn open(&self, context: &Context, snapshot: &Snapshot) -> Result<Vec<Arc<dyn Index>>> {
@@ -89,7 +89,7 @@ impl IndexKind for MapReduce {
         entry: &bonsaidb_store::Entry,
         written: &[bonsaidb_store::TableId],
     ) -> Result<(), bonsaidb_store::Error> {
-        use migrate::TableRole::{DirtyLog, Entries};
+        use table_setup::TableRole::{DirtyLog, Entries};
         let tables = plan.tables().filter(|(_, table)| written.contains(table));
         let pairs = tables.filter_map(|(name, entries)| {
             let dirty_log = [DirtyLog.prefix(), name.strip_prefix(Entries.prefix())?].concat();

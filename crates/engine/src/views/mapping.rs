@@ -165,7 +165,7 @@ fn map_changed(
     document: &Changed,
 ) -> Result<Emissions> {
     let (header, reason) = match document {
-        Changed::Gone(_) => return Ok(Emissions::default()),
+        Changed::Deleted(_) => return Ok(Emissions::default()),
         Changed::Damaged(header) => (
             header,
             Ok(display::damaged(&index.name.collection, &header.id)),

@@ -4,7 +4,7 @@
 //! ([`emitted`]). Transactions write [`eager`] and unique views. A lazy view follows the change log when it is queried
 //! ([`update`]).
 //!
-//! An [`unreadable`] document is listed as [`skipped`], and makes queries fail. A [`sample`] of documents reveals a
+//! An [`unreadable`] document is listed as [`skipped`], and makes queries fail. A [`map_drift`] of documents reveals a
 //! changed map function. A view that is reduced also has a [`reduce_tree`].
 
 mod build;
@@ -15,20 +15,20 @@ mod entry_values;
 mod index;
 mod kind;
 mod lifecycle;
+mod map_drift;
 mod mapping;
-mod migrate;
 mod query;
 mod rebuild;
 mod reduce;
 mod reduce_tree;
 mod rescan;
 mod revisions;
-mod sample;
 mod single_flight;
 mod skipped;
 mod snapshot;
 mod state;
 mod stored;
+mod table_setup;
 mod unique_repair;
 mod unreadable;
 mod update;

@@ -142,7 +142,7 @@ impl ViewIndex {
                     })
                 };
                 let bytes = length(&mapping) + besides;
-                let fits = capacity.take(bytes) || (is_repeated() && capacity.take_anyway());
+                let fits = capacity.take(bytes) || (is_repeated() && capacity.force_take());
                 if !fits {
                     next = Some(self.layout.entry_key(&mapping.key, &mapping.source.id));
                     return Ok(ControlFlow::Break(()));
@@ -230,7 +230,7 @@ impl ViewIndex {
     /// Returns the reduction of all matching mappings. O(log n) once the reduce tree is current.
     pub fn reduce(self: &Arc<Self>, context: &Arc<Context>, query: &ViewQuery) -> Result<Vec<u8>> {
         Reduction::new(self, context)
-            .answer(query.into(), &|reader| reader.reduce(query.key.as_ref()))
+            .run_query(query.into(), &|reader| reader.reduce(query.key.as_ref()))
     }
 
     /// Returns the reduction of each matching key, in query order. Reads one node for a heavy key, and the entries of a
@@ -241,7 +241,7 @@ impl ViewIndex {
         query: &ViewQuery,
         budget: Budget,
     ) -> Result<Vec<MappedSerializedValue>> {
-        Reduction::new(self, context).answer(query.into(), &|reader| {
+        Reduction::new(self, context).run_query(query.into(), &|reader| {
             reader.reduce_grouped(query.key.as_ref(), query.order, query.limit, budget)
         })
     }

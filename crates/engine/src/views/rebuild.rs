@@ -99,15 +99,15 @@ mod tests {
     struct Notes;
 
     /// A query that runs once, within the map function.
-    static MEANWHILE: Mutex<Option<Box<dyn FnOnce() + Send>>> = Mutex::new(None);
+    static REBUILD_HOOK: Mutex<Option<Box<dyn FnOnce() + Send>>> = Mutex::new(None);
     /// The content of a note that cannot be mapped.
     static REFUSED: AtomicU64 = AtomicU64::new(u64::MAX);
 
     impl CollectionMapReduce for Notes {
         fn map<'doc>(&self, record_dirty: CollectionDocument<Note>) -> ViewMapResult<'doc, Self> {
-            let meanwhile = lock(&MEANWHILE).take();
-            if let Some(ask) = meanwhile {
-                ask();
+            let hook = lock(&REBUILD_HOOK).take();
+            if let Some(hook) = hook {
+                hook();
             }
             assert_ne!(record_dirty.contents.0, REFUSED.load(Ordering::Relaxed));
             record_dirty
@@ -158,12 +158,12 @@ mod tests {
             assert!(db.query(&Notes, AccessPolicy::UpdateBefore).is_err());
             REFUSED.store(u64::MAX, Ordering::Relaxed);
             assert_eq!(tables(), before_renewal);
-            let asked = db.clone();
-            *lock(&MEANWHILE) = Some(Box::new(move || {
-                check(&asked, AccessPolicy::NoUpdate, before);
+            let queried = db.clone();
+            *lock(&REBUILD_HOOK) = Some(Box::new(move || {
+                check(&queried, AccessPolicy::NoUpdate, before);
             }));
             check(&db, AccessPolicy::UpdateBefore, now);
-            assert!(lock(&MEANWHILE).is_none());
+            assert!(lock(&REBUILD_HOOK).is_none());
             check(&db, AccessPolicy::NoUpdate, now);
             assert_ne!(tables(), before_renewal);
             assert_eq!(tables().len(), first_tables.len());

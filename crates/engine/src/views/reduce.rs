@@ -18,7 +18,7 @@ use crate::views::{Reads, ViewIndex};
 use crate::{Error, Result};
 
 /// A query on a reduce tree.
-type Answer<'a, T> = dyn Fn(&Reader<'_>) -> Result<T> + 'a;
+type TreeQuery<'a, T> = dyn Fn(&Reader<'_>) -> Result<T> + 'a;
 
 /// The in-memory state of the reduce tree of a view.
 #[derive(Debug, Default)]
@@ -54,7 +54,7 @@ impl<'a> Reduction<'a> {
     }
 
     /// Runs a query on the tree. The first one after opening discards a tree that another reduce function built.
-    pub fn answer<T>(&self, options: ReadOptions, answer: &Answer<'_, T>) -> Result<T> {
+    pub fn run_query<T>(&self, options: ReadOptions, query: &TreeQuery<'_, T>) -> Result<T> {
         let is_checked = &self.index.reduce_state.is_reduce_checked;
         let checked = |reader: &Reader<'_>| {
             if reader.has_reduce_tree() && !is_checked.load(Ordering::Acquire) {
@@ -63,11 +63,11 @@ impl<'a> Reduction<'a> {
                 }
                 is_checked.store(true, Ordering::Release);
             }
-            answer(reader).map(Some)
+            query(reader).map(Some)
         };
         loop {
-            if let Some(answered) = self.answer_from_reduce_tree(options, &checked)? {
-                return Ok(answered);
+            if let Some(output) = self.query_reduce_tree(options, &checked)? {
+                return Ok(output);
             }
             tracing::info!(view = %self.index.name, "the reduce function has changed: rebuilding the reduce tree");
             user_code::may_wait_for(&self.index.name)?;
@@ -79,11 +79,7 @@ impl<'a> Reduction<'a> {
         }
     }
 
-    fn answer_from_reduce_tree<T>(
-        &self,
-        options: ReadOptions,
-        answer: &Answer<'_, T>,
-    ) -> Result<T> {
+    fn query_reduce_tree<T>(&self, options: ReadOptions, query: &TreeQuery<'_, T>) -> Result<T> {
         let (maintainer, policy) = (maintainer(self.index, self.context)?, options.policy);
         let (index, reads) = (self.index, Reads::ReduceTree(&maintainer));
         index.with_snapshot(self.context, options, reads, |snapshot| {
@@ -92,45 +88,45 @@ impl<'a> Reduction<'a> {
                 then.check_rereduce(&snapshot.index)?;
             }
             if let Some(reader) = then.reader(&snapshot.index)? {
-                return answer(&reader);
+                return query(&reader);
             }
-            let answered = match self.answer_from_plan(policy, &maintainer, answer) {
+            let output = match self.query_in_plan(policy, &maintainer, query) {
                 Err(error) if error.is_refused_write() => None,
-                answered => answered?,
+                output => output?,
             };
-            answered.map_or_else(|| answer(&then.scanner(&snapshot.index)), Ok)
+            output.map_or_else(|| query(&then.scanner(&snapshot.index)), Ok)
         })
     }
 
     /// Updates the tree, and runs the query within that plan. Returns `None` if that is impossible or too slow.
-    fn answer_from_plan<T>(
+    fn query_in_plan<T>(
         &self,
         policy: AccessPolicy,
         maintainer: &TreeMaintainer<'_>,
-        answer: &Answer<'_, T>,
+        query: &TreeQuery<'_, T>,
     ) -> Result<Option<T>> {
         if self.index.policy.is_eager() {
             user_code::may_wait_for(&self.index.name)?;
             let _flight = self.index.updates.begin();
             begin_tracking(self.context, maintainer)?;
-            return apply_dirty(self.context, maintainer, answer).map(Some);
+            return apply_dirty(self.context, maintainer, query).map(Some);
         }
         if matches!(policy, AccessPolicy::UpdateBefore) {
             return Ok(None); // The refresh left no tree, so none can be stored.
         }
         match self.index.updates.try_begin() {
             Some(_flight) => {
-                apply_dirty(self.context, &maintainer.of(self.index.tables()?), answer).map(Some)
+                apply_dirty(self.context, &maintainer.of(self.index.tables()?), query).map(Some)
             }
-            None => self.answer_from_dry_run(maintainer, answer),
+            None => self.query_in_dry_run(maintainer, query),
         }
     }
 
     /// Updates the tree in a plan that is then aborted, if one step suffices.
-    fn answer_from_dry_run<T>(
+    fn query_in_dry_run<T>(
         &self,
         maintainer: &TreeMaintainer<'_>,
-        answer: &Answer<'_, T>,
+        query: &TreeQuery<'_, T>,
     ) -> Result<Option<T>> {
         let mut result = None;
         let aborted = self.context.store.derive::<(), Error>(|plan| {
@@ -141,7 +137,7 @@ impl<'a> Reduction<'a> {
                 && maintainer.step(plan)?
                 && let Some(reader) = maintainer.reader(plan)?
             {
-                result = Some(answer(&reader));
+                result = Some(query(&reader));
             }
             Err(store::Error::Cancelled.into())
         });
@@ -170,22 +166,22 @@ pub(super) fn maintainer<'a>(
 pub(super) fn apply_dirty<T>(
     context: &Context,
     maintainer: &TreeMaintainer<'_>,
-    answer: &Answer<'_, T>,
+    query: &TreeQuery<'_, T>,
 ) -> Result<T> {
     loop {
         let check_open = || context.check_open();
         check_open()?;
         maintainer.build(&context.store, &check_open)?;
-        let answered = context.store.derive(|plan| {
+        let output = context.store.derive(|plan| {
             if !maintainer.step(plan)? {
                 return Ok(None);
             }
             let reader = maintainer.reader(plan)?;
             // Commit the update even if the query fails.
-            Ok::<_, Error>(reader.map(|reader| answer(&reader)))
+            Ok::<_, Error>(reader.map(|reader| query(&reader)))
         })?;
-        if let Some(answered) = answered {
-            return answered;
+        if let Some(output) = output {
+            return output;
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::{Error, Result};
 /// a rebuild also has to free the old rows.
 const REBUILDS_PER_CHANGE: usize = 10;
 /// The number of changes that are retained for a view even in a small collection.
-const CHANGES_KEPT_MIN: usize = 16_384;
+const RETAINED_CHANGES_MIN: usize = 16_384;
 
 /// Returns the first change that a lazy view needs. Schedules a rescan instead if its backlog is as large as the
 /// collection.
@@ -73,7 +73,7 @@ fn is_far_behind(
     // Counting again after 50 % growth has a constant amortized cost.
     let next = change_count.saturating_add(changes as u64 / 2);
     index.count_changes_at.store(next, Ordering::Relaxed);
-    Ok(changes >= CHANGES_KEPT_MIN && has_at_most(snapshot, collection.documents, changes)?)
+    Ok(changes >= RETAINED_CHANGES_MIN && has_at_most(snapshot, collection.documents, changes)?)
 }
 
 /// Whether a rebuild is cheaper than applying the backlog of `state`.
@@ -160,13 +160,13 @@ mod tests {
     fn a_view_that_was_never_queried_keeps_no_changes() {
         let db = TestDatabase::open::<Note>();
         for round in 0..5 {
-            let notes = (0..CHANGES_KEPT_MIN / 2).map(|_| Note(round));
+            let notes = (0..RETAINED_CHANGES_MIN / 2).map(|_| Note(round));
             db.push(notes);
             db.housekeeper.trimmer.trim().unwrap();
-            assert!(changes_kept(&db) < CHANGES_KEPT_MIN);
+            assert!(changes_kept(&db) < RETAINED_CHANGES_MIN);
         }
         let found = db.keys(&Notes, AccessPolicy::UpdateBefore);
-        assert_eq!(found.len(), CHANGES_KEPT_MIN / 2 * 5);
+        assert_eq!(found.len(), RETAINED_CHANGES_MIN / 2 * 5);
         // More documents are deleted than fit in a batch.
         db.access()
             .delete_selected(&all(&Notes, AccessPolicy::UpdateBefore))

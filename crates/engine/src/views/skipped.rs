@@ -10,7 +10,7 @@ use bonsaidb_store::{Read, Scope, Snapshot, TableId};
 use crate::documents::{packed, push_revision, split_revision};
 use crate::tables::{scan, table_name};
 use crate::views::StoredView;
-use crate::views::migrate::TableRole;
+use crate::views::table_setup::TableRole;
 use crate::{Error, Result};
 
 /// Appends the row of a document.

@@ -128,13 +128,13 @@ impl PinnedSnapshot {
 }
 
 impl ViewIndex {
-    /// Runs `answer` on a snapshot that satisfies `options`. Every view query passes through here.
+    /// Runs `run_query` on a snapshot that satisfies `options`. Every view query passes through here.
     pub fn with_snapshot<T>(
         self: &Arc<Self>,
         context: &Arc<Context>,
         options: ReadOptions,
         reads: Reads<'_>,
-        answer: impl FnOnce(&ViewSnapshot) -> Result<T>,
+        run_query: impl FnOnce(&ViewSnapshot) -> Result<T>,
     ) -> Result<T> {
         let policy = options.policy;
         self.record_query();
@@ -144,20 +144,20 @@ impl ViewIndex {
         } else {
             self.skipped.expect_complete_at(self, context, &snapshot)
         };
-        let answered = checked.and_then(|()| answer(&snapshot));
+        let output = checked.and_then(|()| run_query(&snapshot));
         drop(snapshot);
         if matches!(policy, AccessPolicy::UpdateAfter) && !self.policy.is_eager() {
             self.refresh_later(context);
         }
-        answered
+        output
     }
 
     fn record_query(&self) {
         if self.kind != ViewKind::Custom
             && !self.policy.is_eager()
-            && self.follows_left.load(Ordering::Relaxed) != FOLLOWS
+            && self.catch_ups_left.load(Ordering::Relaxed) != FOLLOWS
         {
-            self.follows_left.store(FOLLOWS, Ordering::Relaxed);
+            self.catch_ups_left.store(FOLLOWS, Ordering::Relaxed);
         }
     }
 
@@ -291,7 +291,7 @@ mod tests {
     }
 
     impl World {
-        fn ask(&self, policy: AccessPolicy) -> usize {
+        fn count_with(&self, policy: AccessPolicy) -> usize {
             self.query_with_docs(policy).unwrap()
         }
 
@@ -314,9 +314,9 @@ mod tests {
         let world = world();
         assert!(world.keeps());
         world.db.push([Note(1)]);
-        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
-        assert_eq!(world.ask(AccessPolicy::UpdateBefore), 2);
-        assert_eq!(world.ask(AccessPolicy::NoUpdate), 2);
+        assert_eq!(world.count_with(AccessPolicy::NoUpdate), 1);
+        assert_eq!(world.count_with(AccessPolicy::UpdateBefore), 2);
+        assert_eq!(world.count_with(AccessPolicy::NoUpdate), 2);
     }
 
     #[test]
@@ -324,14 +324,14 @@ mod tests {
         let world = world();
         world.view.release_before(u64::MAX);
         world.db.push([Note(1)]);
-        assert_eq!(world.ask(AccessPolicy::UpdateAfter), 2);
+        assert_eq!(world.count_with(AccessPolicy::UpdateAfter), 2);
         assert!(world.keeps());
     }
 
     #[test]
     fn a_pinned_snapshot_is_released_when_much_has_changed_since() {
         let world = world();
-        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        assert_eq!(world.count_with(AccessPolicy::NoUpdate), 1);
         let mut written = 0;
         while world.keeps() {
             world.db.push(vec![Note(2); 500]);
@@ -340,7 +340,7 @@ mod tests {
         }
         assert!(written >= CHANGES_MAX);
         // Without a pin, only unchanged documents are returned until the next refresh.
-        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        assert_eq!(world.count_with(AccessPolicy::NoUpdate), 1);
         assert!(!world.keeps());
         world.db.keys(&Notes, AccessPolicy::UpdateBefore);
         assert!(world.keeps());
@@ -349,17 +349,17 @@ mod tests {
     #[test]
     fn a_pinned_snapshot_is_released_when_the_file_is_compacted() {
         let world = world();
-        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        assert_eq!(world.count_with(AccessPolicy::NoUpdate), 1);
         world.db.housekeeper.compact().unwrap();
         assert!(!world.keeps());
-        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        assert_eq!(world.count_with(AccessPolicy::NoUpdate), 1);
         assert!(world.keeps());
     }
 
     #[test]
     fn a_pinned_snapshot_is_released_with_its_database() {
         let world = world();
-        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        assert_eq!(world.count_with(AccessPolicy::NoUpdate), 1);
         world.db.storage.delete_database("test").unwrap();
         world.db.indexes.close();
         assert!(!world.keeps());
@@ -370,7 +370,7 @@ mod tests {
     #[test]
     fn a_pinned_snapshot_is_released_when_the_storage_closes() {
         let world = world();
-        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        assert_eq!(world.count_with(AccessPolicy::NoUpdate), 1);
         world.db.indexes.close();
         assert!(!world.keeps());
     }
@@ -393,7 +393,7 @@ mod tests {
             world.db.push([Note(1)]);
             let current_before = view.current_before.load(Ordering::Acquire);
             let before = context.store.snapshot().unwrap();
-            assert_eq!(world.ask(AccessPolicy::UpdateBefore), 1 + pushed);
+            assert_eq!(world.count_with(AccessPolicy::UpdateBefore), 1 + pushed);
             let after = view.now(context).unwrap();
             assert!(after.is_consistent);
             assert!(!view.is_current(context, &before, current_before).unwrap());
@@ -409,7 +409,7 @@ mod tests {
         let context = &world.db;
         let older = ViewSnapshot::of(context.store.snapshot().unwrap(), true);
         world.db.push([Note(1)]);
-        assert_eq!(world.ask(AccessPolicy::UpdateBefore), 2);
+        assert_eq!(world.count_with(AccessPolicy::UpdateBefore), 2);
         world.view.last.replace(&older, context);
         let kept = world.view.last.get().unwrap();
         assert!(kept.documents.index() > older.documents.index());

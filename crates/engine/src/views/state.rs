@@ -1,6 +1,6 @@
 //! The stored state of each view: version, policy, table generation and cursor.
 //!
-//! Format `06` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ [cursor](Cursor::push). Numbers are little-endian. Other
+//! Format `06` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ [cursor](IndexProgress::push). Numbers are little-endian. Other
 //! formats:
 //!
 //! - `01` has four table ids of 4 bytes after the generation.
@@ -15,7 +15,7 @@ use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
 use bonsaidb_store::{self as store, Read, Snapshot, TableId};
 
 use crate::documents::changes::ChangePosition;
-use crate::index::Cursor;
+use crate::index::IndexProgress;
 use crate::{Error, Result};
 
 /// The node-local table with the states of lazy views.
@@ -43,7 +43,7 @@ pub struct State {
     pub policy: ViewUpdatePolicy,
     /// The number of the current set of tables.
     pub generation: u32,
-    pub cursor: Cursor,
+    pub cursor: IndexProgress,
     pub format: EntryFormat,
 }
 
@@ -66,8 +66,8 @@ impl EntryFormat {
     }
 }
 
-impl AsMut<Cursor> for State {
-    fn as_mut(&mut self) -> &mut Cursor {
+impl AsMut<IndexProgress> for State {
+    fn as_mut(&mut self) -> &mut IndexProgress {
         &mut self.cursor
     }
 }
@@ -76,7 +76,7 @@ impl State {
     /// Restarts the cursor, so that all documents are indexed again.
     pub(super) fn rescan(self, snapshot: &Snapshot) -> Self {
         Self {
-            cursor: Cursor::restart(snapshot.index()),
+            cursor: IndexProgress::restart(snapshot.index()),
             ..self
         }
     }
@@ -126,7 +126,7 @@ impl State {
             FIRST => rest.get(16..)?,
             _ => return None,
         };
-        let mut scan_from = Cursor::split_scan_position(&mut rest)?;
+        let mut scan_from = IndexProgress::split_scan_position(&mut rest)?;
         let policy = match policy {
             0 => ViewUpdatePolicy::Lazy,
             1 => ViewUpdatePolicy::Eager,
@@ -149,7 +149,7 @@ impl State {
             version: u64::from_le_bytes(*version),
             policy,
             generation: u32::from_le_bytes(*generation),
-            cursor: Cursor {
+            cursor: IndexProgress {
                 scan_from,
                 next_change,
             },
@@ -179,7 +179,7 @@ mod tests {
                 version: 7,
                 policy: ViewUpdatePolicy::Unique,
                 generation: 3,
-                cursor: Cursor {
+                cursor: IndexProgress {
                     scan_from,
                     next_change: ChangePosition::of(9),
                 },
@@ -195,7 +195,7 @@ mod tests {
             assert!(State::decode(&bytes[..14]).is_none());
             assert!(State::decode(&[&[9], &bytes[1..]].concat()).is_none());
             let unlisted = State {
-                cursor: Cursor {
+                cursor: IndexProgress {
                     scan_from: Some(Vec::new()),
                     ..state.cursor.clone()
                 },
@@ -216,7 +216,7 @@ mod tests {
             version: 0,
             policy: ViewUpdatePolicy::Lazy,
             generation: 0,
-            cursor: Cursor {
+            cursor: IndexProgress {
                 scan_from: None,
                 next_change: ChangePosition::of(9),
             },

@@ -14,7 +14,7 @@ use crate::index::StoredIndex;
 use crate::tables::{scan, table_name};
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
-use crate::views::migrate::TableRole;
+use crate::views::table_setup::TableRole;
 use crate::views::verify::Difference;
 use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State, revisions};
 
@@ -141,7 +141,7 @@ impl StoredIndex for StoredView {
                 Difference::Outdated => {
                     format!("entries of document {id} are of a former revision")
                 }
-                Difference::Gone => format!("there are entries of document {id}, which is gone"),
+                Difference::Deleted => format!("there are entries of document {id}, which is gone"),
                 Difference::Mapped => {
                     format!("the map function emits something else for document {id}")
                 }

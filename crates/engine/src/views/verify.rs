@@ -55,7 +55,7 @@ pub enum Difference {
     /// Its entries have an old revision.
     Outdated,
     /// It is deleted, but has entries.
-    Gone,
+    Deleted,
     /// The map function emits something else.
     Mapped,
 }
@@ -225,7 +225,7 @@ impl Verifier<'_> {
             .map(|stored| packed::revision(&stored, id))
             .transpose()?;
         if revision.is_none() && self.changed.is_empty() {
-            self.found.add(Difference::Gone, id)?;
+            self.found.add(Difference::Deleted, id)?;
         }
         let (mut is_missing, mut is_outdated) = (false, false);
         for key in &keys {

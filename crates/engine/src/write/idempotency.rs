@@ -223,7 +223,7 @@ impl<'r> SlotRecord<'r> {
     /// Whether the retry window has passed. Setting the clock back expires nothing.
     fn is_expired(&self, now_ms: u64) -> bool {
         let age_ms = now_ms.saturating_sub(self.planned_at_ms);
-        u128::from(age_ms) >= WriteToken::REMEMBERED_FOR.as_millis()
+        u128::from(age_ms) >= WriteToken::RETENTION.as_millis()
     }
 }
 

@@ -216,11 +216,11 @@ fn submitted(pending: Pending<AppliedWithKeys, Error>) -> Submitted {
 /// Returns the operations if none can insert a document. Such a transaction may repair a unique view.
 fn repairs(operations: &[Operation]) -> Option<&[Operation]> {
     let mut commands = operations.iter().map(|operation| &operation.command);
-    let only_mend = commands.all(|command| {
+    let only_repairs = commands.all(|command| {
         matches!(
             command,
             Command::Update { .. } | Command::Delete { .. } | Command::Check { .. }
         )
     });
-    only_mend.then_some(operations)
+    only_repairs.then_some(operations)
 }

@@ -79,7 +79,7 @@ impl Cursor {
         let count = if self.search.has_missed() {
             1
         } else {
-            self.blocks_at_once()
+            self.blocks_per_fetch()
         };
         let end = u64::from(first) + count;
         let end = u32::try_from(end).unwrap_or(u32::MAX);
@@ -88,7 +88,7 @@ impl Cursor {
 
     /// As many blocks as fit into the buffer if each is full. Short ones would take many requests, so it may be more where
     /// the last ones were short.
-    fn blocks_at_once(&self) -> u64 {
+    fn blocks_per_fetch(&self) -> u64 {
         if self.search.is_known() && self.remaining() <= self.buffer_size {
             return BLOCKS_MAX;
         }

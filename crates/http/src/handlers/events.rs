@@ -67,7 +67,7 @@ pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Re
         lost: 0,
         has_events,
         is_new: true,
-        is_over: false,
+        is_finished: false,
     };
     Ok(if has_events {
         Response::event_stream(stream)
@@ -183,7 +183,7 @@ struct EventStream {
     /// Whether the format is server-sent events rather than NDJSON.
     has_events: bool,
     is_new: bool,
-    is_over: bool,
+    is_finished: bool,
 }
 
 #[async_trait]
@@ -196,7 +196,7 @@ impl BodyStream for EventStream {
         if self.has_events && std::mem::take(&mut self.is_new) {
             return Ok(Some(self.position_event()));
         }
-        while !self.is_over {
+        while !self.is_finished {
             let receiver = AsyncSubscriber::receiver(&self.subscriber);
             let items = tokio::select! {
                 message = receiver.receive_async() => match message {
@@ -278,7 +278,7 @@ impl EventStream {
 
     /// Ends the stream with an error.
     fn end(&mut self, problem: &Problem) -> Result<Vec<u8>, Error> {
-        self.is_over = true;
+        self.is_finished = true;
         if !self.has_events {
             return Err(Error::internal(&problem.detail));
         }

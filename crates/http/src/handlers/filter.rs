@@ -70,7 +70,7 @@ impl<I> FilteredItems<I> {
     }
 
     /// Tests items for one [`SLICE`], and returns those that match.
-    fn test_some(&mut self) -> Result<Vec<Item>, Error> {
+    fn filter_slice(&mut self) -> Result<Vec<Item>, Error> {
         let (begun, mut found) = (Instant::now(), Vec::new());
         for item in self.untested.by_ref() {
             self.tested_to = Some(item.cursor.clone());
@@ -101,7 +101,7 @@ impl<I: Items> Items for FilteredItems<I> {
             };
             self.untested = items.into_iter();
         }
-        let found = run_cpu_bound(usize::MAX, || self.test_some())?;
+        let found = run_cpu_bound(usize::MAX, || self.filter_slice())?;
         tokio::task::yield_now().await;
         Ok(Some(found))
     }

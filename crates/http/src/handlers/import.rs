@@ -117,7 +117,7 @@ fn read(collection: &Collection, body: &[u8], renumber: bool) -> Result<Vec<Docu
     let documents = lines.map(|(index, line)| {
         let parsed = import_line::read(collection, line, renumber);
         let line = index + 1;
-        let parsed = parsed.map_err(|problem| problem.in_line(line))?;
+        let parsed = parsed.map_err(|problem| problem.at_line(line))?;
         Ok(Document { line, parsed })
     });
     documents.collect()

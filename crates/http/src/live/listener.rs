@@ -42,7 +42,7 @@ pub async fn listen(
         },
         latest: watch::channel(None).1,
         last_id: request.header("last-event-id").map(str::to_owned),
-        is_over: false,
+        is_finished: false,
         sending: None,
     };
     let (mut result, is_new) = listener.join().await?;
@@ -71,7 +71,7 @@ struct Listener {
     latest: watch::Receiver<Latest>,
     /// The id of the client's last event.
     last_id: Option<String>,
-    is_over: bool,
+    is_finished: bool,
     /// The result being sent, and the offset reached. Listeners share it, so a slow one holds no copy.
     sending: Option<(Arc<Evaluation>, usize)>,
 }
@@ -100,7 +100,7 @@ impl Listener {
         self.last_id = Some(result.id.clone());
         // A denial ends the stream. A 404 does not, since the document may be created again.
         let is_refusal = |problem: &Problem| matches!(problem.status, 401 | 403);
-        self.is_over = result.problem.as_ref().is_some_and(is_refusal);
+        self.is_finished = result.problem.as_ref().is_some_and(is_refusal);
         self.sending = Some((result, 0));
         self.next_piece()
     }
@@ -124,7 +124,7 @@ impl BodyStream for Listener {
         if let Some(piece) = self.next_piece() {
             return Ok(Some(piece));
         }
-        while !self.is_over {
+        while !self.is_finished {
             let permissions = permissions(&self.storage);
             if permissions != self.key.permissions {
                 self.key.permissions = permissions;

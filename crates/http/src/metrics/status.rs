@@ -60,7 +60,7 @@ fn cluster(status: &bonsaidb_server::cluster::Status) -> Value {
     let is_elsewhere = |name: &&str| {
         !status
             .replica(status.node, name)
-            .is_some_and(|replica| replica.has_copy)
+            .is_some_and(|replica| replica.is_initialized)
     };
     json!({
         "mode": status.mode.to_string(),

@@ -36,7 +36,7 @@ pub(super) async fn ready(server: &ServerHandle) -> Response<HttpBody> {
         checks.0.push(("requests", Some("are not being served")));
     }
     let mut response = text(checks.text());
-    if !checks.are_passed() {
+    if !checks.all_passed() {
         *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
     }
     response

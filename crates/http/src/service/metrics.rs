@@ -66,7 +66,7 @@ impl Http {
         if meter.quota().is_none() && !self.settings.is_for_metrics {
             let quota = self.server.state.quotas.of(Principal::Address(address));
             quota.charge_without_rights(&meter);
-            if let Some(budget) = quota.offenders_pause()
+            if let Some(budget) = quota.penalty_budget()
                 && self
                     .server
                     .state
@@ -96,7 +96,7 @@ impl Http {
             let auth = Authenticator::find(self, caller, headers, (host, &site), None).await?;
             let response = self.render_metrics(auth.storage()).await;
             response.map_err(|problem| match problem.status {
-                403 if auth.session.is_none() => problem.asking_for_login(),
+                403 if auth.session.is_none() => problem.into_login_required(),
                 _ => problem,
             })
         };

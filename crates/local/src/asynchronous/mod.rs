@@ -126,7 +126,7 @@ impl AsyncStorage {
     /// [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error).
     #[doc(hidden)]
     pub async fn database_by_name(&self, name: &str) -> Result<AsyncDatabase, core::Error> {
-        crate::shards::refusals::check_not_shard(name)?;
+        crate::shards::unsupported::check_not_shard(name)?;
         if let Some(database) = self.storage.try_database(name) {
             return Ok(self.wrap(database));
         }

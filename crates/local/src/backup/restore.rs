@@ -242,7 +242,7 @@ impl RestoreWriter<'_> {
             self.insert()
         } else if self.bytes > TRANSACTION_BYTES_MAX {
             let database = self.database.state.name.clone();
-            Err(Error::TooMuchToRestore { database })
+            Err(Error::RestoreTooLarge { database })
         } else {
             Ok(())
         }

@@ -13,7 +13,7 @@ use bonsaidb_core::schema::{SchemaName, Schematic};
 
 use super::restore::{RestoreOptions, RestoreSource};
 use crate::catalog::expect_schema;
-use crate::shards::{self, Part, refusals};
+use crate::shards::{self, Part, unsupported};
 use crate::{Error, Storage};
 
 /// A database that is to be restored.
@@ -80,7 +80,7 @@ pub(super) fn select<T>(
         check(storage, &schematic, name)?;
         match listed.iter().find(|listed| listed.name == *name) {
             Some(listed) => expect_schema(name, &database.schema, &listed.schema)?,
-            None => refusals::check_schema(name, &schematic, database.shards)?,
+            None => unsupported::check_schema(name, &schematic, database.shards)?,
         }
     }
     Ok(selected)
@@ -117,7 +117,7 @@ impl<T> Selected<T> {
         let missing =
             Part::all(self.shards).find(|part| self.parts.iter().all(|(there, _)| there != part));
         missing.map_or(Ok(()), |part| {
-            Err(refusals::incomplete_backup(
+            Err(unsupported::incomplete_backup(
                 &self.name,
                 &part.name_in_backups(&self.name),
             ))

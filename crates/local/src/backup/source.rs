@@ -37,7 +37,7 @@ pub const PAGE_BYTES: usize = 1 << 20;
 /// A database and its snapshot.
 pub struct Source {
     /// Dropped before the handle: the last one closes the storage.
-    moment: KvSnapshot<Entry>,
+    kv_snapshot: KvSnapshot<Entry>,
     taken_at: Timestamp,
     /// The name in backups.
     name: String,
@@ -115,7 +115,7 @@ impl Source {
         }
         let data = &database.state;
         Ok(Self {
-            moment: data.key_value.full_snapshot()?,
+            kv_snapshot: data.key_value.full_snapshot()?,
             taken_at: Timestamp::now(),
             name: Part {
                 number: 0,
@@ -156,7 +156,7 @@ impl Source {
     }
 
     pub fn snapshot(&self) -> &Snapshot {
-        &self.moment.snapshot
+        &self.kv_snapshot.snapshot
     }
 
     pub fn container<'a>(&'a self, name: &'a str) -> Container<'a> {
@@ -197,7 +197,7 @@ impl Source {
     ) -> Result<Cursor, Error> {
         self.data().collection(collection)?;
         let list = change(List::new(Range::from(..), Sort::Ascending, None));
-        let (reader, collection) = (self.moment.snapshot.clone(), collection.clone());
+        let (reader, collection) = (self.kv_snapshot.snapshot.clone(), collection.clone());
         Ok(Cursor::over(collection, reader, list))
     }
 
@@ -215,7 +215,7 @@ impl Source {
             Err(Error::Core(core::Error::CollectionNotFound)) => return Ok(None),
             collection => collection?,
         };
-        let reader = &self.moment.snapshot;
+        let reader = &self.kv_snapshot.snapshot;
         Documents { reader, collection }.get(&DocumentId::try_from(id)?)
     }
 
@@ -223,10 +223,10 @@ impl Source {
     pub fn has(&self, collection: &CollectionName, id: &DocumentId) -> bool {
         let collection = self.data().collection(collection);
         collection.is_ok_and(|collection| {
-            let found = self
-                .moment
-                .snapshot
-                .visit_value(collection.documents, id, &mut |_| ());
+            let found =
+                self.kv_snapshot
+                    .snapshot
+                    .visit_value(collection.documents, id, &mut |_| ());
             found.unwrap_or(true)
         })
     }
@@ -241,17 +241,17 @@ impl Source {
 
     /// Returns an entry of the key-value store, given the key of its row.
     pub fn entry(&self, row: &[u8]) -> Result<Option<Entry>, Error> {
-        self.moment.get(row, decode)
+        self.kv_snapshot.get(row, decode)
     }
 
     /// Returns the committed entry, ignoring buffered changes.
     pub fn stored_entry(&self, row: &[u8]) -> Result<Option<Entry>, Error> {
-        self.moment.stored(row, decode)
+        self.kv_snapshot.stored(row, decode)
     }
 
     /// Returns the row keys that have buffered, uncommitted changes.
     pub fn dirty_keys(&self) -> impl Iterator<Item = &[u8]> {
-        self.moment.dirty_keys()
+        self.kv_snapshot.dirty_keys()
     }
 
     /// Calls `copy` with the row key of each unexpired entry, and the entry or its damage.
@@ -260,7 +260,7 @@ impl Source {
         mut copy: impl FnMut(&[u8], Result<Entry, Error>) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let start = Bound::Unbounded;
-        self.moment.visit(start, decode, |key, entry| {
+        self.kv_snapshot.visit(start, decode, |key, entry| {
             if !matches!(entry, Ok(entry) if entry.has_expired(self.taken_at)) {
                 copy(key, entry.cloned())?;
             }

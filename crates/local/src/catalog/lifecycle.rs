@@ -11,7 +11,7 @@ use super::staging::is_unfinished;
 use super::{Catalog, CatalogEntry, replicated};
 use crate::Error;
 use crate::host::{Host, REPLICATION};
-use crate::shards::{self, Part, refusals};
+use crate::shards::{self, Part, unsupported};
 
 impl<H: Host> Catalog<'_, H> {
     /// Creates a database, with 1 shard unless `shards` is given. With `only_if_needed`, it may exist already.
@@ -32,7 +32,7 @@ impl<H: Host> Catalog<'_, H> {
             && let stored = self.shard_count(name)?
             && stored != shards
         {
-            return Err(refusals::other_count(name, stored, shards).into());
+            return Err(unsupported::other_count(name, stored, shards).into());
         }
         Ok(())
     }
@@ -42,7 +42,7 @@ impl<H: Host> Catalog<'_, H> {
         let (registry, store) = (self.registry, &self.registry.store);
         let schematic = registry.schema(schema)?;
         let is_encrypted = registry.encryption.applies_to(&schematic);
-        refusals::check_schema(name, &schematic, shards)?;
+        unsupported::check_schema(name, &schematic, shards)?;
         for part in Part::all(shards) {
             store.database_exists(&part.name(name))?; // Fails for an invalid folder name.
         }
@@ -109,7 +109,7 @@ impl<H: Host> Catalog<'_, H> {
         if name == ADMIN_DATABASE_NAME {
             return Err(core::Error::InvalidDatabaseName(name.to_owned()).into());
         }
-        refusals::check_not_shard(name)?;
+        unsupported::check_not_shard(name)?;
         if REPLICATION && self.host.placement().is_some() {
             return replicated::remove(self, name);
         }

@@ -352,14 +352,19 @@ mod tests {
     #[test]
     fn a_login_does_not_wait_behind_a_burst() {
         let (passwords, release) = busy();
-        let (tell, told) = flume::unbounded();
+        let (sender, receiver) = flume::unbounded();
         let attempt = |number| {
-            let tell = tell.clone();
-            passwords.run(Instant::now(), None, |_| false, move |_| tell.send(number))
+            let sender = sender.clone();
+            passwords.run(
+                Instant::now(),
+                None,
+                |_| false,
+                move |_| sender.send(number),
+            )
         };
         let attempts = (0..=WAITING_MAX).map(attempt).collect::<Vec<_>>();
         drop(release);
-        assert_eq!(told.recv(), Ok(WAITING_MAX));
+        assert_eq!(receiver.recv(), Ok(WAITING_MAX));
         assert!(attempts[0].recv().is_err() && attempts[1].recv().is_ok());
         passwords.stop();
     }
@@ -367,10 +372,10 @@ mod tests {
     #[test]
     fn work_whose_caller_has_gone_is_not_done() {
         let (passwords, release) = busy();
-        let (tell, told) = flume::bounded(1);
-        drop(passwords.run(Instant::now(), None, |_| false, move |_| tell.send(())));
+        let (sender, receiver) = flume::bounded(1);
+        drop(passwords.run(Instant::now(), None, |_| false, move |_| sender.send(())));
         drop(release);
-        assert!(told.recv().is_err());
+        assert!(receiver.recv().is_err());
         passwords.stop();
     }
 }

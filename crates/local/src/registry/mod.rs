@@ -24,7 +24,7 @@ use slots::Slots;
 use crate::Error;
 use crate::config::{ProgressListener, StorageConfiguration};
 use crate::encryption_policy::EncryptionPolicy;
-use crate::shards::{self, refusals};
+use crate::shards::{self, unsupported};
 use crate::sync::lock;
 
 /// The open databases of a storage. Dropping it stops their background work, and flushes them.
@@ -113,15 +113,15 @@ impl Registry {
         if !first.is_outdated() {
             return Arc::clone(first);
         }
-        let mut anew = lock(&self.reopened_admin);
-        let present = anew.as_ref().unwrap_or(first);
+        let mut reopened = lock(&self.reopened_admin);
+        let present = reopened.as_ref().unwrap_or(first);
         if !present.is_outdated() {
             return Arc::clone(present);
         }
         match self.open_database(Some(present), ADMIN_DATABASE_NAME, &first.schematic) {
             Ok(open) => {
                 self.admin_changes.fetch_add(1, Ordering::Relaxed);
-                *anew = Some(Arc::clone(&open));
+                *reopened = Some(Arc::clone(&open));
                 (self.on_admin_change)();
                 open
             }
@@ -233,7 +233,7 @@ impl Registry {
         let Some(layout) = Layout::read(&self.admin(), plain)? else {
             return Ok(None);
         };
-        refusals::check_schema(plain, schematic, layout.count)?;
+        unsupported::check_schema(plain, schematic, layout.count)?;
         Ok((name == plain).then(|| Arc::new(layout)))
     }
 

@@ -6,10 +6,10 @@
 #[doc(hidden)]
 pub mod name;
 
-pub(crate) mod refusals;
+pub(crate) mod unsupported;
 
 pub(crate) use name::Part;
 
-/// Whether this build has shards. Otherwise it [refuses](refusals::check_schema) to create or open a sharded database, and generates no
+/// Whether this build has shards. Otherwise it [refuses](unsupported::check_schema) to create or open a sharded database, and generates no
 /// code for a branch that tests this constant first.
 pub(crate) const SHARDING: bool = cfg!(feature = "shards");

@@ -10,7 +10,7 @@ use bonsaidb_core::request::{Effect, Response, StorageRequest};
 use bonsaidb_core::schema::{Schema, SchemaName};
 
 use crate::database_name::check_database_name;
-use crate::shards::refusals;
+use crate::shards::unsupported;
 use crate::{Database, Storage};
 
 impl StorageHandle for Storage {
@@ -99,7 +99,7 @@ impl Storage {
         name: &str,
         wanted: &SchemaName,
     ) -> Result<Database, Error> {
-        refusals::check_not_shard(name)?;
+        unsupported::check_not_shard(name)?;
         self.try_lease()?;
         let database = Database::new(self.catalog().open(name, Some(wanted))?, self.clone());
         if self.is_read_only() {

@@ -29,7 +29,7 @@ impl Vault {
     /// Wraps a key. Requires an external key storage, because a backup must outlive the storage's folder.
     pub fn encrypt_backup_key(&self, key: &[u8]) -> Result<Vec<u8>, Error> {
         if !self.has_external_key {
-            return Err(Error::VaultKeyBeside);
+            return Err(Error::VaultKeyInDataFolder);
         }
         // After a failed rotation, only a retired key may exist.
         let public = self

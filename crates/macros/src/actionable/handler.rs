@@ -128,10 +128,10 @@ impl<'a> Handler<'a> {
         let (_, arguments, _) = input.generics.split_for_impl();
         let (name, fields, types) = (&self.name, &self.fields, &self.types);
         let permissions = permissions();
-        let answers = self.handler_method(requests);
+        let handler_method = self.handler_method(requests);
         let error = quote!(<Self as #dispatcher #arguments>::Error);
         let (declarations, check) = match self.protection {
-            Protection::None => return answers,
+            Protection::None => return handler_method,
             Protection::Simple => (
                 quote! {
                     /// The type of the required action.
@@ -184,7 +184,7 @@ impl<'a> Handler<'a> {
         };
         quote! {
             #declarations
-            #answers
+            #handler_method
 
             /// Checks the permissions, and handles the request.
             ///

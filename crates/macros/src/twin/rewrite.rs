@@ -74,7 +74,7 @@ impl Rewriter {
         let Some(TokenTree::Group(attribute)) = source.next() else {
             unreachable!("the caller saw brackets");
         };
-        match self.judge(&attribute) {
+        match self.classify(&attribute) {
             AttributeAction::Keep(attribute) => {
                 out.extend([TokenTree::Punct(hash), TokenTree::Group(attribute)]);
             }
@@ -94,7 +94,7 @@ impl Rewriter {
         }
     }
 
-    fn judge(&mut self, attribute: &Group) -> AttributeAction {
+    fn classify(&mut self, attribute: &Group) -> AttributeAction {
         let parts: Vec<TokenTree> = attribute.stream().into_iter().collect();
         match parts.as_slice() {
             [TokenTree::Ident(name), TokenTree::Group(which)] if name == "only" => {

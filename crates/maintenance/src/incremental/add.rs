@@ -242,7 +242,7 @@ impl BackupWriter<'_> {
             return Ok(Some(last.clone()));
         }
         match self.reencrypt(last) {
-            Err(error) if Damage::has_caused(&error) => Ok(None),
+            Err(error) if Damage::is_permanent_error(&error) => Ok(None),
             copied => copied.map(Some),
         }
     }

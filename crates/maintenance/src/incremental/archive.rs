@@ -103,7 +103,7 @@ pub(super) enum Damage {
 
 impl Damage {
     /// Whether the error is permanent: an object is damaged or missing. A failed location or a missing key may recover.
-    pub fn has_caused(error: &Error) -> bool {
+    pub fn is_permanent_error(error: &Error) -> bool {
         matches!(Self::of(error), Some(Self::Corrupt | Self::Missing))
     }
 

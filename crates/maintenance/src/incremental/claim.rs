@@ -35,14 +35,14 @@ impl<'a> Claim<'a> {
         let backups = archive.backups()?;
         expect_descendant(storage, archive, &backups)?;
         let (id, last) = (storage.unique_id().to_string(), backups.last().copied());
-        let mut number = last.unwrap_or(0).max(greatest_rival(archive, &id)?.0);
+        let mut number = last.unwrap_or(0).max(latest_foreign_claim(archive, &id)?.0);
         loop {
             number = number.checked_add(1).ok_or_else(concurrent_backup)?;
             archive
                 .objects
                 .store(at(CLAIMS), &format!("{}-{id}", name_of(number)), &[])?;
             // In a tie, the greater id claims again, so that one of the two succeeds.
-            if !matches!(greatest_rival(archive, &id)?, (other, rival) if other == number && rival < id)
+            if !matches!(latest_foreign_claim(archive, &id)?, (other, rival) if other == number && rival < id)
             {
                 break;
             }
@@ -58,7 +58,7 @@ impl<'a> Claim<'a> {
     /// Fails if another storage has claimed or added a backup meanwhile.
     fn check(&self, archive: Archive<'_>) -> Result<(), Error> {
         // Claims first: a storage removes its own only after it has added the backup.
-        let (rival, _) = greatest_rival(archive, &self.storage.unique_id().to_string())?;
+        let (rival, _) = latest_foreign_claim(archive, &self.storage.unique_id().to_string())?;
         if rival >= self.number || archive.backups()?.last().copied() > self.last {
             return Err(concurrent_backup());
         }
@@ -137,7 +137,7 @@ pub(super) fn expect_descendant(
         }
         let manifest = match Manifest::load(archive, number) {
             // The previous backup identifies the owner.
-            Err(error) if Damage::has_caused(&error) => continue,
+            Err(error) if Damage::is_permanent_error(&error) => continue,
             Err(error) if Damage::of(&error) == Some(&Damage::NoKey) => {
                 return Err(foreign_backup());
             }
@@ -176,13 +176,13 @@ fn has_mark(storage: &Storage, manifest: &Manifest) -> Result<bool, Error> {
 }
 
 /// Returns the greatest claim of any storage but `id`, or the number 0.
-fn greatest_rival(archive: Archive<'_>, id: &str) -> Result<(u32, String), Error> {
+fn latest_foreign_claim(archive: Archive<'_>, id: &str) -> Result<(u32, String), Error> {
     let claims = archive.objects.stored(at(CLAIMS))?;
-    let rivals = claims
+    let foreign = claims
         .iter()
         .filter_map(|claim| parse(claim))
         .filter(|(_, other)| *other != id);
-    Ok(rivals
+    Ok(foreign
         .max()
         .map(|(number, rival)| (number, rival.to_owned()))
         .unwrap_or_default())

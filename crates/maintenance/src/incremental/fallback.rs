@@ -55,7 +55,7 @@ impl<'a> Fallback<'a> {
             return Ok(None);
         }
         let found = self.advance(key);
-        if found.as_ref().is_err_and(Damage::has_caused) {
+        if found.as_ref().is_err_and(Damage::is_permanent_error) {
             self.runs.clear();
             return Ok(None);
         }

@@ -32,7 +32,7 @@ pub(super) fn restore(
     let mut missing = Omissions::default();
     if options.selects_all() {
         record_restore(storage, archive, &backup.series)?;
-        add_lacking(&backup.elsewhere, &mut missing);
+        add_missing_parts(&backup.elsewhere, &mut missing);
     }
     missing.check()
 }
@@ -77,7 +77,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
             for name in newest.keys() {
                 elsewhere.remove(shard_name::catalog_name(name));
             }
-            add_lacking(&elsewhere, &mut missing);
+            add_missing_parts(&elsewhere, &mut missing);
         }
         let databases = newest.into_iter().map(|(name, contents)| RestoreSource {
             schema: contents.1.schema.clone(),
@@ -110,7 +110,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
 }
 
 /// Records the databases whose parts no repository has. Each message names all, since only the first is reported.
-fn add_lacking(parts: &BTreeSet<String>, missing: &mut Omissions) {
+fn add_missing_parts(parts: &BTreeSet<String>, missing: &mut Omissions) {
     let databases = parts.iter().map(|part| shard_name::plain(part));
     let databases = databases.collect::<BTreeSet<_>>();
     let names = databases.iter().copied().collect::<Vec<_>>().join("`, `");

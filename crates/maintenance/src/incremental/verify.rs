@@ -26,7 +26,7 @@ impl UnreadableBackup {
     pub(super) fn new(number: u32, error: &Error) -> Self {
         Self {
             number,
-            is_damaged: Damage::has_caused(error),
+            is_damaged: Damage::is_permanent_error(error),
             detail: error.to_string(),
         }
     }

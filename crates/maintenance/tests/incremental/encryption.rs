@@ -90,7 +90,7 @@ fn backups_of_encrypted_storages_are_encrypted_by_default() {
         .add()
         .unwrap_err();
     assert!(
-        matches!(error, Error::Vault(vault::Error::VaultKeyBeside)),
+        matches!(error, Error::Vault(vault::Error::VaultKeyInDataFolder)),
         "{error}"
     );
 }

@@ -57,12 +57,12 @@ fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Visited<'de>> {
     let token = match reader.token()? {
         // A nested option would have called `deserialize_option`, so the type has no outer one.
         token @ Token::None(_) if entered > 0 => return Err(token.unexpected("a value")),
-        Token::None(_) if reader.guesses.ask(Guess::NoneIsUnit) => Token::Unit(0),
+        Token::None(_) if reader.guesses.takes_alternative(Guess::NoneIsUnit) => Token::Unit(0),
         Token::Text(text)
             if may_be_uuid(text.as_bytes())
                 && !reader.is_marked
                 && !is_key
-                && reader.guesses.ask(Guess::TextIsUuid) =>
+                && reader.guesses.takes_alternative(Guess::TextIsUuid) =>
         {
             Token::Bytes(text.as_bytes())
         }
@@ -79,7 +79,7 @@ fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Visited<'de>> {
             }
         }
         token @ (Token::Bool(_) | Token::Signed(_) | Token::Unsigned(_) | Token::Float(_))
-            if is_key && reader.guesses.ask(Guess::KeyIsText) =>
+            if is_key && reader.guesses.takes_alternative(Guess::KeyIsText) =>
         {
             return Ok(key_text(token).map_or(Visited::Token(token), Visited::Text));
         }
@@ -100,8 +100,10 @@ fn may_be_uuid(bytes: &[u8]) -> bool {
 /// the visitor's type name distinguishes that buffer from a dynamic value, which needs bytes.
 fn is_list(reader: &mut Reader<'_>, bytes: &[u8], visitor: &str) -> bool {
     if visitor.contains("ContentVisitor") && str::from_utf8(bytes).is_ok() {
-        !reader.guesses.ask(Guess::TextLikeBytesAreBytes)
+        !reader
+            .guesses
+            .takes_alternative(Guess::TextLikeBytesAreBytes)
     } else {
-        reader.guesses.ask(Guess::BytesAreList)
+        reader.guesses.takes_alternative(Guess::BytesAreList)
     }
 }

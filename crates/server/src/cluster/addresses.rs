@@ -44,7 +44,7 @@ pub fn candidates(address: &str) -> Vec<String> {
     free.map(|port| format!("{address}:{port}")).collect()
 }
 
-pub fn none_free() -> NodeError {
+pub fn no_free_port() -> NodeError {
     NodeError::Refused(format!(
         "the UDP ports from {} on are taken: name an address with another one",
         PORTS.start

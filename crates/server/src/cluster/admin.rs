@@ -105,7 +105,7 @@ async fn execute(
         AdminRequest::Init(address) => {
             let host = address.unwrap_or_else(|| addresses::own_host("192.0.2.1:9"));
             let address = addresses::candidates(&host).into_iter().next();
-            let address = address.ok_or_else(addresses::none_free)?;
+            let address = address.ok_or_else(addresses::no_free_port)?;
             cluster.bootstrap(storage, &address).await?;
             located(address)
         }

@@ -144,7 +144,7 @@ impl Cluster {
 /// Adds advice to an error about lost files. Restoring older files is unsafe on a node, which must not forget its Raft
 /// vote.
 pub(crate) fn advise(folder: Option<&Path>, error: bonsaidb_local::Error) -> Error {
-    if !(folder.is_some_and(is_node) && error.is_about_lost_files()) {
+    if !(folder.is_some_and(is_node) && error.is_missing_files()) {
         return error.into();
     }
     let text = format!(

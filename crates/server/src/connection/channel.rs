@@ -94,7 +94,7 @@ impl Channel {
             if self.quota.is_proven() || self.client.has_anonymous_rights() {
                 None
             } else {
-                self.quota.address.offenders_pause()
+                self.quota.address.penalty_budget()
             }
         };
         paced(pause, move |context| {

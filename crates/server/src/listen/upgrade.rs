@@ -13,7 +13,7 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::Role;
 
-use super::websocket::{serve, speaks_our_protocol};
+use super::websocket::{offers_protocol, serve};
 use crate::handle::ServerHandle;
 use crate::service::BoxedStream;
 
@@ -69,7 +69,7 @@ fn accept_key(headers: &HeaderMap) -> Result<HeaderValue, StatusCode> {
     let key = headers.get(header::SEC_WEBSOCKET_KEY);
     let key = key.filter(|_| wants_websocket);
     let key = key.ok_or(StatusCode::BAD_REQUEST)?;
-    if !speaks_our_protocol(headers) {
+    if !offers_protocol(headers) {
         return Err(StatusCode::NOT_ACCEPTABLE);
     }
     HeaderValue::from_str(&derive_accept_key(key.as_bytes())).map_err(|_| StatusCode::BAD_REQUEST)

@@ -40,7 +40,7 @@ pub(super) async fn accept(
 ) {
     #[allow(clippy::result_large_err)] // tungstenite's callback signature
     let agree = |request: &Request, mut response: Response| {
-        if !speaks_our_protocol(request.headers()) {
+        if !offers_protocol(request.headers()) {
             return Err(refusal());
         }
         let version = HeaderValue::from_static(CURRENT_PROTOCOL_VERSION);
@@ -60,7 +60,7 @@ pub(super) async fn accept(
 }
 
 /// Whether a client offers the protocol of this version.
-pub(super) fn speaks_our_protocol(headers: &HeaderMap) -> bool {
+pub(super) fn offers_protocol(headers: &HeaderMap) -> bool {
     let offered = headers.get_all(PROTOCOL).iter();
     let mut offered = offered
         .filter_map(|value| value.to_str().ok())

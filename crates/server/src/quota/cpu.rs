@@ -159,7 +159,7 @@ impl Quota {
     }
 
     /// The budget that this address has to wait for, if it is an offender.
-    pub fn offenders_pause(&self) -> Option<&Budget> {
+    pub fn penalty_budget(&self) -> Option<&Budget> {
         self.pools
             .offenders
             .if_spent()

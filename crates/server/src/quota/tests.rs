@@ -48,9 +48,9 @@ async fn offenders_wait_together_and_other_addresses_do_not() {
         meter.add(10 * MS);
         address(last).charge_without_rights(&meter);
     }
-    assert!(address(0).offenders_pause().is_some());
+    assert!(address(0).penalty_budget().is_some());
     address(99).charge_without_rights(&Meter::default());
-    assert!(address(99).offenders_pause().is_none());
+    assert!(address(99).penalty_budget().is_none());
 }
 
 #[tokio::test(start_paused = true)]

@@ -40,7 +40,7 @@ impl FreeList {
             .file
             .backing()?
             .length()
-            .map_err(|source| tree.file.identity.io("read", source))?;
+            .map_err(|source| tree.file.info.io("read", source))?;
         Ok(Self([(length.div_ceil(offset_of(1)), u64::MAX)].into()))
     }
 

@@ -113,7 +113,7 @@ impl<'p> Leaf<'p> {
     }
 
     /// Forces a checksum test on each read of a damaged leaf's rows.
-    pub fn distrust(page: &mut [u8]) {
+    pub fn mark_suspect(page: &mut [u8]) {
         page[1] = 0;
     }
 

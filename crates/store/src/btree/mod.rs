@@ -8,9 +8,9 @@
 
 mod builder;
 mod cursor;
+mod file_info;
 mod free_list;
 mod header;
-mod identity;
 mod leaf;
 mod multi_get;
 mod packed;
@@ -36,10 +36,10 @@ use std::sync::{Arc, Mutex};
 
 pub(crate) use self::cursor::Cursor;
 use self::cursor::Span;
+pub(crate) use self::file_info::FileInfo;
 use self::free_list::FreeList;
 use self::header::Header;
 pub(crate) use self::header::has_header;
-pub(crate) use self::identity::FileIdentity;
 use self::page_file::PageFile;
 pub(crate) use self::tree::Tree;
 use self::update::{Abort, Batch, Edit};
@@ -77,7 +77,7 @@ impl PackedTables {
 
 /// One open file.
 pub(crate) struct BTreeFile {
-    pub(crate) identity: Arc<FileIdentity>,
+    pub(crate) info: Arc<FileInfo>,
     file: Arc<PageFile>,
     writer: Mutex<Writer>,
     /// A copy of the dirty flag, which transactions read without the writer's lock.
@@ -88,20 +88,16 @@ pub(crate) struct BTreeFile {
 impl BTreeFile {
     /// Opens a file, which may be empty. It writes nothing, also after a crash.
     pub(crate) fn open(
-        identity: FileIdentity,
+        info: FileInfo,
         file: Arc<dyn Backing>,
         memory: &Arc<MemoryBudget>,
         read_only: bool,
     ) -> Result<Self> {
-        let identity = Arc::new(identity);
-        let file = Arc::new(PageFile::new(
-            Arc::clone(&identity),
-            file,
-            Arc::clone(memory),
-        ));
+        let info = Arc::new(info);
+        let file = Arc::new(PageFile::new(Arc::clone(&info), file, Arc::clone(memory)));
         let writer = Writer::open(&file)?;
         Ok(Self {
-            identity,
+            info,
             file,
             is_dirty: AtomicBool::new(writer.is_dirty()),
             writer: Mutex::new(writer),
@@ -136,7 +132,7 @@ impl BTreeFile {
 
     /// Returns the tree of the last commit.
     pub(crate) fn tree(&self) -> Result<Arc<Tree>> {
-        self.identity.check_open()?;
+        self.info.check_open()?;
         Ok(Arc::clone(&lock(&self.writer).tree))
     }
 
@@ -155,9 +151,9 @@ impl BTreeFile {
     pub(crate) fn check_free_list(&self) -> Result<()> {
         let tree = self.tree()?;
         match FreeList::stored(&tree)? {
-            Some(stored) if stored != FreeList::computed(&tree)? => Err(self
-                .identity
-                .corrupted("its free list is wrong: compact it")),
+            Some(stored) if stored != FreeList::computed(&tree)? => {
+                Err(self.info.corrupted("its free list is wrong: compact it"))
+            }
             _ => Ok(()),
         }
     }
@@ -228,7 +224,7 @@ impl BTreeFile {
         };
         self.commit(batch)?
             .continue_value()
-            .ok_or_else(|| self.identity.corrupted("a row is outside of its range"))
+            .ok_or_else(|| self.info.corrupted("a row is outside of its range"))
     }
 
     fn commit(&self, batch: Batch<'_, '_>) -> Result<ControlFlow<DuplicateKey, Arc<Tree>>> {
@@ -243,7 +239,7 @@ impl BTreeFile {
 
     /// Closes the file, which fails its remaining snapshots. It stays dirty unless `is_complete`.
     pub(crate) fn close(&self, deleted: bool, is_complete: bool) -> Result<()> {
-        self.identity.mark_closed(deleted);
+        self.info.mark_closed(deleted);
         let mut writer = lock(&self.writer);
         let backing = self.file.close().filter(|_| is_complete && !self.read_only);
         match backing.map(|backing| writer.close(&*backing)) {

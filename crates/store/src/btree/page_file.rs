@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-use super::FileIdentity;
+use super::FileInfo;
 use super::leaf::Leaf;
 use super::page::{PageRef, offset_of};
 use super::read_ahead::RandomReadAhead;
@@ -21,7 +21,7 @@ const UNCHECKED_BYTES: u64 = 1 << 20;
 pub(super) type Page = Arc<[u8]>;
 
 pub(super) struct PageFile {
-    pub identity: Arc<FileIdentity>,
+    pub info: Arc<FileInfo>,
     /// `None` after closing: a remaining snapshot does not keep the file open.
     backing: Mutex<Option<Arc<dyn Backing>>>,
     pub memory: Arc<MemoryBudget>,
@@ -31,14 +31,10 @@ pub(super) struct PageFile {
 }
 
 impl PageFile {
-    pub fn new(
-        identity: Arc<FileIdentity>,
-        backing: Arc<dyn Backing>,
-        memory: Arc<MemoryBudget>,
-    ) -> Self {
+    pub fn new(info: Arc<FileInfo>, backing: Arc<dyn Backing>, memory: Arc<MemoryBudget>) -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         Self {
-            identity,
+            info,
             backing: Mutex::new(Some(backing)),
             memory,
             read_ahead: RandomReadAhead::default(),
@@ -49,7 +45,7 @@ impl PageFile {
     pub fn backing(&self) -> Result<Arc<dyn Backing>> {
         lock(&self.backing)
             .clone()
-            .ok_or_else(|| self.identity.closed_error())
+            .ok_or_else(|| self.info.closed_error())
     }
 
     pub fn close(&self) -> Option<Arc<dyn Backing>> {
@@ -99,11 +95,11 @@ impl PageFile {
             Ok(page) if at.matches(&page) => Ok((page, true)),
             // In an encrypted page the key of another row may be random, and that row seem not to be there.
             Ok(mut page) if !backing.is_encrypted() && has_damaged_row(&page) => {
-                Leaf::distrust(Arc::make_mut(&mut page));
+                Leaf::mark_suspect(Arc::make_mut(&mut page));
                 Ok((page, false))
             }
             Err(source) if source.kind() != ErrorKind::UnexpectedEof => {
-                Err(self.identity.io("read", source))
+                Err(self.info.io("read", source))
             }
             _ => Err(self.damaged(at)),
         };
@@ -123,10 +119,10 @@ impl PageFile {
     #[cold]
     pub fn damaged(&self, at: PageRef) -> Error {
         // Closing cuts off the pages that only older snapshots have.
-        if !self.identity.is_open() {
-            return self.identity.closed_error();
+        if !self.info.is_open() {
+            return self.info.closed_error();
         }
-        self.identity.corrupted(format!(
+        self.info.corrupted(format!(
             "the page at byte {} does not match its checksum",
             offset_of(at.block)
         ))

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::FileIdentity;
+use super::FileInfo;
 use super::free_list::FreeList;
 use super::page::{BLOCK_BYTES, PageRef, checksum, offset_of, used_bytes};
 use crate::error::Result;
@@ -12,7 +12,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 
 pub(super) struct PageWriter<'a> {
     file: &'a dyn Backing,
-    identity: &'a FileIdentity,
+    info: &'a FileInfo,
     /// The blocks that the new tree does not use.
     pub free: FreeList,
     /// Those of them that no earlier tree needs.
@@ -27,13 +27,13 @@ pub(super) struct PageWriter<'a> {
 impl<'a> PageWriter<'a> {
     pub const fn new(
         file: &'a dyn Backing,
-        identity: &'a FileIdentity,
+        info: &'a FileInfo,
         free: FreeList,
         writable: FreeList,
     ) -> Self {
         Self {
             file,
-            identity,
+            info,
             free,
             writable,
             searched: BTreeMap::new(),
@@ -73,7 +73,7 @@ impl<'a> PageWriter<'a> {
         if !self.buffer.is_empty() {
             self.file
                 .write(self.offset, &self.buffer)
-                .map_err(|source| self.identity.write_failed(source))?;
+                .map_err(|source| self.info.write_failed(source))?;
             self.offset += self.buffer.len() as u64;
             self.buffer.clear();
             self.buffer.shrink_to(BUFFER_BYTES);

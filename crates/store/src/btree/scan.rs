@@ -42,7 +42,7 @@ pub(crate) enum Finding<'p> {
     Lost(Option<&'p [u8]>, Option<&'p [u8]>),
 }
 
-type Take<'t, E> = dyn FnMut(Finding<'_>) -> Result<(), E> + 't;
+type OnFinding<'t, E> = dyn FnMut(Finding<'_>) -> Result<(), E> + 't;
 
 /// A file whose rows are read.
 pub(crate) struct Scan<'f> {
@@ -105,7 +105,7 @@ fn is_lost(lost: &[LostRange], key: &[u8]) -> bool {
 fn take_wanted<E>(
     found: Finding<'_>,
     is_wanted: impl Fn(&[u8]) -> bool,
-    take: &mut Take<'_, E>,
+    take: &mut OnFinding<'_, E>,
 ) -> Result<(), E> {
     match found {
         Finding::Row(key, ..) | Finding::Damaged(key) if !is_wanted(key) => Ok(()),
@@ -172,7 +172,7 @@ impl<'f> Scan<'f> {
     }
 
     /// Reads the rest of a page, given its first block.
-    fn read_on(&self, block: u64, first: Page) -> Option<Page> {
+    fn read_rest(&self, block: u64, first: Page) -> Option<Page> {
         match used_bytes(&first)?.div_ceil(BLOCK_BYTES) {
             0 | 1 => Some(first),
             count => self.read(block, count as u64),
@@ -198,7 +198,7 @@ impl<'f> Scan<'f> {
         });
         self.commit = newest.map(|(commit, _)| commit);
         self.free = newest
-            .and_then(|(_, block)| FreeList::decode(&self.read_on(block, self.read(block, 1)?)?));
+            .and_then(|(_, block)| FreeList::decode(&self.read_rest(block, self.read(block, 1)?)?));
     }
 
     fn first_leaf(&self, commit: &Commit) -> Option<Page> {
@@ -210,7 +210,7 @@ impl<'f> Scan<'f> {
     }
 
     /// Calls `take` with every result.
-    pub(crate) fn rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
+    pub(crate) fn rows<E>(&self, take: &mut OnFinding<'_, E>) -> Result<(), E> {
         let mut walk = TreeWalk {
             seen: VisitedBlocks::new(self.blocks),
             leaves_at: None,
@@ -251,7 +251,7 @@ impl<'f> Scan<'f> {
     }
 
     /// Calls `take` with the stale rows in free pages.
-    pub(crate) fn stale_rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
+    pub(crate) fn stale_rows<E>(&self, take: &mut OnFinding<'_, E>) -> Result<(), E> {
         let counts = |block| self.free.as_ref().is_some_and(|free| !free.contains(block));
         self.others(&|block| !counts(block), false, take)
     }
@@ -263,7 +263,7 @@ impl<'f> Scan<'f> {
         (start, end): Fences<'_>,
         levels: usize,
         walk: &mut TreeWalk,
-        take: &mut Take<'_, E>,
+        take: &mut OnFinding<'_, E>,
     ) -> Result<(), E> {
         let page = (!walk.seen.contains(at.block))
             .then(|| self.read(at.block, at.blocks))
@@ -307,7 +307,7 @@ impl<'f> Scan<'f> {
         &self,
         is_wanted: &dyn Fn(u64) -> bool,
         is_certain: bool,
-        take: &mut Take<'_, E>,
+        take: &mut OnFinding<'_, E>,
     ) -> Result<(), E> {
         let mut block = 1;
         while block < self.blocks {
@@ -332,7 +332,7 @@ impl<'f> Scan<'f> {
             .and_then(split_row_key);
         let is_possible = used_bytes(&first)? <= u16::MAX.into()
             || first_key?.0.as_u32() & !NODE_BIT <= TABLES_MAX;
-        let page = is_possible.then(|| self.read_on(block, first))??;
+        let page = is_possible.then(|| self.read_rest(block, first))??;
         Leaf::new(&page).has_intact_row().then_some(page)
     }
 }
@@ -381,7 +381,7 @@ impl DamagedLeaf {
 }
 
 /// Extracts the rows of a leaf that can be delimited.
-fn take_leaf<E>(page: &[u8], is_certain: bool, take: &mut Take<'_, E>) -> Result<(), E> {
+fn take_leaf<E>(page: &[u8], is_certain: bool, take: &mut OnFinding<'_, E>) -> Result<(), E> {
     if page.first() == Some(&PACKED) {
         let (leaf, mut rows) = (PackedLeaf::new(page), RowBuffer::default());
         leaf.decode(0..leaf.groups(), &mut rows);

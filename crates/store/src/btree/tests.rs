@@ -25,7 +25,7 @@ fn file() -> Arc<dyn Backing> {
 /// With pinned branches, but too little for a cache, so that a page that is reused too early shows.
 fn open(file: &Arc<dyn Backing>) -> BTreeFile {
     BTreeFile::open(
-        FileIdentity::new("d".to_owned(), "f".into()),
+        FileInfo::new("d".to_owned(), "f".into()),
         Arc::clone(file),
         &MemoryBudget::new(32 << 10),
         false,

@@ -248,7 +248,7 @@ impl Update<'_, '_, '_> {
                 return Err(self
                     .tree
                     .file
-                    .identity
+                    .info
                     .corrupted("rows are out of order")
                     .into());
             }

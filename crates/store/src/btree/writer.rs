@@ -46,15 +46,13 @@ pub(super) struct Writer {
 impl Writer {
     /// Reads the last commit. An empty file gets its header with the first one.
     pub fn open(file: &Arc<PageFile>) -> Result<Self> {
-        let (backing, identity) = (file.backing()?, &file.identity);
-        let corrupted = |detail: &str| identity.corrupted(detail);
-        let length = backing
-            .length()
-            .map_err(|source| identity.io("read", source))?;
+        let (backing, info) = (file.backing()?, &file.info);
+        let corrupted = |detail: &str| info.corrupted(detail);
+        let length = backing.length().map_err(|source| info.io("read", source))?;
         let mut header = match length {
             0 => Header::new(),
             _ if length < offset_of(1) => return Err(corrupted("it is truncated")),
-            _ => Header::read(&*backing).map_err(|source| identity.io("read", source))?,
+            _ => Header::read(&*backing).map_err(|source| info.io("read", source))?,
         };
         let commit = header.commit(&*backing).filter(|_| header.is_sound());
         let commit = commit.ok_or_else(|| corrupted("its header is damaged"))?;
@@ -96,17 +94,17 @@ impl Writer {
     }
 
     fn write_header(&mut self, backing: &dyn Backing, header: &Header) -> Result<()> {
-        let identity = &self.tree.file.identity;
+        let info = &self.tree.file.info;
         if self.has_failed_sync {
-            return Err(identity.io("sync", io::Error::other("an earlier sync has failed")));
+            return Err(info.io("sync", io::Error::other("an earlier sync has failed")));
         }
         self.is_header_stale = true;
         backing
             .write(0, &header.0)
-            .map_err(|source| identity.write_failed(source))?;
+            .map_err(|source| info.write_failed(source))?;
         let synced = backing.sync();
         self.has_failed_sync = synced.is_err();
-        synced.map_err(|source| identity.io("sync", source))
+        synced.map_err(|source| info.io("sync", source))
     }
 
     /// Makes the header durable that was read: a process that was killed may have left it in the cache of the operating system.
@@ -117,7 +115,7 @@ impl Writer {
             // A database on a full disk can still be read.
             Err(_) if !self.has_failed_sync => backing
                 .sync()
-                .map_err(|source| self.tree.file.identity.io("sync", source)),
+                .map_err(|source| self.tree.file.info.io("sync", source)),
             synced => synced,
         }
     }
@@ -148,7 +146,7 @@ impl Writer {
             .iter()
             .fold(before.clone(), |all, (_, free)| all.intersection(free));
         let end = writable.end();
-        let mut pages = PageWriter::new(backing, &file.identity, before.clone(), writable);
+        let mut pages = PageWriter::new(backing, &file.info, before.clone(), writable);
         // On a full disk, the pages would take what the WAL needs.
         let (commit, replaced) = self
             .write_pages(batch, &mut pages)

@@ -14,7 +14,7 @@
 //! Without the feature `encryption` there are no keys, and encrypted files are refused by name.
 
 #[cfg(not(feature = "encryption"))]
-mod absent;
+mod disabled;
 #[cfg(feature = "encryption")]
 mod file;
 #[cfg(feature = "encryption")]
@@ -27,7 +27,7 @@ mod xts;
 use std::io;
 
 #[cfg(not(feature = "encryption"))]
-pub(crate) use self::absent::MasterKeys;
+pub(crate) use self::disabled::MasterKeys;
 #[cfg(feature = "encryption")]
 pub(crate) use self::file::has_encrypted_file;
 #[cfg(feature = "encryption")]

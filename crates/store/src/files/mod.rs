@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
-use crate::btree::{BTreeFile, FileIdentity, was_closed};
+use crate::btree::{BTreeFile, FileInfo, was_closed};
 use crate::encryption::MasterKeys;
 use crate::error::{Error, Result};
 use crate::fs::{Backing, DATA_FILE, Folder, OpenMode, parent};
@@ -82,8 +82,8 @@ impl DatabaseFiles {
 
     fn btree(&self, file: Arc<dyn Backing>, read_only: bool) -> Result<Arc<BTreeFile>> {
         let path = self.data_path();
-        let identity = FileIdentity::new(self.database.clone(), path);
-        let btree = Arc::new(BTreeFile::open(identity, file, &self.memory, read_only)?);
+        let info = FileInfo::new(self.database.clone(), path);
+        let btree = Arc::new(BTreeFile::open(info, file, &self.memory, read_only)?);
         let mut btrees = lock(&self.btrees);
         btrees.retain(|btree| btree.strong_count() > 0);
         btrees.push(Arc::downgrade(&btree));

@@ -222,7 +222,7 @@ pub(crate) fn import(inner: &Instance, rows: &mut Import) -> Result<Option<Dupli
     if is_in_memory(inner, rows)? {
         inner.checkpointer.flush_locked()?;
         if is_in_memory(inner, rows)? {
-            return Err(Error::ImportDisturbed {
+            return Err(Error::ImportConflict {
                 database: inner.name.clone(),
             });
         }

@@ -121,7 +121,7 @@ fn from_disk(inner: &Instance, published: &Version) -> Result<Version> {
 
 fn read(published: &Version, report: &mut Verification, progress: OnProgress<'_>) -> Result<()> {
     let catalog = &published.catalog;
-    let mut strays: BTreeMap<TableId, u64> = BTreeMap::new();
+    let mut orphans: BTreeMap<TableId, u64> = BTreeMap::new();
     let read = visit(
         published.all_rows(None)?,
         published,
@@ -137,7 +137,7 @@ fn read(published: &Version, report: &mut Verification, progress: OnProgress<'_>
             } else if catalog.was_dropped(table) {
                 report.unswept += 1;
             } else if table >= TableId::FIRST {
-                *strays.entry(table).or_default() += 1;
+                *orphans.entry(table).or_default() += 1;
             }
         },
     );
@@ -145,7 +145,7 @@ fn read(published: &Version, report: &mut Verification, progress: OnProgress<'_>
         return read_tables(published, report, progress, &error);
     }
     read?;
-    for (table, count) in strays {
+    for (table, count) in orphans {
         report.add(
             None,
             format!("{count} rows belong to table {table}, which does not exist"),

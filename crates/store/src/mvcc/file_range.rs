@@ -89,7 +89,7 @@ impl<'a> FileRange<'a> {
         let Some(cursor) = &mut self.cursor else {
             return Ok(());
         };
-        self.published.identity().check_open()?;
+        self.published.info().check_open()?;
         match (cursor.advance(), self.table) {
             (Ok(true), _) => {}
             (Err(Error::Corrupted { .. }), Some(table)) if self.skips_damage => {

@@ -131,7 +131,7 @@ impl Read for Snapshot {
 impl std::fmt::Debug for Snapshot {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Snapshot")
-            .field("database", &self.published.identity().database)
+            .field("database", &self.published.info().database)
             .field("index", &self.index())
             .finish_non_exhaustive()
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::file_range::{FileRange, Lost};
 use super::{Entries, Layer, Merge};
-use crate::btree::{BTreeFile, Cursor, FileIdentity, Tree};
+use crate::btree::{BTreeFile, Cursor, FileInfo, Tree};
 use crate::catalog::Catalog;
 use crate::error::{Error, Result, display_key};
 use crate::ids::{Progress, TableId};
@@ -48,7 +48,7 @@ impl FileVersion {
     }
 
     pub(crate) fn tree(&self) -> Result<&Tree> {
-        self.btree.identity.check_open()?;
+        self.btree.info.check_open()?;
         match &self.tree {
             Some(tree) => Ok(tree),
             None => Err(Error::Closed), // `ok_or` would build and drop an error on every read.
@@ -75,8 +75,8 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    pub(crate) fn identity(&self) -> &FileIdentity {
-        &self.stored.btree.identity
+    pub(crate) fn info(&self) -> &FileInfo {
+        &self.stored.btree.info
     }
 
     /// Returns the memtables, newest first.
@@ -115,7 +115,7 @@ impl Version {
         if self.catalog.contains(table) {
             Ok(())
         } else {
-            Err(missing(self.identity(), table))
+            Err(missing(self.info(), table))
         }
     }
 
@@ -265,7 +265,7 @@ impl Version {
     #[cold]
     pub(crate) fn damaged(&self, table: TableId, key: &[u8]) -> Error {
         Error::Damaged {
-            database: self.identity().database.clone(),
+            database: self.info().database.clone(),
             table: self.catalog.describe(table),
             key: display_key(key),
         }
@@ -275,7 +275,7 @@ impl Version {
     #[cold]
     pub(crate) fn lost(&self, lost: &Lost) -> Error {
         Error::DamagedPage {
-            database: self.identity().database.clone(),
+            database: self.info().database.clone(),
             table: self.catalog.describe(lost.table),
             keys: lost.keys.clone(),
         }
@@ -283,9 +283,9 @@ impl Version {
 }
 
 #[cold]
-pub(crate) fn missing(identity: &FileIdentity, table: TableId) -> Error {
+pub(crate) fn missing(info: &FileInfo, table: TableId) -> Error {
     Error::TableMissing {
-        database: identity.database.clone(),
+        database: info.database.clone(),
         table,
     }
 }

@@ -70,11 +70,7 @@ impl SnapshotReceiver {
             Direction::Ascending,
         );
         while bytes < Self::COMPARED_BYTES && rows.advance()? {
-            let damaged = || {
-                fresh
-                    .identity
-                    .corrupted("a row does not match its checksum")
-            };
+            let damaged = || fresh.info.corrupted("a row does not match its checksum");
             let (row_key, value) = (rows.key(), rows.value().ok_or_else(damaged)?);
             push_pair(row_key, value, &mut block);
             row_key.clone_into(&mut last);
@@ -102,7 +98,7 @@ impl SnapshotReceiver {
         let is_first = !std::mem::take(&mut self.is_kept);
         let fresh = self.fresh.as_ref().ok_or(Error::Closed)?;
         let Some(is_last) = Part::decode(&part).map(|part| part.is_last()) else {
-            return Err(fresh.identity.corrupted("a snapshot part is malformed"));
+            return Err(fresh.info.corrupted("a snapshot part is malformed"));
         };
         if self.compared.is_none() {
             self.done_bytes += part.len() as u64;

@@ -150,7 +150,7 @@ fn page_map(bytes: &[u8]) -> Vec<PageLocation> {
 }
 
 /// Returns whether the report covers a lost entry.
-fn is_told(salvaged: &Salvaged, (table, key): &(String, Vec<u8>)) -> bool {
+fn is_reported(salvaged: &Salvaged, (table, key): &(String, Vec<u8>)) -> bool {
     let place = TableKey {
         table: table.clone(),
         key: key.clone(),
@@ -207,7 +207,10 @@ fn every_kind_of_page_may_be_damaged() {
             let lost = expected.keys().filter(|key| !found.contains_key(*key));
             let lost = lost.collect::<Vec<_>>();
             // The key of a damaged entry may be damaged as well. A table that was made by the last commit has its name in one place.
-            let others = lost.iter().filter(|key| !is_told(&salvaged, key)).count();
+            let others = lost
+                .iter()
+                .filter(|key| !is_reported(&salvaged, key))
+                .count();
             let orphaned_rows = usize::try_from(salvaged.orphaned_rows).unwrap();
             assert!(
                 others <= salvaged.damaged.len() + orphaned_rows,
@@ -309,9 +312,9 @@ proptest! {
                 let found = entries(&folder);
                 prop_assert_eq!(salvaged.entries, found.len() as u64);
                 let lost = FILLED.1.keys().filter(|place| !found.contains_key(*place));
-                let untold = lost.filter(|place| !is_told(&salvaged, place)).count();
-                let may_be_untold = salvaged.is_uncertain || salvaged.orphaned_rows > 0;
-                prop_assert!(may_be_untold || untold <= salvaged.damaged.len(), "{}", untold);
+                let unreported = lost.filter(|place| !is_reported(&salvaged, place)).count();
+                let may_be_unreported = salvaged.is_uncertain || salvaged.orphaned_rows > 0;
+                prop_assert!(may_be_unreported || unreported <= salvaged.damaged.len(), "{}", unreported);
                 for (place, value) in found {
                     let is_of_now = FILLED.1.get(&place) == Some(&value);
                     prop_assert!(is_of_now || salvaged.is_uncertain, "{:?}", place);

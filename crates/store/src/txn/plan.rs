@@ -79,7 +79,7 @@ impl<'a> Plan<'a> {
         let change = self.change_catalog();
         let created = change.after.create(name, scope, &mut change.writes);
         let table = created.ok_or_else(|| Error::TooManyTables {
-            database: self.head.published.identity().database.clone(),
+            database: self.head.published.info().database.clone(),
         })?;
         self.check_scope(table);
         Ok(table)
@@ -118,8 +118,8 @@ impl<'a> Plan<'a> {
     /// Adds the writes of another leader's Raft entry.
     pub(crate) fn follow(&mut self, entry: &Entry) -> Result<()> {
         let corrupted = || {
-            let identity = self.head.published.identity();
-            identity.corrupted(format!("entry {} cannot be read", entry.id.index))
+            let info = self.head.published.info();
+            info.corrupted(format!("entry {} cannot be read", entry.id.index))
         };
         let writes = entry.writes().ok_or_else(corrupted)?;
         for (table, rows) in writes.into_tables() {
@@ -320,7 +320,7 @@ impl<'a> Plan<'a> {
         if self.catalog().contains(table) {
             Ok(())
         } else {
-            Err(missing(self.head.published.identity(), table))
+            Err(missing(self.head.published.info(), table))
         }
     }
 

@@ -355,8 +355,8 @@ impl Wal {
         }
         // A new segment has begun, so databases that pin old ones must checkpoint.
         if let Ok(true) = written {
-            let laggards = lock(&self.retention).laggards();
-            for database in laggards.iter().filter_map(Weak::upgrade) {
+            let lagging_clients = lock(&self.retention).lagging_clients();
+            for database in lagging_clients.iter().filter_map(Weak::upgrade) {
                 database.request_checkpoint();
             }
         }

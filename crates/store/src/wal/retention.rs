@@ -197,7 +197,7 @@ impl Retention {
     }
 
     /// Returns the databases that retain too many segments and should checkpoint.
-    pub(super) fn laggards(&self) -> Vec<Weak<dyn WalClient>> {
+    pub(super) fn lagging_clients(&self) -> Vec<Weak<dyn WalClient>> {
         // Empty segments other than the last are left over from a full disk.
         let last = self.last();
         let is_used = |(id, marks): &(&u64, &Marks)| **id == last || !marks.is_empty();
@@ -251,9 +251,9 @@ mod tests {
         }
         retention.advance(a, 9);
         assert!(retention.purge().is_empty());
-        assert_eq!(retention.laggards().len(), 0);
+        assert_eq!(retention.lagging_clients().len(), 0);
         retention.begin(4);
-        assert_eq!(retention.laggards().len(), 1);
+        assert_eq!(retention.lagging_clients().len(), 1);
         retention.advance(b, 1);
         assert_eq!(retention.purge(), [1, 2]);
         retention.forget(b);

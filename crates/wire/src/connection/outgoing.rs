@@ -197,8 +197,8 @@ impl Connection {
                 (true, false) => return true,
             };
             // Long requests go one at a time, so that each can complete.
-            let has_turn = !is_long || self.long_request.is_none_or(|long| long == id);
-            if !has_turn || self.request_credit < cost {
+            let may_send = !is_long || self.long_request.is_none_or(|long| long == id);
+            if !may_send || self.request_credit < cost {
                 return true;
             }
             self.request_credit -= cost;

@@ -55,7 +55,7 @@ where
     race::first(
         addresses.map(connect),
         unknown(&"it has no address"),
-        race::SILENCE_TIMEOUT,
+        race::FALLBACK_TIMEOUT,
     )
     .await
 }

@@ -134,7 +134,7 @@ impl Reconciler {
     fn view(&self) -> Option<ClusterView> {
         let (admin, mut fit) = (self.groups.admin_group(), self.peers.fit());
         fit.insert(self.node.id);
-        (self.groups.is_fit() && admin.leader.is_some()).then(|| ClusterView {
+        (self.groups.is_eligible() && admin.leader.is_some()).then(|| ClusterView {
             catalog: self.groups.catalog(),
             admin,
             fit,
@@ -175,7 +175,7 @@ impl Reconciler {
             };
             return next_action.filter(|_| has_quorum);
         }
-        if running.has_copy()
+        if running.is_initialized()
             && running.is_catching_up()
             && has_quorum
             && goal.nodes.contains(&self.node.id)
@@ -296,7 +296,7 @@ impl Reconciler {
         let arrived = &voters
             | &self
                 .peers
-                .with_replica(&running.database, |replica| replica.has_copy);
+                .with_replica(&running.database, |replica| replica.is_initialized);
         match self
             .actual(running, &view, &(&group.ready() & &arrived))
             .step(&goal)

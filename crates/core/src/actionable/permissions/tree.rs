@@ -89,7 +89,7 @@ impl Tree {
     pub fn statements(&self) -> impl Iterator<Item = Statement> {
         let nodes = self.nodes.iter().enumerate();
         nodes
-            .filter(|(_, node)| node.says_something())
+            .filter(|(_, node)| node.has_rules())
             .map(|(index, node)| Statement {
                 resources: vec![self.name_of(index)],
                 actions: node.allowed.to_list(),
@@ -143,8 +143,8 @@ impl Tree {
             }
             // Backtrack to the nearest node whose `any` child is unvisited.
             loop {
-                if let Some(answer) = visit(&self.nodes[at]) {
-                    return Some(answer);
+                if let Some(result) = visit(&self.nodes[at]) {
+                    return Some(result);
                 }
                 if at == ROOT {
                     return None;
@@ -219,7 +219,7 @@ impl Node {
             configuration: BTreeMap::new(),
         }
     }
-    fn says_something(&self) -> bool {
+    fn has_rules(&self) -> bool {
         !self.allowed.is_empty() || !self.configuration.is_empty()
     }
 

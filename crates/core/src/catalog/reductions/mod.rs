@@ -45,7 +45,7 @@
 //! # }
 //! ```
 
-mod choices;
+mod selectors;
 mod shape;
 mod sums;
 
@@ -53,7 +53,7 @@ use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
-pub use self::choices::{First, Last, Max, Min};
+pub use self::selectors::{First, Last, Max, Min};
 pub use self::shape::Shape;
 pub use self::sums::{Average, FloatSum, Number, Sum, Summand};
 

@@ -65,7 +65,7 @@ pub(crate) fn parse_duration(text: &str) -> Option<i128> {
 }
 
 /// Reads what [`moment`] writes, a date alone too.
-pub(crate) fn parse_moment(text: &str) -> Option<i128> {
+pub(crate) fn parse_timestamp(text: &str) -> Option<i128> {
     let (date, time) = text.split_once('T').unwrap_or((text, "00:00:00Z"));
     let (sign, date) = match date.strip_prefix('-') {
         Some(date) => (-1, date),
@@ -159,12 +159,12 @@ mod tests {
         ] {
             for nanos in [0, 1, 500_000_000] {
                 let nanos = seconds * NANOS_PER_SECOND + nanos;
-                assert_eq!(parse_moment(&moment(nanos)), Some(nanos));
+                assert_eq!(parse_timestamp(&moment(nanos)), Some(nanos));
                 assert_eq!(parse_duration(&duration(nanos)), Some(nanos));
             }
         }
         assert_eq!(
-            parse_moment("2000-02-29"),
+            parse_timestamp("2000-02-29"),
             Some(951_782_400 * NANOS_PER_SECOND)
         );
         for text in [
@@ -176,7 +176,7 @@ mod tests {
             "2001-01-01T00:00Z",
             "2001-01-01T00:00:60Z",
         ] {
-            assert_eq!(parse_moment(text), None, "{text}");
+            assert_eq!(parse_timestamp(text), None, "{text}");
         }
         for text in ["", "s", "1", "--1s", "1.s", "1.0000000001s", "1e3s"] {
             assert_eq!(parse_duration(text), None, "{text}");

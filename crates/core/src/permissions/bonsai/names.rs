@@ -22,7 +22,7 @@ pub fn parse_action_name(text: &str) -> Result<ActionName, String> {
         pairs.take_while(|(one, other)| one == other).count()
     };
     let found = known().map(|one| common(&one)).max().unwrap_or(0);
-    if found == name.0.len() || (found == 0 && !text.is_empty() && !is_nearly_ours(text)) {
+    if found == name.0.len() || (found == 0 && !text.is_empty() && !resembles_builtin(text)) {
         return Ok(name);
     }
     let mut others = known()
@@ -33,7 +33,7 @@ pub fn parse_action_name(text: &str) -> Result<ActionName, String> {
     Err(format!("there are {}", others.join(", ")))
 }
 
-fn is_nearly_ours(text: &str) -> bool {
+fn resembles_builtin(text: &str) -> bool {
     let first = text.split('.').next().unwrap_or_default();
     ["Server", "Database", "*", "all"]
         .iter()

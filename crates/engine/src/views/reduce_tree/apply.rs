@@ -112,7 +112,7 @@ impl TreeUpdate<'_, '_> {
         let (mut changed, mut dirty) = self.heavy_keys(entries)?;
         while let Some(key) = dirty.next().cloned() {
             let start = self.segment_before(&key)?;
-            let (segments, stop) = self.stretch(start.clone(), &mut dirty)?;
+            let (segments, stop) = self.recompute_run(start.clone(), &mut dirty)?;
             debug_assert!(dirty.next() != Some(&key), "S1: a segment was not passed");
             let bounds = (&start[..], stop.as_deref());
             let outer = Scope::outer();
@@ -213,46 +213,46 @@ impl TreeUpdate<'_, '_> {
 
     /// Recomputes segments from `start` up to the first that is neither dirty nor new. Returns them, and the start of
     /// that one.
-    fn stretch(
+    fn recompute_run(
         &mut self,
         start: Vec<u8>,
         dirty: &mut DirtyKeys,
     ) -> Result<(Nodes, Option<Vec<u8>>)> {
         let mut from = start.clone();
-        let mut stretch = SegmentRange {
+        let mut recompute_run = SegmentRange {
             segment: Node::of_results(start.clone()),
             start,
             segments: Vec::new(),
             after_heavy: false,
         };
         let stop = loop {
-            match self.light_keys(&from, &mut stretch, dirty)? {
+            match self.light_keys(&from, &mut recompute_run, dirty)? {
                 StopReason::End => {
                     dirty.next = dirty.keys.len();
                     break None;
                 }
                 StopReason::Stop(key) => break Some(key),
                 StopReason::Heavy(key) => {
-                    stretch.close(&[], self)?;
-                    if key != stretch.start && self.is_stop(&key, dirty)? {
+                    recompute_run.close(&[], self)?;
+                    if key != recompute_run.start && self.is_stop(&key, dirty)? {
                         break Some(key);
                     }
                     let record = self.heavy_key(&key, dirty)?;
                     from = after(&key);
-                    stretch.segments.push((key, record));
-                    stretch.after_heavy = true;
+                    recompute_run.segments.push((key, record));
+                    recompute_run.after_heavy = true;
                 }
             }
         };
-        stretch.close(&[], self)?;
-        Ok((stretch.segments, stop))
+        recompute_run.close(&[], self)?;
+        Ok((recompute_run.segments, stop))
     }
 
     /// Reads light keys from `from` on.
     fn light_keys(
         &self,
         from: &[u8],
-        stretch: &mut SegmentRange,
+        recompute_run: &mut SegmentRange,
         dirty: &mut DirtyKeys,
     ) -> Result<StopReason> {
         let mut light = LightKey::default();
@@ -260,7 +260,7 @@ impl TreeUpdate<'_, '_> {
             let (entry, stored) = entry?;
             let part = key_part(&entry)?;
             if *part != *light.key {
-                if !light.key.is_empty() && self.light_key(&light, stretch, dirty)? {
+                if !light.key.is_empty() && self.light_key(&light, recompute_run, dirty)? {
                     return Ok(StopReason::Stop(light.key));
                 }
                 part.clone_into(&mut light.key);
@@ -273,7 +273,7 @@ impl TreeUpdate<'_, '_> {
                 return Ok(StopReason::Heavy(light.key));
             }
         }
-        if !light.key.is_empty() && self.light_key(&light, stretch, dirty)? {
+        if !light.key.is_empty() && self.light_key(&light, recompute_run, dirty)? {
             return Ok(StopReason::Stop(light.key));
         }
         Ok(StopReason::End)
@@ -283,22 +283,22 @@ impl TreeUpdate<'_, '_> {
     fn light_key(
         &self,
         light: &LightKey,
-        stretch: &mut SegmentRange,
+        recompute_run: &mut SegmentRange,
         dirty: &mut DirtyKeys,
     ) -> Result<bool> {
         let LightKey { key, values, cuts } = light;
-        if (*cuts || stretch.after_heavy) && *key != stretch.start {
-            stretch.close(key, self)?;
+        if (*cuts || recompute_run.after_heavy) && *key != recompute_run.start {
+            recompute_run.close(key, self)?;
             if self.is_stop(key, dirty)? {
                 return Ok(true);
             }
         }
-        stretch.after_heavy = false;
+        recompute_run.after_heavy = false;
         let reduced = (!self.shape.is_counted)
             .then(|| self.reducer.first(values))
             .transpose()?;
         let count = values.len() as u64;
-        stretch.segment.push(key, count, reduced.as_deref())?;
+        recompute_run.segment.push(key, count, reduced.as_deref())?;
         Ok(false)
     }
 

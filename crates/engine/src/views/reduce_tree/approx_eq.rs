@@ -35,7 +35,7 @@ pub(in crate::views) fn approx_eq(
             let [parts, orders] = [&parts, &orders].map(|values| values.iter().collect::<Vec<_>>());
             values(&one, &other, &parts, &orders)
         }
-        _ => is_in_another_order(one, other) || is_rounded(one, other),
+        _ => is_permutation(one, other) || is_rounded(one, other),
     }
 }
 
@@ -109,7 +109,7 @@ fn is_close(one: f64, other: f64, greatest: f64) -> bool {
     (one - other).abs() <= greatest * ROUNDING
 }
 
-fn is_in_another_order(one: &[u8], other: &[u8]) -> bool {
+fn is_permutation(one: &[u8], other: &[u8]) -> bool {
     let [one, other] = [one, other].map(|bytes| {
         let mut bytes = bytes.to_vec();
         bytes.sort_unstable();
@@ -226,17 +226,17 @@ mod tests {
     #[test]
     fn bytes_of_other_formats_are_alike_where_they_may_say_the_same() {
         let row = |count: u64, sum: f64| [count.to_le_bytes(), sum.to_le_bytes()].concat();
-        let alike = |one: &[u8], other: &[u8]| approx_eq(one, other, &[], &[]);
-        assert!(alike(
+        let is_equal = |one: &[u8], other: &[u8]| approx_eq(one, other, &[], &[]);
+        assert!(is_equal(
             &row(3, (0.1 + 0.2) + 0.3),
             &row(3, 0.1 + (0.2 + 0.3))
         ));
-        assert!(!alike(&row(3, 15.56), &row(3, 29.7)));
-        assert!(!alike(&row(3, 0.6), &row(2, 0.6)));
-        assert!(!alike(&row(3, 0.6), &row(3, 0.6)[..15]));
+        assert!(!is_equal(&row(3, 15.56), &row(3, 29.7)));
+        assert!(!is_equal(&row(3, 0.6), &row(2, 0.6)));
+        assert!(!is_equal(&row(3, 0.6), &row(3, 0.6)[..15]));
         let [one, other] = [0.1_f32 + 0.2 + 0.3, 0.1 + (0.2_f32 + 0.3)];
-        assert!(alike(&one.to_be_bytes(), &other.to_be_bytes()));
-        assert!(alike(&[255, 1, 2], &[255, 2, 1]));
-        assert!(!alike(&[255, 1, 2], &[255, 2, 2]));
+        assert!(is_equal(&one.to_be_bytes(), &other.to_be_bytes()));
+        assert!(is_equal(&[255, 1, 2], &[255, 2, 1]));
+        assert!(!is_equal(&[255, 1, 2], &[255, 2, 2]));
     }
 }

@@ -39,7 +39,7 @@ pub(super) struct StepLimits {
     /// A new tree with more rows than this is bulk-loaded.
     pub written: usize,
     /// The buffer size of a bulk load.
-    pub gathered_bytes: usize,
+    pub buffered_bytes: usize,
     /// This many dirty entries never trigger a rebuild.
     pub rebuild_min: u64,
 }
@@ -50,7 +50,7 @@ impl Default for StepLimits {
             scan_max: 64,
             step: 32_768,
             written: 1_024,
-            gathered_bytes: 1 << 20,
+            buffered_bytes: 1 << 20,
             rebuild_min: 1_024,
         }
     }
@@ -318,7 +318,7 @@ impl<'a> TreeMaintainer<'a> {
                 let record = record.encode();
                 gathered.bytes += row.len() + record.len();
                 gathered.rows.push((row, record));
-                if gathered.bytes >= self.limits.gathered_bytes {
+                if gathered.bytes >= self.limits.buffered_bytes {
                     self.import(store, &mut gathered, &meta(Phase::Stale, None))?;
                 }
                 Ok(())

@@ -144,7 +144,7 @@ impl Pipeline {
         {
             if !catalog.contains(table) {
                 let state = lock(&self.state);
-                return Err(missing(state.published.identity(), table));
+                return Err(missing(state.published.info(), table));
             }
             if draft.kind == Kind::Derived && table.scope() == Scope::Replicated {
                 return Err(Error::ReplicatedInDerived { table });

@@ -106,7 +106,7 @@ impl Pipeline {
             catalog,
         ));
         Self {
-            database: published.identity().database.clone(),
+            database: published.info().database.clone(),
             limits,
             wal,
             quorum: quorum.map(OnceLock::from).unwrap_or_default(),
@@ -388,7 +388,7 @@ impl Pipeline {
     }
 
     /// Waits for a checkpoint or another state change, if the memtables are full.
-    pub(crate) fn wait_for_room(&self) {
+    pub(crate) fn wait_for_capacity(&self) {
         let state = lock(&self.state);
         // A cut waits for commits, not for a checkpoint.
         if self.is_full_state(&state) && state.cut.is_none() && !self.is_stalled() {

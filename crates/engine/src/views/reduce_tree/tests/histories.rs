@@ -129,8 +129,8 @@ fn batch(
     if style >= 10 && bench.layout == Layout::NonUnique {
         // Other documents have the keys, as many as before.
         let only = some_key(model, random);
-        let going = model.keys().filter(|(key, _)| style == 10 || *key == only);
-        for (key, id) in going.cloned().collect::<Vec<_>>() {
+        let removed = model.keys().filter(|(key, _)| style == 10 || *key == only);
+        for (key, id) in removed.cloned().collect::<Vec<_>>() {
             dirty.insert(change(plan, place, model, (&key, &id), None));
             let id = id.iter().map(|byte| byte ^ 0x80).collect::<Vec<_>>();
             let value = Some(random.number().to_le_bytes().to_vec());
@@ -139,8 +139,8 @@ fn batch(
     } else if style < 2 {
         // Everything goes, or everything of one key.
         let only = some_key(model, random);
-        let going = model.keys().filter(|(key, _)| style == 0 || *key == only);
-        for (key, id) in going.cloned().collect::<Vec<_>>() {
+        let removed = model.keys().filter(|(key, _)| style == 0 || *key == only);
+        for (key, id) in removed.cloned().collect::<Vec<_>>() {
             dirty.insert(change(plan, place, model, (&key, &id), None));
         }
     } else {

@@ -32,7 +32,7 @@ fn maintainer(view: &Reducing, tables: Tables, is_eager: bool) -> TreeMaintainer
             scan_max: 0,
             step: 16,
             written: [3, 1_000][usize::from(is_eager)],
-            gathered_bytes: 500,
+            buffered_bytes: 500,
             rebuild_min: 50,
         },
         ..TreeMaintainer::new(dirty_log, LAYOUT, view, &view.name, &WARNED, &TRIALS)
@@ -251,8 +251,8 @@ fn the_dirty_log_is_bounded() {
             [0, 0],
             "dropping an unused reduce tree"
         );
-        let unnoted = changes(&mut random, 100);
-        write(&database, &maintainer, &mut model, &unnoted).unwrap();
+        let unlogged = changes(&mut random, 100);
+        write(&database, &maintainer, &mut model, &unlogged).unwrap();
         assert_eq!(rows(&database, &maintainer), [0, 0]);
         catch_up(&database, &maintainer).unwrap();
         verify(
@@ -457,8 +457,8 @@ fn after_a_power_loss_the_reduce_tree_is_brought_up_to_date() {
                 },
                 ..maintainer
             };
-            let standing = database.snapshot().unwrap();
-            if let Some(reader) = maintainer.reader(&standing).unwrap() {
+            let pinned = database.snapshot().unwrap();
+            if let Some(reader) = maintainer.reader(&pinned).unwrap() {
                 compare(&reader, &model, &view, &mut random, &context);
             }
             catch_up(&database, &maintainer).unwrap();

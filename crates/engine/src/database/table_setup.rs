@@ -14,7 +14,7 @@ use crate::{Result, description, documents};
 /// they match already.
 pub fn update_tables(store: &store::Database, schematic: &Schematic) -> Result<()> {
     update_replicated_tables(store, schematic)?;
-    update_own_tables(store, schematic)
+    update_local_tables(store, schematic)
 }
 
 pub(super) fn update_replicated_tables(
@@ -45,7 +45,7 @@ pub(super) fn update_replicated_tables(
 }
 
 /// Migrates the node-local tables.
-pub(super) fn update_own_tables(store: &store::Database, schematic: &Schematic) -> Result<()> {
+pub(super) fn update_local_tables(store: &store::Database, schematic: &Schematic) -> Result<()> {
     let indexes = kinds::table_update(Some(schematic), store.is_replicated());
     store.derive(|plan| {
         documents::update(plan, schematic, Scope::Node)?;

@@ -11,14 +11,14 @@ use crate::{Error, Result, varint};
 ///
 /// Invariant: every [scanned](Self::has_scanned) document whose last change precedes `next_change` is indexed as of that change or a later one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cursor {
+pub struct IndexProgress {
     /// During a build, the least id that is not scanned yet.
     pub scan_from: Option<Vec<u8>>,
     /// The first change that is not applied yet.
     pub next_change: ChangePosition,
 }
 
-impl Cursor {
+impl IndexProgress {
     /// Returns the cursor of a build that scans all documents, and so needs no change up to `index`.
     pub fn restart(index: LogIndex) -> Self {
         Self {

@@ -15,7 +15,7 @@ use bonsaidb_store::{Plan, Scope, TableId};
 use crate::Result;
 use crate::description::{Description, view_row};
 use crate::documents::changes::ChangePosition;
-use crate::index::Cursor;
+use crate::index::IndexProgress;
 use crate::tables::{drop_tables, has_rows, scan, table_name};
 use crate::views::state::EntryFormat;
 use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State};
@@ -120,7 +120,7 @@ impl ViewDefinition {
                     && otherwise.reads_stored(plan, states, &row)?
                 {
                     return Ok(State {
-                        cursor: Cursor::restart(plan.index()),
+                        cursor: IndexProgress::restart(plan.index()),
                         format: EntryFormat::Compared,
                         ..state
                     });
@@ -143,7 +143,7 @@ impl ViewDefinition {
             version: self.version,
             policy: self.policy,
             generation,
-            cursor: Cursor {
+            cursor: IndexProgress {
                 scan_from: has_documents.then(Vec::new),
                 next_change: ChangePosition::after(plan.index()),
             },

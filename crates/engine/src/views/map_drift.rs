@@ -16,7 +16,7 @@ use crate::views::{State, StoredView};
 use crate::{Error, Result};
 
 /// The number of documents sampled at each end of the collection.
-const AT_EACH_END: usize = 64;
+const SAMPLES_PER_END: usize = 64;
 /// The number of evenly spaced samples between the ends.
 const SPREAD: u128 = 32;
 /// The number of view keys whose first document is sampled, to catch rare enum variants.
@@ -82,8 +82,8 @@ fn spread_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8
         })?;
         Ok::<_, Error>(ids)
     };
-    let mut ids = BTreeSet::from_iter(take(&[], Direction::Ascending, AT_EACH_END)?);
-    ids.extend(take(&[], Direction::Descending, AT_EACH_END)?);
+    let mut ids = BTreeSet::from_iter(take(&[], Direction::Ascending, SAMPLES_PER_END)?);
+    ids.extend(take(&[], Direction::Descending, SAMPLES_PER_END)?);
     if let (Some(first), Some(last)) = (ids.first(), ids.last()) {
         for point in points_between(first, last) {
             ids.extend(take(&point, Direction::Ascending, 1)?);

@@ -14,13 +14,13 @@ const DELETED: u8 = 2;
 
 /// Names one open database file.
 #[derive(Debug)]
-pub(crate) struct FileIdentity {
+pub(crate) struct FileInfo {
     pub(crate) database: String,
     pub(crate) path: PathBuf,
     status: AtomicU8,
 }
 
-impl FileIdentity {
+impl FileInfo {
     pub(crate) fn new(database: String, path: PathBuf) -> Self {
         Self {
             database,
