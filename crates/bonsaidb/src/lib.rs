@@ -35,14 +35,14 @@
 //!
 //! # Features
 //!
-//! This crate is a facade for the others. [`core`] is always there: keys, documents, schemas, views, transactions, permissions and the
-//! connection traits.
+//! This crate is a facade for the others. [`core`] is always available: keys, documents, schemas, views, transactions,
+//! permissions and the connection traits.
 //!
 //! | feature | adds |
 //! |---|---|
 //! | `embedded` (default) | the module `local`: the database in your process, with the blocking API |
-//! | `local` | all that BonsaiDb 0.5 has with this feature: `embedded`, `backup` and `compat` |
-//! | `compat` | what `core` has in 0.5 besides: the async traits, the derives `Actionable` and `Dispatcher`, `EnumKey` and the deprecated key encodings |
+//! | `local` | everything that this feature enables in BonsaiDb 0.5: `embedded`, `backup` and `compat` |
+//! | `compat` | the rest of 0.5's `core`: the async traits, the derives `Actionable` and `Dispatcher`, `EnumKey` and the deprecated key encodings |
 //! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `async`, `maintenance`, `shards` and both kinds of login |
 //! | `client` | the module `client`: the same traits over a network |
 //! | `cluster` | `server::cluster`: replication, failover and placement. Turns on `server` |
@@ -67,26 +67,26 @@
 //!
 //! # Where to read on
 //!
-//! Each of these pages has a program that runs:
+//! Each of these pages has a runnable example:
 //!
 //! | to | see |
 //! |---|---|
 //! | store and read values | [`SerializedCollection`](core::schema::SerializedCollection) |
-//! | go through many of them, or in pages | [`Stream`](core::connection::Stream), `core::connection::AsyncStream` |
+//! | stream or paginate them | [`Stream`](core::connection::Stream), `core::connection::AsyncStream` |
 //! | update with optimistic concurrency | [`CollectionDocument`](core::document::CollectionDocument) |
 //! | choose primary keys and formats | [`Collection`](core::schema::Collection), [`key`](core::key) |
 //! | find documents by name | [`NamedCollection`](core::schema::NamedCollection) |
 //! | define a view | [`View`](core::schema::View), [`ViewUpdatePolicy`](core::schema::view::ViewUpdatePolicy) |
-//! | reduce what it maps | [`CollectionMapReduce`](core::schema::CollectionMapReduce) |
+//! | aggregate its entries | [`CollectionMapReduce`](core::schema::CollectionMapReduce) |
 //! | query it | [`schema::view`](core::schema::view), [`AccessPolicy`](core::connection::AccessPolicy) |
 //! | change the type of documents that are stored already | [`versions`](core::schema::versions) |
 //! | change several documents at once | [`Transaction`](core::transaction::Transaction) |
-//! | see what was changed | [`Executed`](core::transaction::Executed) |
+//! | list committed changes | [`Executed`](core::transaction::Executed) |
 //! | define users and permissions | [`admin`](core::admin), [`permissions`](core::permissions) |
 //! | open a database, or several | `local::Database`, `local::Storage`, `local::config::StorageConfiguration` |
 //! | back up and restore | `maintenance::IncrementalBackups`, `local::Storage::backup`, `local::BackupLocation` |
 //! | do all of it from async code | `local::AsyncDatabase` |
-//! | let other programs use it | `server::CustomServer`, `client::AsyncClient`, `client::BlockingClient` |
+//! | serve it over a network | `server::CustomServer`, `client::AsyncClient`, `client::BlockingClient` |
 //! | store files | `files::FileConfig`, `files::direct::File` |
 //! | define custom APIs | [`api`](core::api), `server::api::Handler` |
 //!

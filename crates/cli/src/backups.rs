@@ -217,7 +217,7 @@ mod tests {
             (10_000, "2 hours"),
             (300_000, "3 days"),
         ] {
-            // Some of it passes meanwhile.
+            // The margin keeps the result stable while the clock advances.
             let moment = SystemTime::now() - Duration::from_millis(seconds * 1_000 + 100);
             assert_eq!(age(moment), expected);
         }

@@ -151,7 +151,7 @@ async fn run_on(target: Target, command: Command) -> Result<()> {
 }
 
 async fn run_on_server(server: Server, command: Command) -> Result<()> {
-    // The application may go on using its server after another command.
+    // The application may keep using its server after another command.
     let must_close = matches!(command, Command::Serve(_)) || server.state().node_id().is_some();
     let result = match command {
         Command::Serve(ServeCommand(serve)) => serve.execute(&server).await.map_err(unwrap_backend),

@@ -72,7 +72,7 @@ impl Output {
     fn write(&self, bytes: &[u8]) {
         let mut stdout = io::stdout().lock();
         if let Err(error) = stdout.write_all(bytes).and_then(|()| stdout.flush()) {
-            let _ = self.failure.set(error); // The first one counts.
+            let _ = self.failure.set(error); // Only the first error is reported.
         }
     }
 }

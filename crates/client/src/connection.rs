@@ -139,7 +139,7 @@ impl Connection {
         runtime: &Handle,
     ) -> ConnectionGuard {
         static LAST: AtomicU64 = AtomicU64::new(0);
-        let _context = runtime.enter(); // for its clock
+        let _context = runtime.enter(); // the driver reads the runtime's clock
         let connection = Arc::new(Self {
             number: LAST.fetch_add(1, Ordering::Relaxed) + 1,
             driver: Driver::new(Side::Client, client, limits),
@@ -386,7 +386,7 @@ impl Connection {
 
 impl Waiter {
     fn fail(self, failure: Failure) {
-        // The caller may be gone.
+        // The caller may have cancelled.
         match self {
             Self::Whole { response, .. } => _ = response.send(Err(failure)),
             Self::Streamed(parts) => _ = parts.send(Err(failure)),

@@ -1,7 +1,7 @@
 //! The network client of BonsaiDb.
 //!
-//! [`AsyncClient`] and [`BlockingClient`] implement the same traits as a storage in the process, so the same generic code works
-//! with both. The address says how they reach the server:
+//! [`AsyncClient`] and [`BlockingClient`] implement the same traits as a storage in the process, so the same generic
+//! code works with both. The address selects the transport:
 //!
 //! | address | transport |
 //! |---|---|

@@ -157,7 +157,7 @@ impl Link {
         })
     }
 
-    /// The same, with a deadline: with QUIC, a dead server sends no refusal.
+    /// Returns or opens the connection, with a deadline: with QUIC, a dead server sends no refusal.
     async fn connection_by(self: &Arc<Self>, limit: Option<Instant>) -> Connected {
         let Some(limit) = limit else {
             return self.connection().await;

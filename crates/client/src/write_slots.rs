@@ -44,7 +44,7 @@ impl WriteSlots {
     }
 
     pub async fn begin(&self) -> WriteSlot<'_> {
-        let permit = self.unused.acquire().await.ok(); // It is never closed.
+        let permit = self.unused.acquire().await.ok(); // The semaphore is never closed.
         let mut slots = self.lock();
         let last = slots.free.pop().unwrap_or_else(|| {
             let slot = slots.next;

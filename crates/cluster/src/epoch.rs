@@ -5,7 +5,7 @@
 //! Invariants, which the model of forced failover checks:
 //! 1. Nodes of different epochs exchange only heartbeats. The lower one adopts the higher epoch.
 //! 2. A node keeps its log in a new epoch only if that is a prefix of the founder's.
-//! 3. A node does not campaign until it has an entry of its epoch: older entries name voters that do not count any more.
+//! 3. A node does not campaign until it has an entry of its epoch: older entries name obsolete voters.
 
 use std::collections::BTreeMap;
 
@@ -140,7 +140,7 @@ impl Lineage {
 
     /// Whether a group of `former` that has reached `term` on this node continues unchanged.
     pub fn keeps(&self, former: &Self, group: u64, term: u64) -> bool {
-        // Rival epochs have the same terms.
+        // Concurrent epochs use the same terms.
         let mut pairs = self.0.iter().zip(&former.0);
         pairs.any(|(one, other)| one.id == other.id && u64::from(one.id.number) == term >> 32)
             && generation(term) <= generation(self.first_term(group))

@@ -48,7 +48,7 @@ pub(crate) struct NodeState {
     pub lineage: Lineage,
     /// Idempotent work that must complete before any group runs.
     pub transition: Option<Transition>,
-    /// The groups that this node takes part in. One whose files are lost has forgotten its votes.
+    /// The groups that this node takes part in. If a group's files are lost, so are its votes.
     pub groups: BTreeSet<u64>,
     /// The groups that it has left, each with the term and index of an entry that was committed without it.
     pub left: BTreeMap<u64, (u64, u64)>,

@@ -60,7 +60,7 @@ impl PeerTable {
         self.newest(|heartbeat| &heartbeat.members, |members| members.version)
     }
 
-    /// The greatest of what the peers' heartbeats have.
+    /// The maximum of a value over the peers' last heartbeats.
     fn newest<T: Clone + Default, K: Ord>(&self, of: fn(&Heartbeat) -> &T, key: fn(&&T) -> K) -> T {
         let peers = lock(&self.0);
         let all = peers.values().map(|peer| of(&peer.heartbeat));
@@ -147,7 +147,8 @@ impl PeerTable {
         lock(&self.0).retain(|node, _| members.contains_key(node));
     }
 
-    /// Only a response carries the roster, so only a response makes a node fit: the roster of a fit node is trusted.
+    /// Only a response carries the roster, so only a response makes a node eligible: the roster of an eligible node is
+    /// trusted.
     fn insert(&self, mut heartbeat: Heartbeat, is_response: bool) -> Option<PeerState> {
         let mut peers = lock(&self.0);
         let same_incarnation = peers
@@ -186,7 +187,7 @@ mod tests {
     use super::*;
     use crate::mesh::{decode, encode};
 
-    /// A forced failover could overlook the newest replica of a node that had just started.
+    /// Regression: a forced failover could overlook the newest replica of a node that had just started.
     #[test]
     fn a_node_is_fit_only_when_its_roster_has_come_with_that() {
         let heartbeat = |incarnation| Heartbeat {
@@ -213,7 +214,7 @@ mod tests {
         }
     }
 
-    /// One more field made nodes of two builds take each other for missing.
+    /// Regression: an added field made nodes of different versions report each other as down.
     #[test]
     fn a_heartbeat_with_unknown_fields_is_decoded() {
         #[derive(Serialize)]

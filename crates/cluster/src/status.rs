@@ -375,7 +375,7 @@ impl Status {
                 self.databases().find(|name| !self.is_placed(name))?
             ))
         };
-        // Also where the database has moved to other nodes since.
+        // Reported even if the database has since moved to other nodes.
         let failed = || {
             self.nodes.keys().find_map(|id| {
                 let database = self.failed_on(*id)?;

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 
 use crate::schema::View;
 
-/// Has methods that depend on what `T` implements.
+/// A marker whose methods resolve by the traits that `T` implements.
 #[derive(Debug)]
 pub struct Probe<T>(PhantomData<T>);
 

@@ -14,7 +14,7 @@ pub fn write(to: &mut impl Write, bytes: &[u8]) -> fmt::Result {
 /// Returns the digits, in lower case.
 pub fn encode(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(2 * bytes.len());
-    let _ = write(&mut text, bytes); // A string takes it.
+    let _ = write(&mut text, bytes); // Writing to a string cannot fail.
     text
 }
 

@@ -242,7 +242,7 @@ pub trait Qualified: Display + Sized {
     /// Returns the encoded form.
     fn encoded(&self) -> String {
         let mut encoded = String::with_capacity(48);
-        let _ = write!(encoded, "{self:#}"); // A string takes everything.
+        let _ = write!(encoded, "{self:#}"); // Writing to a string cannot fail.
         encoded
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The version of the protocol that clients and servers speak. Others are refused when a connection is made.
+/// The version of the client-server protocol. The handshake rejects other versions.
 pub const CURRENT_PROTOCOL_VERSION: &str = "bonsaidb.2";
 
 /// A transport-level failure.

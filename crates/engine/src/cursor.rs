@@ -29,7 +29,7 @@ enum Source {
 }
 
 impl Cursor {
-    /// Takes the snapshot. A view is first updated as its access policy says.
+    /// Takes the snapshot. A view is first updated according to the access policy.
     pub fn open(engine: &Arc<Engine>, selection: Selection) -> Result<Self> {
         Ok(Self(Some(match selection {
             Selection::Documents {

@@ -135,8 +135,9 @@ pub enum Error {
         /// The databases in the backup.
         stored: Vec<String>,
     },
-    /// Something is damaged in the storage that a backup was made of: documents, keys, records or databases. The backup is there, and has
-    /// everything else. Or repositories that are restored together lack databases, and everything else was restored.
+    /// A backup or restore is incomplete. A backup skipped damaged documents, key-value entries, records or databases,
+    /// and stored everything else. A restore from several repositories found databases in none of them, and restored
+    /// the rest.
     #[error(
         "everything was copied but {count} damaged or missing documents, keys, records or databases, of which there may be an earlier state: \
          `Storage::verify` lists what is damaged in a storage. The first: {first}"
@@ -166,7 +167,7 @@ pub enum Error {
         /// The database.
         database: String,
     },
-    /// The file with the storage's id does not hold one.
+    /// The `storage-id` file does not hold a valid id.
     #[error("{} does not hold the id of a storage: restore it from a copy of the file, or restore a backup into a new folder", path.display())]
     InvalidStorageId {
         /// The file.
@@ -231,7 +232,7 @@ pub enum Error {
         /// The folder of the storage.
         path: PathBuf,
     },
-    /// The documents of a collection have keys of another type than the schema says.
+    /// The documents of a collection have keys of another type than the schema declares.
     #[error(
         "the documents of `{collection}` in database `{database}` have primary keys of the type \
          {former}, and the schema says {wanted}: open it with the former type, or give the collection another \
@@ -248,8 +249,7 @@ pub enum Error {
         wanted: Box<KeyLayout>,
     },
     /// A view is not up to date, and the storage was opened read-only. With
-    /// [`AccessPolicy::NoUpdate`](core::connection::AccessPolicy::NoUpdate) a lazy view answers
-    /// from what is indexed.
+    /// [`AccessPolicy::NoUpdate`](core::connection::AccessPolicy::NoUpdate) a lazy view serves its stale index.
     #[error(
         "view `{view}` is not up to date, and nothing can be indexed in a storage that is opened read-only: run the command \
          `reindex`, or query it with write access. `AccessPolicy::NoUpdate` (in commands and by HTTP: `stale`) returns the entries that \
@@ -414,7 +414,7 @@ impl Error {
         self.is_damaged_value() || self.is_damaged_page()
     }
 
-    /// Whether a database, or something in it, cannot be read. Others can.
+    /// Whether the error is corruption of one database, which leaves the others readable.
     #[doc(hidden)]
     pub const fn is_damage(&self) -> bool {
         use store::Error::{Encrypted, Io, MissingLog, OtherDatabase};
@@ -587,7 +587,7 @@ fn store_to_core(error: &store::Error, message: String) -> core::Error {
     core::Error::Storage { kind, message }
 }
 
-/// The message and those of everything that caused it, as far as they say more.
+/// Formats the message with its chain of sources, and omits redundant ones.
 fn with_sources(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
@@ -606,7 +606,7 @@ fn with_sources(error: &dyn std::error::Error) -> String {
 mod tests {
     use super::*;
 
-    /// A database that had to be opened again was said to need nothing but room.
+    /// Regression: the error of a database that had to be reopened only advised to free disk space.
     #[test]
     fn a_poisoned_database_is_not_reported_as_a_full_disk() {
         let cause = Arc::new(store::Error::Io {

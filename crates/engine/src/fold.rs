@@ -8,7 +8,7 @@ use bonsaidb_core::schema::view::{self, map};
 
 use crate::{Result, user_code};
 
-/// A running reduction. The view's function gets the mappings in ascending order, as its contract says.
+/// A running reduction. The view's function gets the mappings in ascending order, as its contract requires.
 pub struct Fold {
     order: Sort,
     /// The smallest key and the reduced value of the pages so far.

@@ -218,7 +218,7 @@ impl<P> Drop for ProgressReporter<P> {
     fn drop(&mut self) {
         if let Some((sender, thread)) = self.thread.take() {
             drop(sender);
-            let _ = thread.join(); // It does not panic.
+            let _ = thread.join(); // The thread does not panic.
         }
     }
 }

@@ -1,7 +1,7 @@
 //! A stable sort for cold paths that saves code size.
 //!
-//! The standard library compiles its sort, about 25 kB of code, anew for each element type and comparison. This one sorts indices, and
-//! is compiled once.
+//! The standard library compiles its sort, about 25 kB of code, again for each element type and comparison. This one
+//! sorts indices, and is compiled once.
 
 use std::cmp::Ordering;
 

@@ -44,7 +44,7 @@ impl Block {
             .map(|(_, trailer)| u128::from_be_bytes(*trailer))
             .ok_or_else(|| damaged(&document.header.id))?;
         bytes.truncate(bytes.len() - Self::TRAILER_BYTES);
-        #[allow(clippy::cast_possible_truncation)] // the two halves
+        #[allow(clippy::cast_possible_truncation)] // splits the number into halves
         let (offset, generation) = ((trailer >> 64) as u64, trailer as u64);
         let start = Boundary { number, offset };
         Ok(Self {
@@ -63,7 +63,7 @@ impl Block {
     }
 }
 
-/// Returns the id of a block, or of the file's extent, which has the number 0. Blocks of a file are neighbours.
+/// Returns the id of a block, or of the file's extent, which has the number 0. Blocks of a file have consecutive ids.
 pub(crate) fn id(file: u32, number: u32) -> DocumentId {
     DocumentId::from_u64(u64::from(file) << 32 | u64::from(number))
 }
@@ -71,7 +71,7 @@ pub(crate) fn id(file: u32, number: u32) -> DocumentId {
 /// Returns the file and the number.
 pub(crate) fn from_id(id: &DocumentId) -> Result<(u32, u32)> {
     let id = id.deserialize::<u64>()?;
-    #[allow(clippy::cast_possible_truncation)] // the two halves
+    #[allow(clippy::cast_possible_truncation)] // splits the number into halves
     Ok(((id >> 32) as u32, id as u32))
 }
 

@@ -22,9 +22,11 @@ use crate::{BonsaiFiles, Error, Statistics};
 /// The number of files per statistics request.
 const FILES_PER_REQUEST: usize = 1_024;
 
-/// Files with one kind of metadata, in two collections of their own. [`BonsaiFiles`] is there for files without metadata.
+/// A set of files with one metadata type, stored in its own two collections. [`BonsaiFiles`] is the default, without
+/// metadata.
 ///
-/// A database may have several kinds, whose paths have nothing to do with each other. The derive `FileConfig` takes what differs from [`BonsaiFiles`]:
+/// A database may have several sets, each with its own namespace of paths. The derive `FileConfig` overrides the
+/// defaults of [`BonsaiFiles`]:
 ///
 /// ```
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -59,20 +61,21 @@ const FILES_PER_REQUEST: usize = 1_024;
 ///
 /// # Paths
 ///
-/// The path of a file is its folder and its name, as in `/charts/north.png`. Folders are not created: a folder is what paths begin with. A file may have files
-/// below it, as if it was a folder. Paths are compared byte by byte, so `.` and `..` are names like others.
+/// The path of a file is its folder and its name, as in `/charts/north.png`. Folders are implicit: a folder is a path
+/// prefix. A file may have files below it, as if it were a folder. Paths are compared byte by byte, so `.` and `..` are
+/// ordinary names.
 ///
 /// # Methods
 ///
-/// @blocking Each method that uses the database is there twice: `load` blocks, `load_async` is to be awaited.
-/// @async Each method that uses the database is there twice: `load` blocks, `load_async` is to be awaited.
+/// @blocking Each method that uses the database has two forms: `load` blocks, and `load_async` is async.
+/// @async Each method that uses the database has two forms: `load` blocks, and `load_async` is async.
 #[twin(methods)]
 #[async_trait]
 pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
     /// The metadata stored with each file, or `()` for none.
     type Metadata: Serialize + DeserializeOwned + Send + Sync + Debug + Clone;
 
-    /// The length of the blocks that files are stored in. It may be changed; blocks that are there stay as they are.
+    /// The block size in bytes. Changing it does not affect existing blocks.
     const BLOCK_SIZE: usize;
 
     /// Returns the name of the collection with paths and metadata.
@@ -137,8 +140,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         Ok(document.map(|document| AsyncHandle::new(document, database)))
     }
 
-    /// Returns the file at this path, which is created if there is none. `expect_present` says what is more likely, and makes no other
-    /// difference.
+    /// Returns the file at this path, and creates it if needed. `expect_present` is only a performance hint.
     ///
     /// # Errors
     ///
@@ -155,7 +157,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         Self::load_or_create_with_metadata_async(path, metadata, expect_present, database).await
     }
 
-    /// Returns the file at this path as it is, or creates it with `metadata`.
+    /// Returns the existing file at this path unchanged, or creates it with `metadata`.
     ///
     /// # Errors
     ///
@@ -198,7 +200,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         }
     }
 
-    /// Returns the files in the folder `path`, by name. Those in folders below it are not among them.
+    /// Returns the files in the folder `path`, sorted by name. It does not recurse.
     ///
     /// # Errors
     ///
@@ -210,8 +212,8 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         AsyncHandle::list(path, database).await
     }
 
-    /// Returns the files whose containing path begins with `path`, by containing path and name. This is a comparison of texts: `/so` has the files in
-    /// `/some/`, too, and `/so/` has not.
+    /// Returns the files whose containing path begins with `path`, sorted by containing path and name. The match is a
+    /// string prefix: `/so` includes the files in `/some/`, and `/so/` does not.
     ///
     /// # Errors
     ///
@@ -226,7 +228,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         Ok(documents.into_iter().map(handle).collect())
     }
 
-    /// Returns how many files there are, and how much is in them. O(log n) in the number of files.
+    /// Returns the number of files and their total size in bytes. O(log n) in the number of files.
     ///
     /// # Errors
     ///
@@ -237,7 +239,8 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         ByFile::<Self>::entries_async(database).reduce().await
     }
 
-    /// Returns how many files [`list_recursive_async`](Self::list_recursive_async) has for `path`, and how much is in them.
+    /// Returns the number and total size in bytes of the files that
+    /// [`list_recursive_async`](Self::list_recursive_async) returns for `path`.
     ///
     /// # Errors
     ///
@@ -285,8 +288,7 @@ impl<Config: FileConfig> crate::layout::FileLayout for Config {
     }
 }
 
-/// The collections of a [`FileConfig`] as a schema: of a database that has nothing but files, or to be included in another
-/// one.
+/// The collections of a [`FileConfig`] as a schema, to use alone or to include in another schema.
 ///
 /// ```
 /// use bonsaidb_core::schema::{Collection, Schema};

@@ -192,7 +192,7 @@ mod tests {
         );
     }
 
-    /// Otherwise a log that is emptied from time to time would run out of them.
+    /// Otherwise a log that is emptied from time to time would run out of block numbers.
     #[test]
     fn an_emptied_file_begins_with_the_first_number_again() {
         for empty in [

@@ -39,8 +39,9 @@
 //! | delete, truncate | get and delete documents | get, list headers, update and delete documents |
 //! | read statistics | query the view `by-path` | reduce the view `by-file` |
 //!
-//! Permissions hold for all files of a database alike. A session that may append to one file can read and change every file, and one that may
-//! insert blocks can keep others from appending. For files that belong to single users, put a custom API in front, or use a database for each.
+//! Permissions apply to all files of a database. A session that may append to one file can read and change every file,
+//! and one that may insert blocks can keep others from appending. For files that belong to single users, put a custom
+//! API in front, or use a database for each.
 //!
 //! Blocks are not deduplicated.
 

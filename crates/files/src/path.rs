@@ -65,7 +65,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), Error> {
     }
 }
 
-/// Returns the folder that is meant, with or without the final `/`.
+/// Normalizes a folder path, whose final `/` is optional.
 pub(crate) fn folder(path: &str) -> String {
     let mut folder = path.to_owned();
     if !folder.ends_with('/') {
@@ -82,7 +82,7 @@ pub(crate) fn below(text: &str) -> Range<(String, String)> {
     range
 }
 
-/// Returns the folder and what comes after it.
+/// Splits a path into its folder and name.
 fn split(path: &str) -> (&str, &str) {
     path.split_at(path.rfind('/').map_or(0, |slash| slash + 1))
 }

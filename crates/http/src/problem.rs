@@ -11,8 +11,8 @@ pub(crate) type Result<T, E = Problem> = std::result::Result<T, E>;
 /// An error as a client sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// Stands for the kind of the error: `urn:bonsaidb:` and the name that [`Error`] has for it, such as
-    /// `unique-key-violation`. It never changes.
+    /// The problem type: `urn:bonsaidb:` and the name of the [`Error`] variant, such as `unique-key-violation`. It is
+    /// stable.
     #[serde(rename = "type")]
     pub kind: String,
     /// The HTTP status code.
@@ -86,7 +86,7 @@ impl From<Error> for Problem {
             _ => None,
         };
         let detail = match &error {
-            // It is clear that the request is JSON.
+            // Omit the prefix that names JSON.
             Error::InvalidJson(message) => message.clone(),
             error => error.to_string(),
         };

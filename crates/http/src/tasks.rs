@@ -292,7 +292,7 @@ fn back_up(
     Ok(Vec::new())
 }
 
-/// Returns how many documents there are.
+/// Returns the number of documents.
 async fn count_documents(storage: &AsyncStorage) -> Result<u64, Error> {
     let mut count = 0;
     for database in storage.list_databases().await? {

@@ -28,8 +28,9 @@ use crate::settings::{Credentials, below, settings};
 /// # }
 /// ```
 ///
-/// Objects are named as the files of a backup in a folder. Credentials are found as for [`S3VaultKeyStorage`](crate::S3VaultKeyStorage).
-/// An incremental backup of an encrypted storage is encrypted. What `Storage::backup` stores is not: have the bucket do that.
+/// Objects are named as the files of a backup in a folder. Credentials are found as for
+/// [`S3VaultKeyStorage`](crate::S3VaultKeyStorage). An incremental backup of an encrypted storage is encrypted. A full
+/// backup by `Storage::backup` is not: enable the bucket's server-side encryption.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct S3BackupLocation {
@@ -136,7 +137,7 @@ impl BackupLocation for S3BackupLocation {
     fn list_schemas(&self) -> Result<Vec<SchemaName>, Error> {
         let names = self.folders(&[])?;
         if names.is_empty() {
-            // A backup that is not there must not be taken for an empty one.
+            // A missing backup must not look like an empty one.
             return Err(self.connection()?.missing(&self.path));
         }
         let schemas = names.iter().filter_map(|name| name.parse().ok());
@@ -189,7 +190,7 @@ impl BackupLocation for S3BackupLocation {
     }
 }
 
-/// Returns the name of a file from a part of an object's. Others are not ours.
+/// Decodes one segment of an object name. Returns `None` for a foreign object.
 fn decoded(part: &str) -> Option<String> {
     let name = percent_decode_str(part).decode_utf8().ok()?;
     Some(name.into_owned())

@@ -26,7 +26,7 @@ const TIMEOUTS: [(ClientConfigKey, &str); 2] = [
 
 pub(crate) struct Bucket {
     client: AmazonS3,
-    /// The bucket and where it is, for messages.
+    /// The bucket and its endpoint, for error messages.
     name: String,
     thread: RequestThread,
     uploads: Uploads,
@@ -84,7 +84,7 @@ impl Bucket {
         })
     }
 
-    /// Returns an object, if it is there. One that is longer than expected is not read.
+    /// Returns an object, if it exists. An oversized one is not read.
     pub fn read(&self, object: &str, bytes_max: u64) -> Result<Option<Bytes>, Error> {
         self.request(object, move |client, path| async move {
             let object = match client.get(&path).await {
@@ -157,7 +157,7 @@ impl Bucket {
         finished.map_err(|error| Error::new(self.name.clone(), &self.name, error))
     }
 
-    /// Returns the last part of the names of all objects in a folder, but not of those in folders below it.
+    /// Returns the base names of the objects in a folder. It does not recurse.
     pub fn files(&self, folder: &str) -> Result<Vec<String>, Error> {
         self.request(folder, |client, path| async move {
             let below = path.parts_count() + 1;
@@ -172,7 +172,7 @@ impl Bucket {
         })
     }
 
-    /// Returns the names of the folders in another one.
+    /// Returns the names of a folder's subfolders.
     pub fn folders(&self, folder: &str) -> Result<Vec<String>, Error> {
         self.request(folder, |client, path| async move {
             let found = client.list_with_delimiter(Some(&path)).await?;
@@ -181,7 +181,7 @@ impl Bucket {
         })
     }
 
-    /// Removes objects, which need not be there.
+    /// Removes objects, and ignores missing ones.
     pub fn remove(&self, folder: &str, files: Vec<String>) -> Result<(), Error> {
         self.request(folder, |client, path| async move {
             let paths = files.into_iter();

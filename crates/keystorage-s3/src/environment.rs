@@ -67,7 +67,7 @@ impl Environment {
         client
     }
 
-    /// Returns the text of a file, which is empty if there is none. A variable may say where it is.
+    /// Returns the text of a configuration file, or an empty string if it is missing. A variable may override its path.
     fn read(&self, variable: &str, name: &str) -> String {
         let given = self.variables.get(variable).map(PathBuf::from);
         let path = given.or_else(|| Some(self.home.as_ref()?.join(".aws").join(name)));
@@ -76,7 +76,7 @@ impl Environment {
     }
 }
 
-/// The lines of a file between a heading in brackets and the next one.
+/// One `[section]` of an INI file.
 struct Section {
     text: String,
     heading: String,

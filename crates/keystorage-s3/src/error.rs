@@ -8,7 +8,7 @@ type Source = Box<dyn StdError + Send + Sync>;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// No credentials were given, and there are none where programs for AWS look for them.
+    /// No credentials were given, and the standard AWS sources have none.
     #[error(
         "there are no credentials for {bucket}: set `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, or run `aws configure` ({})",
         cause(&**source)

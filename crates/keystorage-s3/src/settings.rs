@@ -18,7 +18,7 @@ pub(crate) struct Credentials {
 }
 
 impl Credentials {
-    /// Makes a client use only these credentials. A session token in the environment belongs to others.
+    /// Makes a client use only these credentials. A session token in the environment belongs to other credentials.
     fn apply_to(&self, client: AmazonS3Builder) -> AmazonS3Builder {
         client.with_credentials(Arc::new(StaticCredentialProvider::new(AwsCredential {
             key_id: self.access_key_id.clone(),
@@ -72,7 +72,7 @@ pub(crate) fn below(prefix: &str, name: &str) -> String {
 /// Defines the builder methods for a type with these settings as fields.
 macro_rules! settings {
     () => {
-        /// Uses `bucket`, which must be there.
+        /// Uses `bucket`, which must exist.
         pub fn new(bucket: impl std::fmt::Display) -> Self {
             Self {
                 bucket: bucket.to_string(),
@@ -86,7 +86,7 @@ macro_rules! settings {
             self
         }
 
-        /// Uses another service than that of AWS, such as `https://s3.example.com`.
+        /// Sets the endpoint of an S3-compatible service, such as `https://s3.example.com`.
         pub fn endpoint(mut self, endpoint: impl Into<String>) -> Self {
             self.endpoint = Some(endpoint.into());
             self

@@ -19,7 +19,7 @@ impl RequestThread {
     pub fn start() -> io::Result<Self> {
         let (running, stopped) = oneshot::channel();
         let (sender, started) = mpsc::sync_channel(1);
-        // A runtime must not be dropped in async code, so all of it stays in there.
+        // A runtime must not be dropped in async code, so only this thread owns it.
         let run = move || match Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => {
                 let _ = sender.send(Ok(runtime.handle().clone()));

@@ -15,7 +15,7 @@ use crate::host::Placement;
 use crate::service::LocalService;
 
 /// A cluster node, as its storage sees it. Methods that wait for other nodes time out as [unavailable](bonsaidb_core::Error::is_unavailable).
-#[allow(clippy::missing_errors_doc)] // said above
+#[allow(clippy::missing_errors_doc)] // documented on the trait
 #[cfg_attr(feature = "async", async_trait::async_trait)]
 pub trait Cluster: Placement {
     /// Wraps the local replica of a database in the routing layer.
@@ -26,7 +26,8 @@ pub trait Cluster: Placement {
     /// Whether this node holds its lease: it has all acknowledged changes of users, permissions and the catalog.
     fn has_lease(&self) -> bool;
 
-    /// Blocks until it does. A node that reaches no leader continues without, unless the level is current.
+    /// Blocks until this node holds its lease. A node that reaches no leader continues without, unless the level is
+    /// current.
     fn await_lease(&self, level: Option<ReadLevel>) -> Result<()>;
 
     /// The async form of [`await_lease`](Self::await_lease).
@@ -48,6 +49,6 @@ pub trait Cluster: Placement {
         restored: Restored,
     ) -> Result<()>;
 
-    /// Returns the position that another node must reach to show the writes through this one.
+    /// Returns the log position that another node must reach to see this node's writes.
     fn bookmark(&self, database: &str) -> Bookmark;
 }

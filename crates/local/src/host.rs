@@ -22,7 +22,7 @@ pub trait Host {
 }
 
 /// The assignment of databases to the nodes of a cluster. Methods that wait for other nodes time out as [unavailable](bonsaidb_core::Error::is_unavailable).
-#[allow(clippy::missing_errors_doc)] // said above
+#[allow(clippy::missing_errors_doc)] // documented on the trait
 pub trait Placement: Send + Sync {
     /// Creates the files that handles need. They stay empty if the database is on other nodes.
     fn provide(&self, database: &str) -> Result<()>;

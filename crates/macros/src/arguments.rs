@@ -43,7 +43,7 @@ pub(crate) use arguments;
 
 /// Takes the value of one argument.
 pub trait Slot {
-    /// Parses what follows `name`, up to the next comma.
+    /// Parses the tokens after `name`, up to the next comma.
     fn fill(&mut self, name: &Ident, input: ParseStream) -> Result<()>;
 }
 
@@ -302,7 +302,7 @@ impl<T: Value> Slot for Vec<T> {
     }
 }
 
-/// A value that may be written as its type is: `ByArea`, `Ranked<3>`, `ByKey::new("area")`.
+/// A unit struct or constructor expression: `ByArea`, `Ranked<3>`, `ByKey::new("area")`.
 pub struct Unit(Expr);
 
 impl Value for Unit {

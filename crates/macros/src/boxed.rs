@@ -29,7 +29,7 @@ pub fn expand(item: TokenStream) -> Result<TokenStream> {
     Ok(quote!(#[inline(never)] #function))
 }
 
-/// Gives all elided lifetimes the one of the future.
+/// Replaces all elided lifetimes with that of the future.
 struct NameLifetimes;
 
 impl VisitMut for NameLifetimes {

@@ -1,11 +1,11 @@
 //! Atoms, the tokens of the binary document format Pot: a header with a type tag and an integer argument, and for some
 //! types a payload.
 //!
-//! The first byte of a header has the kind in 3 bits, a continuation bit, and the lowest 4 bits of the argument. Each further byte has
-//! a continuation bit and the next 7 bits. A header may be *padded* with bytes that add only zeros. The crate `pot` ignores them; here
-//! their number is the atom's *mark*, which says what Pot alone cannot.
+//! The first byte of a header has the kind in 3 bits, a continuation bit, and the lowest 4 bits of the argument. Each
+//! further byte has a continuation bit and the next 7 bits. A header may be *padded* with bytes that add only zeros.
+//! The crate `pot` ignores them; here their number is the atom's *mark*, which encodes distinctions that Pot lacks.
 
-#![allow(clippy::inline_always)] // Calls take a tenth of the time that reading a struct does.
+#![allow(clippy::inline_always)] // Without inlining, calls take a tenth of the time to read a struct.
 
 /// The first bytes of a value. The version follows.
 pub(crate) const MAGIC: [u8; 3] = *b"Pot";
@@ -62,7 +62,7 @@ impl Header {
         }
     }
 
-    /// Returns the header at the start of `bytes`, and what follows it.
+    /// Returns the header at the start of `bytes`, and the remaining bytes.
     #[inline(always)]
     pub fn split(bytes: &[u8]) -> Option<(Self, &[u8])> {
         match bytes {
@@ -135,7 +135,7 @@ impl Header {
     }
 }
 
-/// Returns the header and the content of the atom at the start of `bytes`, and what follows it.
+/// Returns the header and the content of the atom at the start of `bytes`, and the remaining bytes.
 #[inline(always)]
 pub(crate) fn split(bytes: &[u8]) -> Option<(Header, &[u8], &[u8])> {
     let (header, rest) = Header::split(bytes)?;

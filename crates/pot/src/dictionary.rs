@@ -14,10 +14,10 @@ use crate::atom::{self, Header, MAGIC, ROOT};
 
 /// From this length on, a dictionary takes no further entries.
 const BYTES_MAX: usize = 32 << 10;
-/// From this length on, it takes no further structs: fields that are skipped can make very many shapes.
+/// The dictionary size above which no struct shapes are added, since skipped fields can produce very many.
 const STRUCT_BYTES_MAX: usize = BYTES_MAX / 2;
 const ENTRY_BYTES_MAX: usize = 4 << 10;
-/// Copies up to this length are made with a fixed one, which takes no call.
+/// Copies up to this length use a fixed size, which avoids a call to `memcpy`.
 const SHORT: usize = 16;
 
 /// Shapes and names. An entry is a list of byte strings; that of a name has one.
@@ -38,7 +38,7 @@ pub enum Unstripped {
     Unsuitable,
 }
 
-/// Returns the number of an entry, which may be added while the dictionary is shorter than so many bytes.
+/// Returns the number of an entry, which may be added while the dictionary is shorter than the given size.
 type Lookup<'l> = dyn FnMut(&[u8], usize) -> Result<usize, Unstripped> + 'l;
 
 impl Dictionary {
@@ -56,7 +56,7 @@ impl Dictionary {
         &self.bytes
     }
 
-    /// Adds the entry at the start of `bytes`, and returns what follows it.
+    /// Adds the entry at the start of `bytes`, and returns the remaining bytes.
     fn push<'b>(&mut self, bytes: &'b [u8]) -> Option<&'b [u8]> {
         let (mut parts, mut rest) = (Vec::new(), bytes);
         while *rest.first()? != atom::END {
@@ -114,7 +114,7 @@ impl Dictionary {
         is_restored
     }
 
-    /// Returns how much of `value` it has filled.
+    /// Returns the number of bytes written to `value`.
     fn fill(&self, stripped: &[u8], value: &mut [u8]) -> Option<usize> {
         let (shape, mut rest) = Header::split(stripped)?;
         let (head, fields) = self
@@ -150,7 +150,7 @@ impl Dictionary {
     }
 }
 
-/// Returns how many atoms a value still lacks after one, given how many it lacked before.
+/// Updates the number of atoms that remain in a value, after one atom.
 #[inline]
 const fn atoms_remaining(open: u64, header: Header) -> u64 {
     open.saturating_sub(1).saturating_add(match header.kind {
@@ -161,7 +161,8 @@ const fn atoms_remaining(open: u64, header: Header) -> u64 {
     })
 }
 
-/// Writes the first `count` bytes of `source` at `start`, and returns where they end. It may overwrite some after them.
+/// Writes the first `count` bytes of `source` at `start`, and returns the end offset. It may overwrite bytes after
+/// them.
 #[inline]
 fn copy_to(source: &[u8], count: usize, target: &mut [u8], start: usize) -> Option<usize> {
     let target = target.get_mut(start..)?;
@@ -201,7 +202,7 @@ fn strip(value: &[u8], start: usize, lookup: &mut Lookup<'_>) -> Result<Vec<u8>,
     strip_atoms(value, root, 0, lookup)
 }
 
-/// Strips the `rest` of a value, which begins with so many fields.
+/// Strips the `rest` of a value, which begins with the given number of fields.
 fn strip_atoms(
     value: &[u8],
     mut rest: &[u8],

@@ -13,7 +13,7 @@ pub(crate) enum Guess {
     KeyIsText,
     /// Bytes are a list of numbers, as in JSON.
     BytesAreList,
-    /// Bytes that serde buffers, and that could be taken for text, are bytes all the same.
+    /// Bytes that serde buffers are read as bytes, even if they are valid text.
     TextLikeBytesAreBytes,
     /// `Some(None)` and `Some(())` are `None`, as in JSON: a field may get its outer `Some` from being present.
     NullIsNone,

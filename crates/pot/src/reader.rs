@@ -61,7 +61,7 @@ pub(crate) struct Reader<'de> {
     pub guesses: Guesses,
     /// The length of `rest` at the last key of a map.
     pub key_at: usize,
-    /// The length of `rest` at the last `Some`, and how many were entered there.
+    /// The length of `rest` at the last `Some`, and the nesting depth of `Some`s at that offset.
     somes: (usize, u8),
     /// The names of the symbols before `unscanned`. They are collected when one is referred to.
     symbols: Vec<&'de str>,
@@ -186,7 +186,7 @@ impl<'de> Reader<'de> {
         Ok(())
     }
 
-    /// Counts an entry off those that are `left` of a map, or returns `false` at its end.
+    /// Decrements a map's `left` entries, or returns `false` at its end.
     #[inline]
     pub fn has_entry(&mut self, left: &mut Option<usize>) -> bool {
         match (left.as_mut(), self.rest) {
@@ -203,7 +203,7 @@ impl<'de> Reader<'de> {
         }
     }
 
-    /// Returns whether only the type says if a variant has fields.
+    /// Returns whether the input is version 0, which does not encode whether a variant has fields.
     pub fn is_version_0(&self) -> bool {
         self.input[ROOT - 1] == atom::VERSION_0
     }

@@ -16,7 +16,7 @@ impl<'de> Reader<'de> {
         self.key_at == self.rest.len()
     }
 
-    /// Returns the content of the next atom if it is an unmarked one of this kind, and what follows it.
+    /// Returns the content of the next atom if it is an unmarked one of this kind, and the remaining bytes.
     #[inline]
     fn plain(&self, kind: u8) -> Option<(&'de [u8], &'de [u8])> {
         let (header, content, rest) = atom::split(self.rest)?;
@@ -214,7 +214,7 @@ fn is_shortest_text(wide: f64, narrow: f32) -> bool {
     format!("{wide:e}").len() <= text.len() && (wide - exact).abs() < distance * 1.001
 }
 
-/// Returns the unmarked integer of at most 8 bytes at the start of `bytes`, and what follows it.
+/// Returns the unmarked integer of at most 8 bytes at the start of `bytes`, and the remaining bytes.
 #[inline]
 fn short_integer(bytes: &[u8]) -> Option<(i128, &[u8])> {
     let (first, after) = bytes.split_first()?;

@@ -20,7 +20,7 @@ pub enum Value {
     Some(Box<Self>),
     /// `true` or `false`.
     Bool(bool),
-    /// An integer from 0 on, whatever its type.
+    /// A non-negative integer of any width.
     Unsigned(u128),
     /// An integer below 0.
     Negative(i128),

@@ -16,7 +16,7 @@ pub(crate) struct Writer {
     depth: usize,
     /// Whether the value has a mark or a human-readable form.
     pub needs_marks: Cell<bool>,
-    /// The length of `bytes` at the last `Some`, and how many began there.
+    /// The length of `bytes` at the last `Some`, and the nesting depth of `Some`s at that offset.
     somes: (usize, usize),
     symbols: Symbols,
 }
@@ -206,7 +206,7 @@ impl Writer {
         }
     }
 
-    /// Makes room for a struct at the root, so that the buffers seldom grow.
+    /// Reserves capacity for a struct at the root, so that the buffers seldom grow.
     #[inline]
     pub fn expect_fields(&mut self, count: usize) {
         if self.depth == 0 {

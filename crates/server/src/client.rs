@@ -104,7 +104,7 @@ impl Client {
         &self.anonymous
     }
 
-    /// Whether the client may do more without a login than connect and log in.
+    /// Whether the anonymous session has permissions beyond connecting and logging in.
     pub fn has_anonymous_rights(&self) -> bool {
         *self.has_rights.get_or_init(|| {
             let is_login = |action: &BonsaiAction| {

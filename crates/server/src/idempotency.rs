@@ -248,7 +248,7 @@ mod tests {
                 Ok(vec![u8::try_from(done.fetch_add(1, Relaxed)).unwrap()])
             }
         };
-        // The second one comes while the first is under way.
+        // The retry arrives while the first attempt is running.
         let both = tokio::join!(
             idempotency.once(CLIENT, false, write(0, 1), work()),
             idempotency.once(CLIENT, false, write(0, 1), work())

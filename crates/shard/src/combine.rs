@@ -1,8 +1,10 @@
 //! The merging of partial aggregates from shards by the view's reduce function, where that is safe.
 //!
-//! The law of `reduce` promises less than that takes. In two cases the mappings are merged and reduced in order instead:
+//! The contract of `reduce` requires neither commutativity nor an identity. In two cases the mappings are merged and
+//! reduced in order instead:
 //! 1. The order of two partial results makes a difference, as with `First`. The mappings of shards interleave, so no order is right.
-//! 2. A partial result equals the answer for no mappings, and changes the total. Its shard may have become empty, and that answer need not be neutral.
+//! 2. A partial result equals the result for no mappings, and changes the total. Its shard may have become empty, and
+//!    that result need not be an identity.
 
 use std::sync::Arc;
 
@@ -166,7 +168,7 @@ mod tests {
         }
     }
 
-    /// Two shards with `[1, 2]` each made `[1, 2, 1, 2]`, where the order of the keys makes `[1, 1, 2, 2]`.
+    /// Regression: two shards with `[1, 2]` each gave `[1, 2, 1, 2]`, while key order gives `[1, 1, 2, 2]`.
     #[test]
     fn equal_lists_are_not_put_one_after_the_other() {
         let schematic = Item::schematic().unwrap();

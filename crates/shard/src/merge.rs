@@ -22,7 +22,7 @@ pub(crate) struct Merge {
     /// The rest of the limit.
     remaining: u64,
     page_bytes: usize,
-    /// That of the first shard, which stands for the database.
+    /// The epoch of the first shard, which represents the database.
     epoch: Option<u64>,
 }
 
@@ -38,7 +38,7 @@ type Document = Result<OwnedDocument, DamagedDocument>;
 enum Row {
     Header(Header),
     Document(Document),
-    /// With its document, and the bytes that it is charged for that: only the first mapping of a document is.
+    /// A mapping with its document and size. Only the first mapping of a document is charged for it.
     Mapping(Serialized, Option<(Arc<Document>, usize)>),
 }
 
@@ -72,7 +72,7 @@ impl Merge {
         })
     }
 
-    /// Returns the rows of the input that has the next one.
+    /// Returns the buffered rows of the input whose row is next in order.
     async fn front<'a>(
         &mut self,
         inputs: &'a mut [Input],

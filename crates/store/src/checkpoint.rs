@@ -144,7 +144,7 @@ impl Checkpointer {
             }
         });
         if catch_unwind(steps).is_err() {
-            // Otherwise writers would wait for room for ever.
+            // Otherwise back-pressure would block writers forever.
             drop(self.pipeline.poison(Error::Panicked));
         }
     }

@@ -241,13 +241,14 @@ impl Database {
     /// Bulk-loads rows into the file, atomically and durably, with two syncs. If a key exists or occurs twice, writes
     /// nothing and returns that key. Later snapshots see the rows.
     ///
-    /// An import bypasses the commit order, the WAL and the memtables. So nobody else may write to its tables
-    /// meanwhile. After a crash, the caller must be able to tell from its other writes whether the import counts.
+    /// An import bypasses the commit order, the WAL and the memtables. So no other writer may write to its tables
+    /// meanwhile. After a crash, the caller must be able to determine from its other writes whether the import took
+    /// effect.
     ///
     /// # Errors
     ///
-    /// Those of [`transact`](Self::transact), [`Error::ReplicatedInImport`] and [`Error::ImportConflict`]. When
-    /// [the disk was full](Error::is_disk_full), the rows may be there all the same: all of them or none.
+    /// Those of [`transact`](Self::transact), [`Error::ReplicatedInImport`] and [`Error::ImportConflict`]. When [the
+    /// disk was full](Error::is_disk_full), the rows may still have been stored, atomically.
     pub fn import(&self, rows: &mut Import) -> Result<Option<DuplicateKey>> {
         import::import(&self.inner, rows)
     }
@@ -276,7 +277,7 @@ impl Database {
         Ok(())
     }
 
-    /// Writes a checkpoint if the memtable has many tombstones, which readers of ranges pass one by one.
+    /// Writes a checkpoint if the memtable has many tombstones, which range scans skip one by one.
     ///
     /// # Errors
     ///

@@ -305,7 +305,7 @@ impl Display for KeyGap {
 }
 
 impl Error {
-    /// Returns whether the reason, however deep, is a full disk or an exceeded quota.
+    /// Returns whether any error in the source chain is a full disk or an exceeded quota.
     ///
     /// Nothing is lost: free some space and retry. Only [`Error::Poisoned`] needs a reopening. A failed sync never
     /// counts, because its effect is unknown.

@@ -57,7 +57,7 @@ impl FileCache {
                 continue;
             };
             drop(clock); // Suspending takes a while.
-            // The new one is about to be used, also if no other can be suspended.
+            // Never suspend the new file, which is about to be used.
             let is_new = Weak::ptr_eq(&next, database);
             let stays = is_new || file.pipeline.take_used() || !file.suspend();
             clock = lock(&self.clock);
@@ -128,7 +128,7 @@ impl CachedFile {
     /// Opens the file again.
     fn resume(&self) -> Result<()> {
         let file_lock = lock(&self.checkpointer.file_lock);
-        // Another thread may have done so meanwhile, or have closed the database for good.
+        // Another thread may have resumed it, or have closed the database permanently.
         if self.pipeline.published(true)?.is_some() {
             return Ok(());
         }

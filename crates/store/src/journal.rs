@@ -1,7 +1,8 @@
 //! An unsynced redo journal beside the WAL, for changes that are acknowledged before they are committed.
 //!
-//! An append is one write to the page cache. So a record survives the end of the process, and may be lost with the power. Its owner commits
-//! the changes later, with the number of the last record, and after a crash replays what follows that number.
+//! An append is one write to the page cache. So a record survives the end of the process, and may be lost in a power
+//! failure. Its owner commits the changes later, with the number of the last record, and after a crash replays the
+//! records after that number.
 //!
 //! A journal is two files that are overwritten in turn, `_log/keys-HASH-0.journal` and `-1`. Each begins with the length of the database's
 //! name, 1 byte, and the name. A record is: CRC-32 of the rest, seeded with the salt, 4 ‖ length of the content, 4 ‖ number, 8 ‖ content,
@@ -99,11 +100,12 @@ impl Journal {
         self.last
     }
 
-    /// Appends a record with what `fill` appends. Records up to `committed` are not needed any more. Does nothing in a store in memory.
+    /// Appends a record, whose content `fill` writes. Records up to `committed` may be overwritten. Does nothing in an
+    /// in-memory store.
     ///
     /// # Errors
     ///
-    /// [`Error::Io`], for example on a full disk. The record does not count then.
+    /// [`Error::Io`], for example on a full disk. The record is then not journaled.
     pub fn append(&mut self, committed: u64, fill: impl FnOnce(&mut Vec<u8>)) -> Result<()> {
         if self.database.store.wal.is_none() {
             return Ok(());
@@ -124,7 +126,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Removes the files. All records must be committed, or of no use any more.
+    /// Removes the files. All records must be committed, or obsolete.
     ///
     /// # Errors
     ///
@@ -155,7 +157,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Makes sure that the active file is there, and rotates if it is time.
+    /// Creates the active file if needed, and rotates it when due.
     fn prepare(&mut self, committed: u64) -> Result<()> {
         let (active, other) = (&self.files[self.active], &self.files[1 - self.active]);
         match active {
@@ -210,7 +212,7 @@ impl Journal {
     }
 }
 
-/// Returns the number and the content of each record, up to the first that is not whole.
+/// Returns the number and the content of each record, up to the first torn one.
 fn parse(mut bytes: &[u8], salt: u32) -> impl Iterator<Item = (u64, &[u8])> {
     std::iter::from_fn(move || {
         let (stored, checked) = bytes.split_first_chunk()?;

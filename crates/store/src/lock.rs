@@ -22,9 +22,8 @@ pub struct Lock {
 impl Lock {
     /// Locks the file at `path`, trying again until `wait` is over.
     ///
-    /// An exclusive lock creates the file when it is missing. A shared lock writes nothing, so
-    /// that it can be taken on a read-only medium: when the file is missing, no writer
-    /// has been there, and there is nothing to hold.
+    /// An exclusive lock creates the file when it is missing. A shared lock writes nothing, so that it can be taken on
+    /// a read-only medium: when the file is missing, no writer has ever opened the store, and no lock is taken.
     ///
     /// # Errors
     ///

@@ -11,7 +11,7 @@ pub struct Options {
     /// Whether to open without writing a byte. Writes are refused with
     /// [`Error::ReadOnly`](crate::Error::ReadOnly). Defaults to false.
     pub read_only: bool,
-    /// The [memory budget](crate::MemoryBudget) of all databases. Defaults to 512 MiB, of which only what is needed is taken.
+    /// The [memory budget](crate::MemoryBudget) of all databases. Defaults to 512 MiB, allocated on demand.
     pub memory_bytes: usize,
     /// The maximum number of open database files, unless more are in use at once. Others reopen on demand. Defaults to
     /// 256.
@@ -38,8 +38,8 @@ pub struct Options {
     ///
     /// Each reverts to an earlier consistent state, except that later imports remain.
     pub accept_missing_log: bool,
-    /// Whether the caller has a list of the databases, and calls [`Store::release_log`](crate::Store::release_log) after opening.
-    /// Defaults to false: what the WAL has of a database without a file is dropped, as that of a deleted one.
+    /// Whether the caller has a list of the databases, and calls [`Store::release_log`](crate::Store::release_log)
+    /// after opening. Defaults to false: a database without a file counts as deleted, and its WAL records are dropped.
     pub has_list: bool,
     /// A lock to keep until everything else is released.
     pub lock: Option<Lock>,
@@ -108,7 +108,7 @@ impl Options {
     }
 
     /// Starts no threads for checkpoints, so that a simulation decides when they happen. They are written by
-    /// [`Database::checkpoint_if_due`](crate::Database::checkpoint_if_due), and by writers that need room.
+    /// [`Database::checkpoint_if_due`](crate::Database::checkpoint_if_due), and by writers under back-pressure.
     #[must_use]
     pub fn manual_checkpoints(mut self) -> Self {
         self.manual_checkpoints = true;

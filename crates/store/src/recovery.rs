@@ -79,7 +79,7 @@ fn load(
         && let Some(created) = created_at(&unread, stream)?
         && wal.has_successor(name, stream, created)
     {
-        // The WAL would take the writes of the later database for those of a deleted one, and drop them.
+        // The WAL would mistake the writes of the later database for those of a deleted one, and drop them.
         return Err(btree.info.missing_wal());
     }
     let is_current = loaded.format == FORMAT && is_named;

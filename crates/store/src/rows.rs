@@ -39,13 +39,13 @@ pub(crate) fn to_row_key(table: TableId, key: &[u8]) -> Vec<u8> {
     [&table.to_bytes(), key].concat()
 }
 
-/// Takes the key of a row apart; `None` when it is too short to be one.
+/// Splits a row key into table and key, or returns `None` if it is too short.
 pub(crate) fn split_row_key(row_key: &[u8]) -> Option<(TableId, &[u8])> {
     let (table, key) = row_key.split_first_chunk::<TABLE_BYTES>()?;
     Some((TableId::new(u32::from_be_bytes(*table)), key))
 }
 
-/// Compares two keys. Most differ in their first 12 bytes, a table and a number, which takes no call.
+/// Compares two keys. Most differ in their first 12 bytes, a table and a number, which avoids a call to `memcmp`.
 #[inline]
 pub(crate) fn is_less(one: &[u8], other: &[u8]) -> bool {
     let word = |bytes: &[u8], at: usize| {
@@ -65,7 +65,7 @@ pub(crate) fn is_less(one: &[u8], other: &[u8]) -> bool {
     one < other
 }
 
-/// Returns the value within the value of a row; `None` when the checksum does not match.
+/// Verifies and strips the checksum of a stored value. Returns `None` on a mismatch.
 pub(crate) fn open_row_value<'a>(row_key: &[u8], row_value: &'a [u8]) -> Option<&'a [u8]> {
     let (stored, value) = row_value.split_first_chunk::<CHECKSUM_BYTES>()?;
     (*stored == checksum(row_key, value)).then_some(value)
@@ -98,7 +98,7 @@ pub(crate) fn with_row_range<T>(
         Bound::Unbounded => Bound::Included(&[][..]),
         start => start,
     };
-    // Behind all keys of a table lies the next one.
+    // The next table's prefix is the upper bound of this table.
     let (end_table, end) = match (range.1, table.as_u32().checked_add(1)) {
         (Bound::Unbounded, Some(next)) => (TableId::new(next), Bound::Excluded(&[][..])),
         (end, _) => (table, end),
@@ -164,7 +164,7 @@ pub(crate) struct Row<'a> {
     pub(crate) value: &'a [u8],
 }
 
-/// A key that had a value already, or for which two were to be imported.
+/// A key that already exists, or occurs twice in an import.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DuplicateKey {
     /// The table.
@@ -173,7 +173,7 @@ pub struct DuplicateKey {
     pub key: Vec<u8>,
     /// The value that came first.
     pub first: Vec<u8>,
-    /// The other one.
+    /// The conflicting value.
     pub second: Vec<u8>,
 }
 

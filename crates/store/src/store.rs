@@ -32,7 +32,7 @@ impl Store {
     /// Opens the store in `folder`. Databases open on demand, except after a crash: those with WAL records are
     /// recovered now.
     ///
-    /// Nothing here keeps others from opening the same folder: put a [`Lock`](crate::Lock) into the options.
+    /// This does not lock the folder: put a [`Lock`](crate::Lock) into the options.
     ///
     /// # Errors
     ///
@@ -200,7 +200,7 @@ impl Store {
     ) -> Result<Database, E> {
         let slot = self.registry.slot(name)?;
         let mut slot = lock(&slot);
-        // Close waits for this slot, so either it sees what is opened here or this sees it.
+        // Closing waits for this slot, so it cannot miss a database that is opened concurrently.
         self.registry.check_open()?;
         let inner = if let Some(inner) = &*slot {
             inner
@@ -239,7 +239,7 @@ impl Store {
             && !crate::encryption::has_encrypted_file(&*self.registry.folder, name)?)
     }
 
-    /// Returns the names of all databases, sorted. Takes a look at every folder.
+    /// Returns the names of all databases, sorted. Scans every folder.
     ///
     /// # Errors
     ///
@@ -293,8 +293,8 @@ impl Store {
         Ok(None)
     }
 
-    /// Deletes a database. Handles that are open fail with [`Error::DatabaseDeleted`] from now on.
-    /// Files in its folder that this crate has not made stay there.
+    /// Deletes a database. Handles that are open fail with [`Error::DatabaseDeleted`] from now on. Files in its folder
+    /// that this crate did not create remain.
     ///
     /// # Errors
     ///

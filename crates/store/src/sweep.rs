@@ -56,7 +56,7 @@ impl Sweeper {
         let _file_lock = self.file.lock_file()?;
         self.file.pipeline.check_usable()?;
         checkpointer.begin_writing(&self.file.pipeline.last_published())?;
-        // Then the file knows that the table is dropped, and no row of it is in the WAL alone.
+        // Afterwards the file records the drop, and the table has no rows outside the file.
         checkpointer.flush_locked()?;
         let before = Arc::clone(&self.file.pipeline.last_published().stored);
         let clear = |rows: KeyRange<'_>| {

@@ -90,7 +90,7 @@ mod tests {
         drop(release);
         worker.join();
         assert_eq!(told.iter().count(), 1);
-        // That thread has ended, and another one is begun.
+        // The thread has exited, so a new one starts.
         let (done, told) = mpsc::channel();
         assert!(worker.start(move || done.send(()).unwrap()));
         told.recv().unwrap();

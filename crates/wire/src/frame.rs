@@ -3,7 +3,7 @@
 /// The bytes in front of the body of a frame.
 pub(crate) const HEADER_BYTES: usize = 8;
 
-/// The longest body of a frame. A longer one travels as several frames, so that none keeps others waiting for long.
+/// The longest body of a frame. A longer body is split into frames, which limits head-of-line blocking.
 pub(crate) const FRAME_BYTES_MAX: usize = 64 << 10;
 
 /// The type of a frame.

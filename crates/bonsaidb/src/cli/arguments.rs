@@ -37,7 +37,7 @@ pub struct Args<Cli: CommandLine> {
     /// The DER file of the server's pinned certificate
     #[arg(short = 'c', long)]
     pub pinned_certificate: Option<PathBuf>,
-    #[allow(clippy::doc_markdown)] // it is shown as it is
+    #[allow(clippy::doc_markdown)] // clap prints the text verbatim
     /// Log in with this token. Its secret is in the environment variable BONSAIDB_TOKEN_SECRET
     #[arg(short, long = "token")]
     pub token_id: Option<u64>,

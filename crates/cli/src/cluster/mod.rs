@@ -64,7 +64,7 @@ pub enum Command {
         /// Its id, as `status` shows it
         #[arg(value_parser = parse_node)]
         node: NodeId,
-        /// Force a failover to this node, because the leader or the quorum is gone. Writes that it lacks are lost
+        /// Force a failover to this node, because the leader or the quorum is lost. Writes that it lacks are lost
         #[arg(long)]
         leader_is_off: bool,
         /// Do not ask before a forced failover. Required without a terminal
@@ -79,7 +79,7 @@ pub enum Command {
         /// `leader`: commits on one node, manual failover. `quorum`: commits on a majority, automatic failover
         #[arg(value_name = "leader|quorum", value_parser = parse_mode)]
         mode: Mode,
-        /// Leave a quorum, although the loss of the leader can then lose writes
+        /// Leave quorum mode, although losing the leader can then lose writes
         #[arg(long)]
         force: bool,
     },
@@ -261,7 +261,7 @@ async fn join(
             "Waiting up to 30 s to be reached at {own} (UDP)..."
         ))?;
         joined = Node::join(storage.as_blocking(), &own, address, token).await;
-        // A port may be free because its node does not run.
+        // A port may only look free because its node is stopped.
         if !(is_same_machine && matches!(joined, Err(NodeError::AddressTaken { .. }))) {
             break;
         }

@@ -19,7 +19,7 @@ const SAFE_REPLICAS: usize = 3;
 
 /// Commands for replica placement.
 #[derive(Subcommand, Debug)]
-#[allow(missing_docs)] // the help is that of the options
+#[allow(missing_docs)] // the doc comments of the options are the help text
 pub enum PlacementCommand {
     /// Set a database's replica count and label constraints. The cluster chooses the nodes
     Place {

@@ -261,7 +261,7 @@ fn zone_warning(status: &Status) -> Option<String> {
     ))
 }
 
-/// Whether a quorum depends on one zone, although there are enough voters and zones to do without any.
+/// Whether a quorum depends on one zone, although there are enough voters and zones to survive the loss of any one.
 fn needs_one_zone(voters: &BTreeSet<NodeId>, zones: &BTreeMap<NodeId, &str>) -> bool {
     let all = zones.values().collect::<BTreeSet<_>>();
     let voters_in = |zone| {

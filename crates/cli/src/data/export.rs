@@ -45,7 +45,7 @@ impl Export {
             let text = "there are several collections: specify an output folder with `--to`";
             return Err(failure(USAGE, text));
         }
-        // Damage in one collection does not keep the others from being saved.
+        // Damage in one collection must not stop the export of the others.
         let mut damage = Vec::new();
         for collection in collections {
             let counts = match &self.to {

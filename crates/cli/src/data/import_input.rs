@@ -17,7 +17,7 @@ const HEAD: u64 = 256;
 /// Lines that are stored together.
 #[derive(Default)]
 pub(super) struct Batch {
-    /// The number of the first one.
+    /// The number of its first line.
     pub first: usize,
     pub lines: usize,
     pub text: Vec<u8>,
@@ -74,7 +74,7 @@ struct Batches {
 }
 
 impl Batches {
-    /// Adds a line. Returns whether the import goes on.
+    /// Adds a line. Returns whether the import continues.
     fn push(&mut self, line: &[u8]) -> bool {
         let batch = &mut self.batch;
         batch.end += line.len() as u64;

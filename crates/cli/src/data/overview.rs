@@ -46,7 +46,7 @@ pub(super) async fn ping(target: &Target, wait: Duration) -> Result<()> {
     let begun = Instant::now();
     loop {
         match target.request(get(["db"])).await {
-            // A refusal counts as a response.
+            // An error response also proves that the server is up.
             Err(error) if error.downcast_ref::<Refused>().is_none() && begun.elapsed() < wait => {
                 tokio::time::sleep(Duration::from_millis(200)).await;
             }

@@ -34,7 +34,7 @@ async fn indexes(target: &Target, database: &str) -> Result<Vec<Index>> {
 async fn update(target: &Target, path: [&str; 5]) -> Result<()> {
     let response = loop {
         match target.request(get(path).with_query("limit", "1")).await {
-            // The server goes on building.
+            // The build continues on the server.
             Err(error)
                 if matches!(
                     error.downcast_ref(),

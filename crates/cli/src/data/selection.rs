@@ -10,7 +10,7 @@ pub(super) struct DocumentRef {
     collection: String,
     /// Its id
     id: String,
-    /// Only if it still has this revision, of which the first digits are enough
+    /// Require this revision; a prefix of its digits is enough
     #[arg(long, value_name = "REVISION")]
     rev: Option<String>,
 }

@@ -74,7 +74,7 @@ impl Backups {
                         tracing::error!(folder = %folder.display(), %error, again_in = ?CHECK_INTERVAL, "the backup has failed");
                         CHECK_INTERVAL
                     }
-                    Err(_) => CHECK_INTERVAL, // It has panicked, which was printed.
+                    Err(_) => CHECK_INTERVAL, // The thread has panicked, and the panic was printed.
                 };
                 sleep(pause.min(CHECK_INTERVAL)).await;
             };

@@ -6,7 +6,7 @@ use super::{Async, Builder};
 use crate::Result;
 
 impl Builder<Async> {
-    #[allow(clippy::unnecessary_wraps)] // elsewhere, there may be none
+    #[allow(clippy::unnecessary_wraps)] // fallible on native targets
     pub(super) fn runtime(&self) -> Result<Handle> {
         Ok(self.runtime.unwrap_or(Handle))
     }

@@ -13,7 +13,7 @@ use crate::Error;
 const ATTEMPT_DELAY: Duration = Duration::from_millis(300);
 
 /// The timeout for the remaining addresses of a host after one has failed.
-#[cfg(not(target_family = "wasm"))] // where browsers choose the address
+#[cfg(not(target_family = "wasm"))] // browsers choose the address themselves
 pub(super) const FALLBACK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Starts each attempt when the previous one has failed or is slow. Once all have started and one has failed, the

@@ -166,7 +166,7 @@ impl Subscription {
                 .call(Control::Subscribe, topic, self.timeout)
                 .await
             {
-                Err(crate::Error::Core(Error::PermissionDenied(_))) => {} // It was revoked since.
+                Err(crate::Error::Core(Error::PermissionDenied(_))) => {} // The permission has been revoked.
                 subscribed => subscribed?,
             }
         }

@@ -57,7 +57,7 @@ impl Gossip {
             members,
             status: self.local_status(),
             has: has.unwrap_or_default(),
-            changes: changes(), // After the status: a node that is fit has started all its groups.
+            changes: changes(), // Read after the status: an eligible node has started all its groups.
         }
     }
 

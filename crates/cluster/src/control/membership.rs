@@ -1,7 +1,7 @@
 //! Cluster membership: adding, promoting and removing nodes, by reconfiguring the Raft group of the system database
 //! `_admin`.
 //!
-//! The leader of `_admin` makes them, according to the configured mode.
+//! The leader of `_admin` makes these changes, according to the replication mode.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -84,7 +84,7 @@ impl Group {
     /// Starts the group of a replicated database. `floor` is an entry that every leader must have: this node neither
     /// campaigns without it nor votes for a candidate that lacks it.
     ///
-    /// Fails while the disk has no room for the unwritten entries of an earlier run.
+    /// Fails while the disk has no space for the unwritten entries of an earlier run.
     #[boxed]
     pub async fn start(
         context: &GroupContext<impl Transport>,

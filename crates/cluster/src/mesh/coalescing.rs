@@ -70,7 +70,7 @@ mod tests {
                 tokio::spawn(async move { sender.send(()) });
             }
         };
-        // The second time, the task surely waits to be woken.
+        // In the second round, the task is certainly parked.
         for _ in 0..2 {
             tokio::spawn(write(sender.clone()));
             assert_eq!(packets.recv().await, Some(10));

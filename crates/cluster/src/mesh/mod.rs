@@ -163,7 +163,7 @@ impl Mesh {
         drop(slot);
         let (send, receive) = connection.open_bi().await?;
         if matches!(kind, StreamKind::Snapshot(_)) {
-            send.set_priority(-1)?; // Below all other streams.
+            send.set_priority(-1)?; // The lowest priority of all streams.
         }
         let mut stream = Stream { send, receive };
         stream.write(&encode(&(epoch, kind))?).await?;

@@ -193,7 +193,7 @@ pub struct Responder {
 }
 
 impl Responder {
-    /// Sends a message ahead of the final one, once the caller has credit for it. Fails if the caller is gone.
+    /// Sends a message ahead of the final one, once the caller has credit for it. Fails if the caller has cancelled.
     pub async fn push(&self, mut message: Vec<u8>) -> io::Result<()> {
         loop {
             let progress = self.server.progress.notified();

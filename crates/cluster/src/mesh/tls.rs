@@ -90,7 +90,7 @@ impl Identity {
         let mut client = quinn::ClientConfig::new(Arc::new(client));
         let mut transport = TransportConfig::default();
         transport
-            // Members get more after the handshake. Streams that were granted cannot be taken back.
+            // Members get more streams after the handshake. QUIC cannot revoke granted streams.
             .max_concurrent_bidi_streams(VarInt::from_u32(1))
             .max_concurrent_uni_streams(VarInt::from_u32(0))
             .datagram_receive_buffer_size(None)

@@ -51,7 +51,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if it is gone.
+    /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if the node is
+    /// already removed.
     #[boxed]
     pub async fn cancel_removal(&self, node: NodeId) -> Result<()> {
         self.decide(Decision::Leaving(node, false)).await
@@ -142,7 +143,7 @@ impl Node {
         self.decide(Decision::Settings(settings)).await
     }
 
-    /// Returns the moves that would even out bytes and leaders. Nothing is changed.
+    /// Returns the moves that would balance bytes and leaderships. Nothing is changed.
     ///
     /// # Errors
     ///

@@ -26,7 +26,7 @@ impl Services {
             Ok(())
         });
         self.every(POLL_INTERVAL, "changing members", |services| async move {
-            // A step waits for its quorum, which may be gone.
+            // A step waits for its quorum, which may be lost.
             timeout(SECOND * 5, services.membership.reconcile_admin())
                 .await
                 .unwrap_or(Ok(()))

@@ -48,7 +48,7 @@ pub(crate) struct Placement {
     pub failover: Option<FailoverRecord>,
 }
 
-/// The last forced failover of one database: its group begins anew from the log of one node.
+/// The last forced failover of one database: its group restarts from the log of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FailoverRecord {
     pub first_term: u64,
@@ -104,7 +104,7 @@ impl Layout {
         others.iter().filter(is_near).count()
     }
 
-    /// Passes votes to `ready` nodes until as few voters as possible share a zone. The leader keeps its vote.
+    /// Moves votes to `ready` nodes until as few voters as possible share a zone. The leader keeps its vote.
     pub fn spread_votes(&self, mut voters: Nodes, leader: NodeId, ready: &Nodes) -> Nodes {
         // Each swap leaves fewer pairs of voters in one zone, so this reaches a fixed point.
         let better = |voters: &Nodes| {
@@ -161,7 +161,7 @@ impl Layout {
         }
         let count = match (placement.policy.mode.or(self.mode), nodes.len()) {
             (Some(Mode::Leader), _) | (None, ..3) => 1,
-            // Four are as safe as three, and then any of them may lead.
+            // Four voters are as safe as three, and let any of the four lead.
             (_, count) => count.min(VOTERS_MAX),
         };
         let leader = preferred(&nodes).or(nodes.first().copied());

@@ -15,7 +15,7 @@ pub(crate) enum Health {
     /// Reachable, but with a full disk or lost files. It keeps its replicas, and gets new ones only as a last resort.
     Failing,
     Missing,
-    /// Missing for so long that it is replaced.
+    /// Down for long enough that its replicas are reassigned.
     Dead,
 }
 

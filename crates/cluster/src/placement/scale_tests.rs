@@ -49,7 +49,7 @@ impl Fleet {
         *nodes.find(|node| self.health[node] == Health::Up).unwrap()
     }
 
-    /// Plans, carries the plan out, and prints what that takes.
+    /// Plans and executes the moves, and prints their cost.
     fn carry_out(&mut self, what: &str, plan: impl FnOnce(&mut Planner)) {
         let (before, begun) = (self.layout.databases.clone(), Instant::now());
         self.apply(plan);
@@ -74,7 +74,7 @@ impl Fleet {
         );
     }
 
-    /// The time until all groups have a leader again that have lost theirs.
+    /// The time until every group that lost its leader has a new one.
     fn elections(&self) -> Duration {
         let mut counts = BTreeMap::<_, u32>::new();
         for one in self.layout.databases.values() {
@@ -110,7 +110,7 @@ fn seconds(mut transfers: Vec<Transfer>) -> u64 {
     seconds
 }
 
-/// `BONSAIDB_NODES` says how many there are, with a hundred times as many databases.
+/// `BONSAIDB_NODES` sets the number of nodes. There are 100 databases per node.
 #[test]
 fn a_large_cluster_grows_evenly_and_survives_the_loss_of_a_rack() {
     let nodes = std::env::var("BONSAIDB_NODES").map_or(20, |count| count.parse().unwrap());

@@ -65,7 +65,7 @@ pub(crate) struct LogStore {
 /// Raft's persistent state apart from the log.
 #[derive(Serialize, Deserialize)]
 struct HardState {
-    /// The group, since another database may get the name of one that was deleted.
+    /// The group id, since a deleted database's name can be reused.
     group: u64,
     vote: Option<StoredVote>,
 }
@@ -126,7 +126,7 @@ pub(crate) fn bootstrap(
         let index = LogIndex::from(entries.last().index.as_u64() + 1);
         entries.append([(EntryId { term, index }, members)])?;
     }
-    // For no node, so that this term has no leader.
+    // A vote for no node, so that this term has no leader.
     let vote = Some(StoredVote {
         term,
         node: 0,

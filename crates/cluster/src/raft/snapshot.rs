@@ -42,7 +42,7 @@ const COMPARISON_BYTES: usize = SnapshotReceiver::COMPARED_BYTES / 4;
 pub(crate) struct SnapshotTransfer {
     handle: ReplicaHandle,
     throttle: Arc<Throttle>,
-    /// Ends a transfer when another one begins: its sender may be gone.
+    /// Cancels a transfer when another one begins, since its sender may have died.
     superseded: Notify,
     /// Owned by the incoming transfer.
     progress: Mutex<Weak<Progress>>,

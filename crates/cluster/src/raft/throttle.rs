@@ -47,7 +47,7 @@ pub(super) struct Bucket {
     changed: Notify,
     /// The capacity of the bucket, as a time.
     burst: Duration,
-    /// The end of the time that is spent. The lock is fair, and held while waiting.
+    /// The time up to which the budget is consumed. The lock is fair, and held while waiting.
     used_until: Mutex<Instant>,
 }
 
@@ -61,7 +61,7 @@ impl Bucket {
         }
     }
 
-    /// Waits until the rate allows so many bytes.
+    /// Waits until the rate allows this many bytes.
     pub async fn take(&self, bytes: usize) {
         let mut used_until = self.used_until.lock().await;
         let now = Instant::now();

@@ -35,7 +35,8 @@ impl GroupRegistry {
         Ok(())
     }
 
-    /// The same for a lease renewal. If file operations are slow, it returns once the layout as of `index` is in force.
+    /// Syncs the catalog for a lease renewal. If file operations are slow, it returns once the layout as of `index` is
+    /// applied.
     pub async fn await_layout(self: &Arc<Self>, index: u64) -> Result<()> {
         let in_force = async {
             loop {
@@ -114,7 +115,7 @@ impl GroupRegistry {
             self.stop_group(id).await;
             self.routes.forget(id);
             lock(&self.failed).remove(&listing.name);
-            // Its files must not pass for those of the next database of this name.
+            // Its files must not be mistaken for those of the next database of this name.
             is_applied &= !catalog.ids.contains_key(&listing.name);
         }
         catalog.is_applied.store(is_applied, Ordering::Release);
@@ -215,7 +216,7 @@ impl GroupRegistry {
         .await?;
         let group = Group::start(&self.context, id, database, floor, id != ADMIN_GROUP).await?;
         if group.is_sole_voter() {
-            group.campaign().await; // Instead of waiting for a timer.
+            group.campaign().await; // Campaign now, instead of waiting for the election timeout.
         }
         let (barrier, snapshot_error) = Default::default();
         Ok(RunningGroup {

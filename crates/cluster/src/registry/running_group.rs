@@ -66,7 +66,7 @@ impl RunningGroup {
         received
     }
 
-    /// Whether this node has the database as of some moment since it became a member.
+    /// Whether the replica has completed its initial sync since this node became a member.
     pub fn is_initialized(&self) -> bool {
         self.group.progress().0 >= self.floor && self.group.is_member(self.group.node())
     }

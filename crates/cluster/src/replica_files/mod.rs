@@ -42,7 +42,7 @@ impl ReplicaFiles {
                 Err(Error::NoLeader)
             }
             former => {
-                // The cluster has deleted that one, and another database has the name by now.
+                // The cluster has deleted that database, and reused its name.
                 former.map_or(Ok(()), |(group, _)| self.delete(catalog, group, name))?;
                 self.create_replica(
                     id,

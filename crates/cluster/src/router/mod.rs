@@ -40,7 +40,7 @@ use crate::{Error, Result};
 
 /// The most forwarded reads that run at once. Each may occupy one of the 512 blocking threads.
 const FORWARDED_READS_MAX: usize = 128;
-/// The time that a read waits for a leader that it can do without.
+/// The timeout of a read's optional request to the leader.
 const SEED_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Decides whether this node serves a request, and forwards it otherwise.
@@ -279,7 +279,7 @@ impl Peers for Router {
 
     async fn forward(&self, database: &str, request: &LeaderRequest) -> WriteResult {
         let catalog = self.groups.catalog();
-        // Until the catalog is in force, the handle may belong to a deleted database of this name.
+        // Until the catalog is applied, the handle may belong to a deleted database of this name.
         let is_current =
             database == ADMIN_DATABASE_NAME || catalog.is_applied.load(Ordering::Acquire);
         let (group, request) = (catalog.id(database).filter(|_| is_current), request.clone());

@@ -31,7 +31,7 @@ impl Router {
         let running = self.locator.require_leader(group).await?;
         let local = LocalService::open(self.node.storage.clone(), &running.database).await;
         if running.group.is_terminated() {
-            return Err(Error::NoLeader); // Another database may have its name by now.
+            return Err(Error::NoLeader); // The name may have been reused by another database.
         }
         let result = match local {
             Ok(local) => lead(self, &local, &request).await,
@@ -63,7 +63,7 @@ impl Router {
     ) -> Result<Vec<u8>> {
         let running = self.groups.on_channel(channel)?;
         if !self.serves_reads(&running) {
-            self.locator.wake(&running).await; // It may be the only one that can lead.
+            self.locator.wake(&running).await; // This node may be the only possible leader.
             return Err(Error::NoLeader);
         }
         // A limit for each database, so that one without a quorum does not starve the others.
@@ -93,7 +93,7 @@ impl Router {
         read: ForwardedRead,
     ) -> ReadResult<Option<ReadOutput>> {
         let _permit = self.forwarded_reads.acquire().await;
-        // The other node has authorized it. A session only brings the size limit.
+        // The forwarding node has authorized the read. The session only applies the size limit.
         let limited = read.is_limited.then(|| {
             self.node
                 .storage

@@ -20,7 +20,7 @@ pub(super) struct Cluster {
     pub nodes: Vec<Node>,
     pub network: Network,
     pub history: History,
-    /// Whether the founders may not be the voters any more, or one of them is gone.
+    /// Whether the voters may differ from the founders, or a founder has been lost.
     pub has_other_members: bool,
     change: Option<JoinHandle<()>>,
 }

@@ -44,7 +44,7 @@ const FAULTS: [Fault; 12] = [
     Fault::TransferLeadership,
 ];
 
-/// Runs a history with so many faults, and checks it. A seed that is replayed prints its course.
+/// Runs and checks a history with the given number of faults. A replayed seed prints a trace.
 pub(super) async fn run(faults: usize) -> Cluster {
     let is_replay = std::env::var_os("BONSAIDB_SEED").is_some();
     let begin = Instant::now();

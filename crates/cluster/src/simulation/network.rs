@@ -27,7 +27,7 @@ pub(super) struct Links {
     pub groups: BTreeMap<(NodeId, u64), Weak<Group>>,
     /// Nothing gets from the first node to the second.
     pub partitions: BTreeSet<(NodeId, NodeId)>,
-    /// So many messages are lost, and as many are late by up to two seconds.
+    /// The percentage of messages that are lost. The same share is delayed by up to two seconds.
     pub loss_percent: usize,
     pub delay_ms_max: u64,
     /// The extra latency of snapshot messages.

@@ -78,7 +78,7 @@ pub(super) struct Up {
     pub groups: Vec<Arc<Group>>,
     pub waiting: Vec<Write>,
     had_disk_fault: bool,
-    /// The group of a sole voter restarts after that.
+    /// Whether it has transferred its leadership, after which the group of a sole voter restarts.
     pub has_transferred_leadership: bool,
 }
 

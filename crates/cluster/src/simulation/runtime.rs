@@ -21,7 +21,7 @@ use super::watch::OrderedWatch;
 thread_local! {
     /// Set while this thread simulates.
     static RANDOM: RefCell<Option<Random>> = const { RefCell::new(None) };
-    /// Tokio catches the panics of tasks, so a hook notes them.
+    /// Tokio catches the panics of tasks, so a hook records them.
     static HAS_PANICKED: Cell<bool> = const { Cell::new(false) };
 }
 

@@ -64,7 +64,7 @@ fn a_new_leader_admits_writes_within_two_seconds_of_a_crash() {
     let [least, median, p90, p99, most] =
         [0, 50, 90, 99, 100].map(|percent| times[(times.len() - 1) * percent / 100]);
     eprintln!("least {least:?}, median {median:?}, 90 % {p90:?}, 99 % {p99:?}, most {most:?}");
-    // Votes can split any number of times, so there is no limit for all.
+    // Votes can split any number of times, so there is no bound that holds for every seed.
     assert!(p99 < Duration::from_secs(2));
 }
 
@@ -175,7 +175,7 @@ fn an_asymmetric_partition_does_not_prevent_elections() {
     });
 }
 
-/// An idle group kept its last entries and its vote in the first segment, so no segment was ever removed.
+/// Regression: an idle group kept its last entries and its vote in the first segment, so no segment was ever removed.
 #[test]
 fn log_and_memory_stay_bounded_with_an_idle_group_and_a_dead_follower() {
     simulate(0, async {
@@ -245,7 +245,7 @@ fn a_snapshot_reports_progress_and_resumes_after_both_nodes_crash() {
         while received(&cluster).is_none() {
             cluster.load(1, 1).await;
         }
-        // The part arrives, and the end behind it does not.
+        // The chunk arrives, but the end marker after it is lost.
         cluster.network.links().loses_snapshot_ends = true;
         while !has_begun(&cluster) {
             cluster.pass(Duration::from_millis(10)).await;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// An operation that permissions can allow.
 ///
-/// An action is known by its [name](ActionName) alone. A statement that allows `Database.Document` allows every
+/// An action is identified by its [name](ActionName) alone. A statement that allows `Database.Document` allows every
 /// action whose name begins with these segments, `Database.Document.Get` among them.
 pub trait Action: Send + Sync {
     /// Returns the full name of this action.

@@ -47,7 +47,7 @@ impl Role {
     /// # Errors
     ///
     /// [`Error::InvalidCredentials`](crate::Error::InvalidCredentials) if there is no such role, [`Error::PermissionDenied`](crate::Error::PermissionDenied).
-    #[only(async)] // the blocking twin takes what cannot be sent as well
+    #[only(async)] // the blocking form does not require `Send`
     pub async fn assume_identity_async<'name, Storage: AsyncStorageConnection>(
         name_or_id: impl Nameable<'name, u64> + Send,
         storage: &Storage,

@@ -23,8 +23,8 @@ use crate::record::{DocumentId, KeyId};
 /// ```
 /// # Primary keys
 ///
-/// Documents are numbered by `u64` unless the derive says otherwise. A key that is part of the
-/// document itself is a *natural id*:
+/// Documents are numbered by `u64` unless the derive sets `primary_key`. A key that is part of the document itself is a
+/// *natural id*:
 ///
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {

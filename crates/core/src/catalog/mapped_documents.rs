@@ -72,7 +72,7 @@ pub struct MappedDocument<'a, D, K, V> {
     pub document: &'a D,
 }
 
-/// Iterator over mappings with their documents. Mappings whose document is not there are left out.
+/// Iterator over mappings with their documents. Mappings whose document is missing are skipped.
 #[must_use]
 pub struct MappedDocumentsIter<'a, D, V: View> {
     docs: &'a MappedDocuments<D, V>,

@@ -39,7 +39,7 @@ use crate::transaction::Executed;
 /// @blocking let executed = changes.next_change()?;
 /// @blocking assert_eq!(executed.changes.documents().map(|documents| documents.len()), Some(1));
 /// @blocking
-/// @blocking // Another one, from the first transaction on.
+/// @blocking // A second feed, which starts at the first transaction.
 /// @blocking let first = db.changes_after(0).next_change()?;
 /// @blocking assert_eq!(first.id, executed.id);
 /// @blocking # Ok(())

@@ -17,15 +17,15 @@ use crate::{Error, Result};
 
 /// A connection to one database.
 ///
-/// @async Its methods are async; the blocking twin is [`Connection`].
-/// @blocking The asynchronous twin is [`AsyncConnection`].
+/// @async Its methods are async; the blocking form is [`Connection`].
+/// @blocking The asynchronous form is [`AsyncConnection`].
 /// @blocking ```
 /// @blocking use bonsaidb_core::Error;
 /// @blocking use bonsaidb_core::connection::Connection;
 /// @blocking use bonsaidb_core::document::CollectionDocument;
 /// @blocking use bonsaidb_core::schema::SerializedCollection;
 /// @blocking
-/// @blocking /// Wherever the database is.
+/// @blocking /// Works with embedded and remote databases.
 /// @blocking fn newest<C, T>(db: &C) -> Result<Option<CollectionDocument<T>>, Error>
 /// @blocking where
 /// @blocking     C: Connection,
@@ -41,7 +41,7 @@ use crate::{Error, Result};
 /// @async use bonsaidb_core::document::CollectionDocument;
 /// @async use bonsaidb_core::schema::SerializedCollection;
 /// @async
-/// @async /// Wherever the database is.
+/// @async /// Works with embedded and remote databases.
 /// @async async fn newest<C, T>(db: &C) -> Result<Option<CollectionDocument<T>>, Error>
 /// @async where
 /// @async     C: AsyncConnection,
@@ -71,13 +71,12 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
         AsyncView::new(self)
     }
 
-    /// Lists executed transactions by ascending id, beginning with `starting_id` itself or the
-    /// oldest kept one. Without a limit, at most
-    /// [`LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT`](crate::limits::LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT);
-    /// never more than
-    /// [`LIST_TRANSACTIONS_MAX_RESULTS`](crate::limits::LIST_TRANSACTIONS_MAX_RESULTS), and fewer when they changed
-    /// very many documents: some 16 MiB of ids are answered at once. To list all, go on after the last id until
-    /// nothing is answered.
+    /// Lists executed transactions by ascending id, beginning with `starting_id` itself or the oldest retained one.
+    /// Without a limit, at most
+    /// [`LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT`](crate::limits::LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT); never more
+    /// than [`LIST_TRANSACTIONS_MAX_RESULTS`](crate::limits::LIST_TRANSACTIONS_MAX_RESULTS), and fewer when they
+    /// changed very many documents: a response holds about 16 MiB of ids at most. To list all, continue after the last
+    /// id until the result is empty.
     ///
     /// # Errors
     ///
@@ -95,8 +94,8 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// [`Error::PermissionDenied`].
     async fn last_transaction_id(&self) -> Result<Option<u64>>;
 
-    /// Returns over how many shards the documents are spread: 1 unless the database was
-    /// [created with more](crate::connection::AsyncStorageConnection::create_sharded_database).
+    /// Returns the number of shards: 1 unless the database was [created with
+    /// more](crate::connection::AsyncStorageConnection::create_sharded_database).
     ///
     /// # Errors
     ///
@@ -138,16 +137,16 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
         AsyncChanges::new(self, id)
     }
 
-    /// Reclaims unused space of the whole database. Reads and writes go on meanwhile.
+    /// Reclaims unused space of the whole database. Reads and writes continue during compaction.
     ///
     /// This frees the space of deleted and replaced documents, and of change records that views have indexed. It keeps
     ///
-    /// - the list of executed transactions, as far as it is configured to reach back: unless it says otherwise, a
-    ///   million transactions and 64 MiB, but up to 1 GiB of those that are younger than ten minutes;
-    /// - what lazy views hold of deleted documents, until they are next queried. After a mass deletion, query them
-    ///   before compacting.
+    /// - the transaction log, up to its configured retention: by default a million transactions and 64 MiB, but up to 1
+    ///   GiB of those that are younger than ten minutes;
+    /// - the entries of deleted documents in lazy views, until the views are next queried. After a mass deletion, query
+    ///   them before compacting.
     ///
-    /// It takes time, and space on the disk, for everything that is kept.
+    /// Its time and temporary disk space are proportional to the live data.
     ///
     /// # Errors
     ///

@@ -34,8 +34,8 @@ pub type GroupedReductions<V> =
 ///
 /// The builders of [`AsyncConnection`](crate::connection::AsyncConnection) are more convenient.
 ///
-/// @async Its methods are async; the blocking twin is [`LowLevelConnection`].
-/// @blocking The asynchronous twin is [`AsyncLowLevelConnection`].
+/// @async Its methods are async; the blocking form is [`LowLevelConnection`].
+/// @blocking The asynchronous form is [`AsyncLowLevelConnection`].
 #[twin(optional, strip(Send, Sync))]
 #[async_trait]
 pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
@@ -185,8 +185,8 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         access_policy: AccessPolicy,
     ) -> Result<u64, Error>;
 
-    /// Returns the serialized reduced value of the mappings that `query` selects. With a limit or a position, that takes time for
-    /// each mapping, and the permission to query the view as well.
+    /// Returns the serialized reduced value of the mappings that `query` selects. With a limit or a position, the time
+    /// is linear in the mappings, and the permission to query the view is also required.
     ///
     /// # Errors
     ///
@@ -279,7 +279,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         doc.set_header(updated_header(self.apply_transaction(update).await?)?)
     }
 
-    /// Stores `contents` under `id`, whatever was there.
+    /// Stores `contents` under `id`, replacing any existing document.
     ///
     /// # Errors
     ///

@@ -5,7 +5,7 @@
 
 mod changes;
 mod collection;
-#[allow(clippy::module_inception)] // the room's main trait
+#[allow(clippy::module_inception)] // named after its main trait
 mod connection;
 mod list;
 mod low_level;

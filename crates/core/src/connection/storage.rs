@@ -19,8 +19,8 @@ use crate::{Error, Result};
 
 /// A connection to a storage.
 ///
-/// @async Its methods are async; the blocking twin is [`StorageConnection`].
-/// @blocking The asynchronous twin is [`AsyncStorageConnection`].
+/// @async Its methods are async; the blocking form is [`StorageConnection`].
+/// @blocking The asynchronous form is [`AsyncStorageConnection`].
 #[twin(optional)]
 #[async_trait]
 pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {

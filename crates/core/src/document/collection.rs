@@ -91,7 +91,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
         Ok(())
     }
 
-    /// Serializes the contents; the header is kept as it is.
+    /// Serializes the contents, and copies the header.
     ///
     /// # Errors
     ///

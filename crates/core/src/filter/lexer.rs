@@ -30,7 +30,7 @@ pub(super) fn tokens(text: &str) -> Result<Vec<(usize, Token<'_>)>, ParseError> 
     Ok(tokens)
 }
 
-/// Returns the first token and its length, or what was expected in its place.
+/// Returns the first token and its length, or a description of the expected input.
 fn token(text: &str) -> Result<(Token<'_>, usize), &'static str> {
     let length_of =
         |is_part: fn(char) -> bool| text.find(|letter| !is_part(letter)).unwrap_or(text.len());

@@ -12,16 +12,16 @@
 //!
 //! | text | true if |
 //! |---|---|
-//! | `total > 10`, also `==`, `!=`, `<`, `<=`, `>=` | the field compares so with a number, `"text"`, `'text'`, `true` or `false` |
+//! | `total > 10`, also `==`, `!=`, `<`, `<=`, `>=` | the comparison holds between the field and a number, `"text"`, `'text'`, `true` or `false` |
 //! | `address.city`, `tags[0]`, `tags[-1]`, `@["odd name"]` | (paths to fields; `@` is the document, and `@.total` is `total`) |
-//! | `paid < @.total` | two fields compare so. The right one needs its `@` |
+//! | `paid < @.total` | the comparison holds between two fields. The right one needs its `@` |
 //! | `a && b`, `a \|\| b`, `!a`, `(a)` | both, either, not |
 //! | `status in ["Open", "New"]` | the field equals one of these |
-//! | `title.starts_with("How")` | the text begins so |
+//! | `title.starts_with("How")` | the text has this prefix |
 //! | `title.contains("tree")`, `labels.contains("ui")` | the text has this part, or the list this element |
 //! | `lines.any(quantity > 2)`, `tags.any(@ == "ui")` | an element of the list matches |
 //! | `due == null`; `due.is_missing()` | the field is null or missing; it is missing |
-//! | `done`; `@.done` | the field is `true`; it is there, as in RFC 9535 |
+//! | `done`; `@.done` | the field is `true`; it exists, as in RFC 9535 |
 //!
 //! Numbers compare exactly, whatever their types. Text compares by code points. Values of different kinds, and missing ones, are unequal
 //! and have no order.
@@ -79,7 +79,7 @@ pub enum Test {
 
 /// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs)] // the operators
+#[allow(missing_docs)] // the variants are named after their operators
 pub enum Comparison {
     Equal,
     NotEqual,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// A number of any of Rust's types. Comparisons are by value, without rounding.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[allow(missing_docs)] // their types
+#[allow(missing_docs)] // the variants are named after their types
 pub enum Number {
     Unsigned(u128),
     Signed(i128),

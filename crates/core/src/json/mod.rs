@@ -114,8 +114,8 @@ pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
     Reading::new(Mode::Literal).value(Json::parse(json)?)
 }
 
-/// Returns `value` after a JSON merge patch (RFC 7396): `null` removes a field, and all that the patch does not name stays as it is.
-/// Beyond the RFC, a patch that names another variant of an enum replaces the present one.
+/// Returns `value` after a JSON merge patch (RFC 7396): `null` removes a field, and fields that the patch omits are
+/// unchanged. Beyond the RFC, a patch that names another variant of an enum replaces the present one.
 ///
 /// # Errors
 ///

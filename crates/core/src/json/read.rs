@@ -45,7 +45,8 @@ pub(super) struct Reading<'de> {
     /// The path of the value that is being read, or that has failed.
     path: RefCell<Vec<Step<'de>>>,
     pub ignored: RefCell<Vec<Vec<Step<'de>>>>,
-    /// Whether an object was read as a map. Serde buffers tagged and flattened values so, and drops their unknown fields unseen.
+    /// Whether an object was read as a map. Serde buffers tagged and flattened values as maps, and drops their unknown
+    /// fields silently.
     pub has_maps: Cell<bool>,
     pub has_forms: Cell<bool>,
     pub value_forms: Cell<usize>,
@@ -301,7 +302,7 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
     ) -> Result<V::Value, Error> {
         self.probe(fields)?;
         match self.node()? {
-            // Serde would take the elements for the fields.
+            // Serde would read the elements as positional fields.
             Node::Array(_) => Err(Error::invalid_type(Unexpected::Other("a list"), &visitor)),
             node => self.visit(node, visitor),
         }

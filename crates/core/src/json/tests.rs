@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 
 use super::*;
 
-/// All of serde's data model. Values are compared by `Debug`, which tells `-0.0` from `0.0`, and has not-a-number equal itself.
+/// All of serde's data model. Values are compared by `Debug`, which distinguishes `-0.0` from `0.0`, and treats NaN as
+/// equal to itself.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[allow(clippy::option_option)]
 enum Any {

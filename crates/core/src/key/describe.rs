@@ -210,7 +210,7 @@ impl KeyDescription {
     }
 }
 
-/// Builds a description from what a key type reports.
+/// The [`KeyVisitor`] that builds a description.
 #[derive(Default)]
 pub(super) struct Describer {
     /// The composites that have been announced and not yet closed, outermost first. Those which

@@ -55,7 +55,7 @@ macro_rules! impl_non_zero_key {
 
             fn next_value(&self) -> Result<Self, NextValueError> {
                 let next = self.get().checked_add(1).ok_or(NextValueError::WouldWrap)?;
-                // Only -1 is followed by zero, and one comes after that.
+                // Skip zero: the successor of -1 is 1.
                 Ok(Self::new(next).unwrap_or(const { Self::new(1).expect("one is not zero") }))
             }
         }

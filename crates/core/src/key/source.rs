@@ -9,7 +9,7 @@ use std::ops::Deref;
 pub enum ByteSource<'borrowed, 'ephemeral> {
     /// Bytes that outlive the decoded key, which may borrow from them.
     Borrowed(&'borrowed [u8]),
-    /// Bytes that live only during the call, so the key has to copy what it keeps.
+    /// Bytes that live only during the call, so the key must copy them.
     Ephemeral(&'ephemeral [u8]),
     /// Bytes that the key may keep.
     Owned(Vec<u8>),

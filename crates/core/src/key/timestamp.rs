@@ -12,7 +12,7 @@ use crate::key::{
     KeyVisitor,
 };
 
-/// A moment since the Unix epoch, with a resolution of nanoseconds.
+/// A point in time since the Unix epoch, with a resolution of nanoseconds.
 #[derive(Debug, Clone, Copy, Eq, PartialEq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Timestamp {
     /// The number of whole seconds since the Unix epoch.
@@ -59,7 +59,7 @@ impl From<SystemTime> for Timestamp {
 /// The time since the Unix epoch.
 impl From<Timestamp> for Duration {
     fn from(timestamp: Timestamp) -> Self {
-        // The fields are public, so there may be more nanoseconds than make a second.
+        // The fields are public, so `nanos` may exceed one second.
         Self::from_secs(timestamp.seconds)
             .saturating_add(Self::from_nanos(u64::from(timestamp.nanos)))
     }

@@ -1,7 +1,7 @@
 //! Deprecated key encodings, kept to read old data. They preserve order only if no variable-length field precedes
 //! another field.
 
-#![allow(deprecated)] // the forms themselves
+#![allow(deprecated)] // this module implements the deprecated types
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write};

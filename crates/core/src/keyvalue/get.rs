@@ -78,8 +78,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
         number("f64", self.query().await?, Value::as_f64)
     }
 
-    /// Returns the number, converted as [`Numeric::as_u64_lossy`](crate::keyvalue::Numeric::as_u64_lossy)
-    /// says.
+    /// Returns the number, converted by [`Numeric::as_u64_lossy`](crate::keyvalue::Numeric::as_u64_lossy).
     ///
     /// # Errors
     ///
@@ -89,8 +88,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
         number("u64", self.query().await?, convert)
     }
 
-    /// Returns the number, converted as [`Numeric::as_i64_lossy`](crate::keyvalue::Numeric::as_i64_lossy)
-    /// says.
+    /// Returns the number, converted by [`Numeric::as_i64_lossy`](crate::keyvalue::Numeric::as_i64_lossy).
     ///
     /// # Errors
     ///

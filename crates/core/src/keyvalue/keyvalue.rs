@@ -16,9 +16,9 @@ use crate::{Error, Result};
 
 /// A connection to a key-value store: atomic operations on values and numbers under text keys.
 ///
-/// @async The builders are futures: nothing happens until they are awaited. The blocking twin is
+/// @async The builders are futures: nothing happens until they are awaited. The blocking form is
 /// @async [`KeyValue`].
-/// @blocking Nothing happens until a builder executes. The asynchronous twin is [`AsyncKeyValue`].
+/// @blocking Nothing happens until a builder executes. The asynchronous form is [`AsyncKeyValue`].
 ///
 /// Operations are serialized. An acknowledged change may not be on disk yet; the storage's configuration sets the
 /// durability. A [`KeyTransaction`] applies several operations atomically, optionally with changes of documents.
@@ -39,7 +39,7 @@ use crate::{Error, Result};
 /// @blocking use bonsaidb_core::Error;
 /// @blocking use bonsaidb_core::keyvalue::{KeyStatus, KeyValue};
 /// @blocking
-/// @blocking /// Takes a lock that gives itself back after a minute.
+/// @blocking /// Acquires a lock that expires after a minute.
 /// @blocking fn lock<K: KeyValue>(database: &K, name: &str) -> Result<bool, Error> {
 /// @blocking     let locks = database.with_key_namespace("locks");
 /// @blocking     let status = locks
@@ -195,7 +195,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
         list::AsyncBuilder::new(self, range)
     }
 
-    /// Deletes `key`, and says whether there was one.
+    /// Deletes `key`, and returns whether it existed.
     ///
     /// # Errors
     ///

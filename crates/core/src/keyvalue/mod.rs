@@ -5,7 +5,7 @@
 
 pub mod get;
 pub mod increment;
-#[allow(clippy::module_inception)] // the room's main trait
+#[allow(clippy::module_inception)] // named after its main trait
 mod keyvalue;
 pub mod list;
 pub mod namespaced;

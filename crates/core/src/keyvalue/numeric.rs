@@ -82,7 +82,7 @@ impl Numeric {
 
     /// Converts to an `i64`. An integer out of range saturates or wraps, as `saturating` selects. A float is truncated
     /// and always saturates; NaN becomes 0.
-    #[allow(clippy::cast_possible_truncation)] // that is what is described
+    #[allow(clippy::cast_possible_truncation)] // lossy by contract
     pub fn as_i64_lossy(&self, saturating: bool) -> i64 {
         match self {
             Self::Integer(value) => *value,
@@ -94,7 +94,7 @@ impl Numeric {
 
     /// Converts to a `u64`. A negative integer becomes 0 if `saturating`, and otherwise wraps. A float is truncated and
     /// always saturates; NaN becomes 0.
-    #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // that is what is described
+    #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // lossy by contract
     pub fn as_u64_lossy(&self, saturating: bool) -> u64 {
         match self {
             Self::Integer(value) if saturating => u64::try_from(*value).unwrap_or(0),
@@ -105,7 +105,7 @@ impl Numeric {
     }
 
     /// Returns the nearest `f64`.
-    #[allow(clippy::cast_precision_loss)] // that is what is described
+    #[allow(clippy::cast_precision_loss)] // lossy by contract
     pub const fn as_f64_lossy(&self) -> f64 {
         match self {
             Self::Integer(value) => *value as f64,

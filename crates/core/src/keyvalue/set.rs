@@ -93,8 +93,8 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     /// @blocking use bonsaidb_core::Error;
     /// @blocking use bonsaidb_core::keyvalue::{KeyStatus, KeyValue};
     /// @blocking
-    /// @blocking /// Hands a task on, unless it is another one's by now.
-    /// @blocking fn hand_on<K: KeyValue>(tasks: &K, task: &str, from: &str, to: &str) -> Result<bool, Error> {
+    /// @blocking /// Reassigns a task, unless its owner has changed.
+    /// @blocking fn reassign<K: KeyValue>(tasks: &K, task: &str, from: &str, to: &str) -> Result<bool, Error> {
     /// @blocking     let status = tasks.set_key(task, &to).only_if_equal(&from).execute()?;
     /// @blocking     Ok(status == KeyStatus::Updated)
     /// @blocking }

@@ -3,7 +3,7 @@
 //! Messages are not stored: they reach only current subscribers. Topics are compared in serialized form, so `"a"` and
 //! `String::from("a")` are the same topic.
 
-#[allow(clippy::module_inception)] // the room's main traits
+#[allow(clippy::module_inception)] // named after its main trait
 mod pubsub;
 mod receiver;
 

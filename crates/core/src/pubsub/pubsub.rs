@@ -11,8 +11,8 @@ use crate::serialization::{to_identifier, to_vec};
 
 /// Pub/sub on the topics of one database.
 ///
-/// @async The blocking twin is [`PubSub`].
-/// @blocking The asynchronous twin is [`AsyncPubSub`].
+/// @async The blocking form is [`PubSub`].
+/// @blocking The asynchronous form is [`AsyncPubSub`].
 ///
 /// A message goes to every subscriber that is subscribed to its topic at that moment, once, and in the order in which they
 /// were published. Publishing does not wait for subscribers, and succeeds without any.

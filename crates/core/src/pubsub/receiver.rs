@@ -9,7 +9,7 @@ const YIELDS: usize = 4;
 
 /// Receives the messages of a subscriber. Clones share one queue: each message goes to one of them.
 ///
-/// It is an iterator of messages, which waits for the next one and ends when the subscriber is gone.
+/// It is an iterator of messages, which waits for the next one and ends when the subscriber is dropped.
 ///
 /// The queue is bounded: over its memory limit, the oldest messages are dropped, and [`lost`](Self::lost) counts them.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ pub struct Receiver {
     process: Option<u32>,
 }
 
-/// The subscriber or the database is gone, and no message is left.
+/// The subscriber or the database is closed, and the queue is empty.
 #[derive(Debug, Clone, Eq, PartialEq, thiserror::Error)]
 #[error("the subscriber is disconnected, and no message is left")]
 pub struct Disconnected;

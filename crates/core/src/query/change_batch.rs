@@ -16,8 +16,8 @@ pub struct TransactionsAfter {
     pub oldest_retained: u64,
     /// The id of the newest transaction. If it equals the requested id, there is nothing new.
     pub newest: u64,
-    /// The time at which the database was created, by a restore or otherwise, in microseconds since 1970. Its transaction ids count
-    /// on from there, so no two histories share an id. It is 0 for a database of an earlier format.
+    /// The time at which the database was created, by a restore or otherwise, in microseconds since 1970. Its
+    /// transaction ids start there, so no two histories share an id. It is 0 for a database of an earlier format.
     pub epoch: u64,
 }
 

@@ -38,7 +38,7 @@ pub use migration::AsyncMigration;
 pub use migration::{Migrated, Migration};
 pub use named::NamedCollection;
 pub use serialized::SerializedCollection;
-/// The name that older guides have for [`DefaultViewSerialization`].
+/// A former name of [`DefaultViewSerialization`].
 #[doc(no_inline)]
 pub use view::DefaultViewSerialization as DefaultSerializedView;
 pub use view::map::ViewMappedValue;

@@ -240,8 +240,8 @@ pub trait SerializedCollection: Collection {
     ///
     /// # Errors
     ///
-    /// [`Error::DocumentConflict`] if the natural id is taken, [`Error::DocumentPush`] if no id
-    /// can be assigned, [`Error::UniqueKeyViolation`]; the contents are given back.
+    /// [`Error::DocumentConflict`] if the natural id is taken, [`Error::DocumentPush`] if no id can be assigned,
+    /// [`Error::UniqueKeyViolation`]; the contents are returned in the error.
     async fn push_async<Cn: AsyncConnection>(
         contents: Self::Contents,
         connection: &Cn,
@@ -261,7 +261,7 @@ pub trait SerializedCollection: Collection {
     /// # Errors
     ///
     /// As [`push`](Self::push); then none is stored.
-    #[only(async)] // the blocking twin's bounds are wider
+    #[only(async)] // the blocking form has weaker bounds
     async fn push_all_async<
         Contents: IntoIterator<Item = Self::Contents> + Send,
         Cn: AsyncConnection,
@@ -328,8 +328,8 @@ pub trait SerializedCollection: Collection {
     ///
     /// # Errors
     ///
-    /// [`Error::DocumentConflict`] if the id is taken, [`Error::UniqueKeyViolation`]; the contents
-    /// are given back.
+    /// [`Error::DocumentConflict`] if the id is taken, [`Error::UniqueKeyViolation`]; the contents are returned in the
+    /// error.
     async fn insert_async<PrimaryKey, Cn>(
         id: &PrimaryKey,
         contents: Self::Contents,
@@ -483,7 +483,7 @@ fn push_all_transaction<C: SerializedCollection>(
     Ok((transaction, contents))
 }
 
-/// Joins the results of a transaction of inserts with what was inserted.
+/// Joins the results of a transaction of inserts with the inserted contents.
 fn pushed_documents<C: SerializedCollection>(
     results: Vec<OperationResult>,
     contents: Vec<C::Contents>,

@@ -4,7 +4,7 @@ mod executed;
 mod operation;
 mod shards;
 mod token;
-#[allow(clippy::module_inception)] // the room's main type
+#[allow(clippy::module_inception)] // named after its main type
 mod transaction;
 
 pub use executed::{

@@ -147,7 +147,7 @@ impl Operation {
         ))
     }
 
-    /// Fails the transaction unless the document is stored in this very revision.
+    /// Fails the transaction unless the document is stored in exactly this revision.
     ///
     /// # Errors
     ///

@@ -4,10 +4,10 @@
 //!
 //! | key | of 0.5 |
 //! |---|---|
-//! | signed integer of a fixed length | the sign bit is as it is in memory |
+//! | signed integer of a fixed length | the sign bit is not flipped |
 //! | `None` | `00`, and nothing after it |
 //! | composite: field of variable length | `00` becomes `00 00`, or stays as it is if the type allows null bytes; then `00` |
-//! | composite: behind the last field | the lengths of these fields, the last one first |
+//! | composite: after the last field | the lengths of these fields, the last one first |
 
 use std::borrow::Cow;
 
@@ -179,7 +179,7 @@ impl<'a> Composite<'a> {
             self.rest = rest.strip_prefix(&[0])?;
             return Some(without_escapes(field));
         };
-        // 0.5 says that an option has a fixed length, and writes a single byte for `None`.
+        // 0.5 declares a fixed length for an option, and writes a single byte for `None`.
         let is_none = is_option && self.rest.first() == Some(&0);
         let (field, rest) = self
             .rest

@@ -216,7 +216,7 @@ impl Engine {
             update_replicated_tables(&self.store, &self.schematic)?;
             history::update(&self.store, self.options.keeps_history)?;
             self.replica.set_prepared(now);
-            // Otherwise its successor does.
+            // Otherwise the successor engine does this.
             if !self.is_outdated() {
                 self.housekeeper.start();
             }

@@ -78,7 +78,7 @@ pub struct Collection {
     pub has_lazy_views: bool,
     /// The log index of the last transaction on this collection that this engine planned.
     last_change: AtomicU64,
-    /// The row of the meta table that holds the greatest id there ever was.
+    /// The row of the meta table that holds the high-water mark of ids.
     pub greatest_id_key: Vec<u8>,
     /// The row of the meta table that holds the longest [gap](super::free_ids) between ids.
     pub gap_key: Vec<u8>,

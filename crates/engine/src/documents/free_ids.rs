@@ -45,7 +45,7 @@ impl Gap {
         self.length > other.length
     }
 
-    /// Reads the longest one so far.
+    /// Reads the longest recorded gap.
     pub fn read(plan: &Plan<'_>, collection: &Collection) -> Result<Self> {
         let Some(row) = plan.get(collection.meta, &collection.gap_key)? else {
             return Ok(Self::default());

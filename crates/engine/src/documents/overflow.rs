@@ -66,7 +66,7 @@ pub(crate) fn replace(
     }
 }
 
-/// Whether all pieces of contents of a known length are there and can be read.
+/// Whether all pieces of contents of a known length exist and are readable.
 pub(crate) fn is_intact(
     reader: &impl Read,
     table: TableId,

@@ -178,7 +178,7 @@ impl Housekeeper {
         });
     }
 
-    /// Runs a job after a delay, unless the database is gone by then.
+    /// Runs a job after a delay, unless the database has been dropped.
     fn after(self: &Arc<Self>, delay: Duration, job: impl FnOnce(&Arc<Self>) + Send + 'static) {
         let this = Arc::downgrade(self);
         if let Some(due) = Instant::now().checked_add(delay) {
@@ -211,7 +211,7 @@ impl Housekeeper {
         self.context.warn_if_failed("reclaiming space", reclaimed);
     }
 
-    /// Trims old records, and rebuilds the indexes whose documents are mostly gone.
+    /// Trims old records, and rebuilds the indexes whose documents are mostly deleted.
     fn remove_garbage(&self) -> Result<()> {
         self.trimmer.trim()?;
         for index in self.indexes.iter() {

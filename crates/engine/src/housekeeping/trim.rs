@@ -104,7 +104,7 @@ impl Trimmer {
         let retention = self.context.options.transactions_kept;
         let first = retention.first(&segments, rest_bytes, newest, now_ms);
         self.trim_range(log, &[], &first.to_be_bytes())?;
-        // The segments go last, so that the next trim finishes the work after a crash.
+        // The segments are deleted last, so that the next trim finishes the work after a crash.
         self.trim_range(meta, SEGMENTS, &Segment::key_of(SEGMENTS, first))
     }
 
@@ -248,7 +248,7 @@ mod tests {
         assert!((790_000..810_000).contains(&bytes), "{bytes}");
     }
 
-    /// Records stay while a client may retry, and their overflow rows go with them.
+    /// Records stay while a client may retry, and their overflow rows are deleted with them.
     #[test]
     fn expired_idempotency_records_are_trimmed() {
         let db = TestDatabase::open::<Item>();

@@ -4,8 +4,9 @@
 //! snapshot shows it without the schema. The engine then builds, trims, replicates and verifies its indexes. Queries are specific to the
 //! kind, and find their index by [`Indexes::of_type`].
 //!
-//! A lazy index stores a [`IndexProgress`]. It catches up by reading a [`Batch`], and committing the batch's effects together with the next
-//! cursor. It rebuilds by [restarting](IndexProgress::restart) the cursor. Only views can be eager, that is, written by transactions.
+//! A lazy index stores an [`IndexProgress`], its *cursor*. It catches up by reading a [`Batch`], and committing the
+//! batch's effects together with the next cursor. It rebuilds by [restarting](IndexProgress::restart) the cursor. Only
+//! views can be eager, that is, written by transactions.
 
 pub mod batch;
 pub mod multi_get;

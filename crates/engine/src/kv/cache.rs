@@ -167,7 +167,7 @@ pub(super) struct Batch {
     /// The number of changes that they contain.
     changes: usize,
     pub entries: Vec<BatchEntry>,
-    /// The last record of the journal that is in it, unless that was committed before.
+    /// The number of the last journal record in the batch, unless it is already committed.
     pub journaled: Option<u64>,
 }
 
@@ -462,7 +462,7 @@ impl Cache {
         self.is_planning = false;
         let changes = self.changes;
         self.requeue(batch, batch.changed);
-        self.changes = changes; // They were never subtracted.
+        self.changes = changes; // The changes were never subtracted from this count.
     }
 
     /// Records that a batch is durable, and applies the `changes` of locked keys.
@@ -506,7 +506,7 @@ impl Cache {
                 continue;
             };
             if !Arc::ptr_eq(&cached.key, &failed.key) {
-                continue; // It was written by a later batch, and another key has the slot.
+                continue; // A later batch wrote the entry, and its slot was reused.
             }
             cached.stored_expiration = failed.stored_expiration;
             // The earlier batch with this entry may have failed too.

@@ -113,7 +113,7 @@ impl KeyValueStore {
             found => found?,
         };
         let stored = cache.get(slot);
-        // Most do not expire, and need no clock.
+        // Most entries never expire, which saves reading the clock.
         let before = stored.filter(|one| one.expiration.is_none() || !one.has_expired(now()));
         let has_expired = stored.is_some() && before.is_none();
         let (output, change) = command::execute(before, operation.command, now)?;
@@ -246,7 +246,7 @@ impl KeyValueStore {
         loop {
             if cache.is_closed {
                 drop(cache);
-                // It was closed or deleted, or is about to be.
+                // The database was closed or deleted, or is about to be.
                 self.context.store.snapshot()?;
                 return Err(store::Error::Closed.into());
             }

@@ -34,7 +34,7 @@ pub const TRANSACTIONS_TABLE: &str = "transactions";
 /// A record of changed documents.
 const DOCUMENTS: u8 = 3;
 const WITHOUT_RUNS: u8 = 1;
-/// The longest run, which bounds what a few bytes can stand for.
+/// The longest run, which bounds the expansion of a record when it is decoded.
 const RUN_MAX: u64 = 16_383;
 
 /// A record of changed keys.

@@ -39,7 +39,7 @@ impl Notifier {
             std::mem::take(&mut *waiting)
         };
         for sender in waiting {
-            let _ = sender.try_send(()); // The receiver may be gone.
+            let _ = sender.try_send(()); // The receiver may have been dropped.
         }
     }
 }

@@ -123,7 +123,7 @@ impl Tables {
 }
 
 impl ViewIndex {
-    /// `is_new` says that this process makes all entries.
+    /// `is_new` means that this process writes all entries.
     pub(super) fn new(
         view: &dyn view::Serialized,
         states: TableId,

@@ -1,7 +1,8 @@
 //! Detection of a map function that changed without a new version.
 //!
-//! Code cannot be compared, but its results can. At the first use of a view after opening, a sample of the documents is mapped again. If
-//! one emits something else than the index has, the index is rebuilt. The sample has every document of a small collection.
+//! Code cannot be compared, but its results can. At the first use of a view after opening, a sample of the documents is
+//! mapped again. If the output for one differs from the index, the index is rebuilt. The sample has every document of a
+//! small collection.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;

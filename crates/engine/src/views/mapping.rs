@@ -19,7 +19,7 @@ use crate::{Error, Result};
 /// A key up to this length fits, whatever its escaping and document id.
 const LONG_KEY_BYTES: usize = KEY_BYTES_MAX / 4;
 
-/// Below this many documents per thread, another thread does not pay.
+/// Below this many documents per thread, another thread costs more than it saves.
 const DOCUMENTS_PER_THREAD_MIN: usize = 512;
 
 /// The mappings of one document, sorted by encoded key. Values of one key are in emission order.

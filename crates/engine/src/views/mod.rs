@@ -4,8 +4,8 @@
 //! ([`emitted`]). Transactions write [`eager`] and unique views. A lazy view follows the change log when it is queried
 //! ([`update`]).
 //!
-//! An [`unreadable`] document is listed as [`skipped`], and makes queries fail. A [`map_drift`] of documents reveals a
-//! changed map function. A view that is reduced also has a [`reduce_tree`].
+//! An [`unreadable`] document is listed as [`skipped`], and makes queries fail. [`map_drift`] samples documents to
+//! detect a changed map function. A view that is reduced also has a [`reduce_tree`].
 
 mod build;
 mod eager;

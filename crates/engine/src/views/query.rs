@@ -201,7 +201,7 @@ impl ViewIndex {
                 .iter()
                 .any(|now| now.key == mapping.key && now.value == mapping.value));
         }
-        // A tool without the program's types can only tell whether the document has changed.
+        // A tool without the program's types can only detect whether the document has changed.
         let outdated = || Error::OutdatedView {
             view: self.name.clone(),
         };

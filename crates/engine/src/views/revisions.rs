@@ -8,7 +8,7 @@ use crate::documents::packed;
 use crate::documents::packed::UNKNOWN;
 use crate::{Error, Result};
 
-/// Fills in a revision that is unknown. It stays so if the document is damaged. Returns false if the document is gone.
+/// Looks up an unknown revision, unless the document is damaged. Returns false if the document is deleted.
 pub(super) fn fill(reader: &impl Read, documents: TableId, source: &mut Header) -> Result<bool> {
     let Header { id, revision } = source;
     if *revision != UNKNOWN {

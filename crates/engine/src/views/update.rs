@@ -125,7 +125,7 @@ impl<'a> Indexer<'a> {
             if let Some(from) = &state.cursor.scan_from {
                 let may_renew = may_renew && state.format != super::state::EntryFormat::Compared;
                 if may_renew && from.is_empty() && self.needs_shadow_build(&snapshot)? {
-                    drop(snapshot); // It pins space.
+                    drop(snapshot); // The snapshot would pin disk space.
                     self.rebuild(state)?;
                 } else {
                     self.build_step(snapshot, state)?;

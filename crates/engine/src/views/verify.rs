@@ -207,7 +207,7 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    /// Returns how many entries the document has.
+    /// Returns the number of the document's entries.
     fn emitted_row(&mut self, id: &[u8], row: &[u8]) -> Result<u64> {
         let document = DocumentId::try_from(id)?;
         let Some(keys) = emitted::decode(row) else {

@@ -10,7 +10,7 @@ use crc32fast::Hasher;
 
 use crate::kv::Entry;
 
-/// The CRC-32 of a transaction, as `docs/internals/format.md` says.
+/// The CRC-32 of a transaction, as `docs/internals/format.md` specifies.
 pub(super) fn checksum(operations: &[Operation], keys: Option<&KeyTransaction>) -> u32 {
     let mut hasher = Hasher::new();
     for operation in operations {

@@ -55,7 +55,7 @@ impl IdCounters {
             .is_some_and(|layout| layout.reads(&self.layout))
     }
 
-    /// Returns the greatest id alone. Gaps say nothing about a shard that holds other documents.
+    /// Returns the greatest id alone. Gaps do not apply to a shard that holds other documents.
     #[must_use]
     pub fn without_gaps(self) -> Self {
         Self {

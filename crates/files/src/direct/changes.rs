@@ -94,7 +94,7 @@ pub(super) async fn append_async<Config: FileLayout, D: AsyncConnection>(
     }
 }
 
-/// Applies a transaction together with the new extent. Returns false if another one has changed the file meanwhile.
+/// Applies a transaction together with the new extent. Returns false on a conflict with a concurrent change.
 #[twin]
 async fn replace_async<Config: FileLayout, D: AsyncConnection>(
     stored: StoredExtent,
@@ -126,7 +126,7 @@ pub(super) fn not_found<Config: FileLayout>(file: u32) -> Error {
     Error::DocumentNotFound(Config::files_name(), Box::new(DocumentId::from_u32(file)))
 }
 
-/// Removes whole blocks at one end, as long as `new_length` bytes are left.
+/// Removes whole blocks at one end, while at least `new_length` bytes remain.
 #[twin]
 pub(super) async fn truncate_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
@@ -200,7 +200,7 @@ async fn remove_async<Config: FileLayout, D: AsyncConnection>(
     Ok(())
 }
 
-/// Adds the deletion of blocks to a transaction. Blocks that are missing are gone already.
+/// Adds the deletion of blocks to a transaction. Missing blocks are skipped.
 #[twin]
 async fn delete_blocks_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
@@ -251,7 +251,7 @@ async fn block_async<Config: FileLayout, D: AsyncConnection>(
     }
 }
 
-/// Deletes a file: its entry, and all that begins with its number in the other collection.
+/// Deletes a file: its entry, its extent and its blocks.
 ///
 /// A very long file gets shorter first, in several transactions.
 #[twin]
@@ -269,7 +269,7 @@ pub(super) async fn delete_async<Config: FileLayout, D: AsyncConnection>(
             let Extent { first, next, .. } = stored.extent;
             if next.number - first.number > REMOVALS_PER_TRANSACTION {
                 let keep = next.number - REMOVALS_PER_TRANSACTION;
-                // Without that block, the rest has to go at once.
+                // If that block is missing, the rest is deleted in one transaction.
                 if let Ok(block) = block_async::<Config, D>(file, keep, database).await {
                     let from = Truncate::RemovingEnd;
                     remove_async::<Config, D>(file, stored, block.start, from, database).await?;

@@ -69,7 +69,7 @@ impl Cursor {
         self.extent.next.offset.saturating_sub(self.position)
     }
 
-    /// Returns the blocks to load before more can be read, or `None` if there is something to read, or nothing left.
+    /// Returns the blocks to fetch next, or `None` if buffered bytes remain or the file has ended.
     pub fn wanted(&self) -> Result<Option<Range<u32>>, Error> {
         if !self.loaded.is_empty() || self.remaining() == 0 {
             return Ok(None);
@@ -86,8 +86,7 @@ impl Cursor {
         Ok(Some(first..end.min(self.extent.next.number)))
     }
 
-    /// As many blocks as fit into the buffer if each is full. Short ones would take many requests, so it may be more where
-    /// the last ones were short.
+    /// The number of full blocks that fit the buffer. It is higher after short blocks, to save requests.
     fn blocks_per_fetch(&self) -> u64 {
         if self.search.is_known() && self.remaining() <= self.buffer_size {
             return BLOCKS_MAX;
@@ -145,7 +144,7 @@ impl Cursor {
         self.drop_read();
     }
 
-    /// Copies what is unread into `buffer`, as far as it fits, and returns the number of bytes.
+    /// Copies buffered bytes into `buffer`, and returns their number.
     pub fn read(&mut self, buffer: &mut [u8]) -> usize {
         let mut read = 0;
         while read < buffer.len() && !self.loaded.is_empty() {
@@ -158,7 +157,7 @@ impl Cursor {
         read
     }
 
-    /// Takes what is unread of the first loaded block.
+    /// Takes the unread part of the first loaded block.
     pub fn take_block(&mut self) -> Option<Vec<u8>> {
         let block = self.loaded.pop_front()?;
         let read = usize::try_from(self.position - block.start.offset).unwrap_or(usize::MAX);
@@ -232,7 +231,7 @@ mod tests {
 
     const FILE: u32 = 9;
 
-    /// A file with blocks of some lengths, in which each byte says where it is. Some were there before them.
+    /// A test file with the given block lengths, after some truncated blocks. Each byte encodes its offset.
     struct StoredExtent {
         extent: Extent,
         documents: Vec<OwnedDocument>,
@@ -268,7 +267,7 @@ mod tests {
             Cursor::new(FILE, self.extent, block_size)
         }
 
-        /// Loads what the cursor wants. Returns how many blocks that were.
+        /// Loads the blocks that the cursor requests, and returns their number.
         fn load(&self, cursor: &mut Cursor) -> Result<usize, Error> {
             let mut count = 0;
             while let Some(wanted) = cursor.wanted()? {

@@ -20,12 +20,12 @@ use crate::{BonsaiFiles, Error, Truncate};
 
 /// A file in a database.
 ///
-/// It is a handle: path and metadata are those of the moment when it was loaded, the contents are always read from the database.
-/// `Database` is [`Blocking`] or [`Async`], and says of which kind the methods are. `Config` is any
+/// It is a handle: it caches the path and metadata as loaded, while the contents are always read from the database.
+/// `Database` is [`Blocking`] or [`Async`], and selects blocking or async methods. `Config` is any
 /// [`FileConfig`](crate::FileConfig).
 ///
-/// Files grow at the end, and lose whole blocks at either end; nothing is overwritten. To replace a file as a whole, write a new one
-/// and [move](File::move_to) it to the place of the old one, which is deleted or renamed before.
+/// Files are append-only, and can be truncated by whole blocks at either end. To replace a file, write a new one,
+/// delete or rename the old one, and [move](File::move_to) the new one to its path.
 ///
 /// ```
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -85,7 +85,7 @@ impl<Database: Clone, Config: FileLayout> File<Database, Config> {
         &self.document.contents.metadata
     }
 
-    /// Returns the metadata to be changed. The change is stored by `update_metadata`.
+    /// Returns the metadata mutably. `update_metadata` stores the change.
     pub const fn metadata_mut(&mut self) -> &mut Config::Metadata {
         &mut self.document.contents.metadata
     }
@@ -101,7 +101,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
         Self { document, database }
     }
 
-    /// Returns the files whose containing path is the path of this one, by name.
+    /// Returns the files directly below this file's path, sorted by name.
     ///
     /// # Errors
     ///
@@ -118,18 +118,20 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
         Ok(view.documents().await?.into_iter().map(handle).collect())
     }
 
-    /// Moves the file. If `new_path` ends with `/`, it is a folder, and the file keeps its name. Files below the path of this one stay where they are.
+    /// Moves the file. If `new_path` ends with `/`, it is a folder, and the file keeps its name. Files below its path
+    /// do not move.
     ///
     /// # Errors
     ///
     /// [`Error::InvalidPath`] unless `new_path` begins with `/`, [`Error::AlreadyExists`],
-    /// [`core::Error::DocumentConflict`] if the path or the metadata were changed since the file was loaded. After an error the handle is as it was.
+    /// [`core::Error::DocumentConflict`] if the path or the metadata were changed since the file was loaded. After an
+    /// error the handle is unchanged.
     pub async fn move_to(&mut self, new_path: &str) -> Result<(), Error> {
         let path = FilePath::moved(new_path, self.name())?;
         self.set_path(path).await
     }
 
-    /// Gives the file another name in the same folder.
+    /// Renames the file within its folder.
     ///
     /// # Errors
     ///
@@ -150,9 +152,9 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
         Ok(())
     }
 
-    /// Deletes the file with its contents, whatever was changed since it was loaded. Files below its path stay.
+    /// Deletes the file with its contents, even if it has changed since it was loaded. Files below its path stay.
     ///
-    /// A file of more than 16,384 blocks (1 GiB with the default size) gets shorter first, in several transactions.
+    /// A file of more than 16,384 blocks (1 GiB with the default size) is truncated first, in several transactions.
     ///
     /// # Errors
     ///
@@ -167,7 +169,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     /// # Errors
     ///
     /// Those of reading a document.
-    #[allow(clippy::len_without_is_empty)] // it is there
+    #[allow(clippy::len_without_is_empty)] // `is_empty` exists
     pub async fn len(&mut self) -> Result<u64, core::Error> {
         let stored = changes::extent_async::<Config, D>(self.id(), &self.database.0);
         Ok(stored.await?.map_or(0, |stored| stored.extent.len()))
@@ -208,8 +210,8 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
         Ok(Contents::new(cursor, self.database.clone()))
     }
 
-    /// Removes whole blocks, as long as `new_length` bytes are left: it may be up to a block more. With 0, the file is empty afterwards. If
-    /// it is not longer than `new_length`, nothing happens.
+    /// Removes whole blocks while at least `new_length` bytes remain, so up to one block more may be left. A length of
+    /// 0 empties the file. A file of at most `new_length` bytes is unchanged.
     ///
     /// More than 16,384 blocks are removed in several transactions.
     ///
@@ -222,8 +224,8 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
 
     /// Appends `data` atomically. Concurrent appends are serialized.
     ///
-    /// Much data is better appended by [`append_buffered`](Self::append_buffered): a transaction is in memory as a whole, and a client can
-    /// send 64 MiB at once.
+    /// Use [`append_buffered`](Self::append_buffered) for large data: a transaction is held in memory, and a client
+    /// request is limited to 64 MiB.
     ///
     /// # Errors
     ///

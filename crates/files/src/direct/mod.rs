@@ -16,11 +16,11 @@ pub use self::contents::Contents;
 pub use self::file::File;
 pub(crate) use self::file::{AsyncHandle, Handle};
 
-/// Says that a handle's methods block. It wraps a [`Connection`](bonsaidb_core::connection::Connection).
+/// The marker of blocking file handles. It wraps a [`Connection`](bonsaidb_core::connection::Connection).
 #[derive(Clone, Debug)]
 pub struct Blocking<Database>(pub(crate) Database);
 
-/// Says that a handle's methods are async. It wraps an [`AsyncConnection`](bonsaidb_core::connection::AsyncConnection).
+/// The marker of async file handles. It wraps an [`AsyncConnection`](bonsaidb_core::connection::AsyncConnection).
 #[derive(Clone, Debug)]
 pub struct Async<Database>(pub(crate) Database);
 

@@ -80,7 +80,7 @@ impl Search {
 mod tests {
     use super::*;
 
-    /// Searches for every byte at the beginning or the end of a block. Returns the greatest number of blocks looked at.
+    /// Searches for every byte at the beginning or the end of a block. Returns the greatest number of probes.
     fn worst(lengths: &[usize], block_size: u64) -> u32 {
         let mut blocks = Vec::new();
         let mut extent = Extent::empty();
@@ -131,7 +131,7 @@ mod tests {
         }
     }
 
-    /// Blocks that say something else than the extent come from damage; the search has to end all the same.
+    /// The search must terminate even if damaged blocks contradict the extent.
     #[test]
     fn a_search_ends_where_there_is_no_such_byte() {
         let mut extent = Extent::empty();

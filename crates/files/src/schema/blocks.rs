@@ -61,7 +61,7 @@ impl<Config: FileLayout> ViewSchema for ByFile<Config> {
     type MappedKey<'doc> = u32;
     type View = Self;
 
-    /// Returns a lazy view would read each new block again, to find that there is nothing to map.
+    /// Eager, because a lazy view would reread each new block only to emit nothing.
     fn update_policy(&self) -> ViewUpdatePolicy {
         ViewUpdatePolicy::Eager
     }

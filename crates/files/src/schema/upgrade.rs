@@ -52,7 +52,7 @@ impl<Config: FileLayout> Files<Config> {
         Ok((Config::files_name(), id, Entry::serialize(&entry)?))
     }
 
-    /// Returns a block whose file was deleted is left out.
+    /// Converts a block. Blocks of deleted files are skipped.
     fn block(&mut self, contents: &[u8]) -> Result<Option<Upgraded>> {
         let parts = || {
             let (rest, time) = contents.split_last_chunk()?;

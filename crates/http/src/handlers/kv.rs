@@ -172,7 +172,7 @@ pub async fn set(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
     let stored = match execute_in(&context, namespace.clone(), Command::Get { delete: false }).await
     {
         Ok(Output::Value(stored)) => stored,
-        _ => None, // The session may be allowed to set keys alone.
+        _ => None, // The session may lack the permission to read the key.
     };
     let value = from_json(&context.request.body, stored)?;
     let ttl = query.take_number::<u64>("ttl")?;

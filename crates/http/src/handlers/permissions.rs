@@ -39,7 +39,7 @@ pub async fn can(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
 }
 
 /// Lists the names of all actions and their prefixes.
-#[allow(clippy::unused_async)] // as all routes are
+#[allow(clippy::unused_async)] // the signature of all handlers
 pub async fn actions(_: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let mut names = Vec::<String>::new();
     for action in BonsaiAction::EVERY {

@@ -108,7 +108,7 @@ mod tests {
         for statement in [
             Statement::allow_all_for_any_resource(),
             Statement::for_resource(database_resource_name("my.shop")).allowing(&action),
-            // Neither of them has a text that is read as it.
+            // Neither has a text form that round-trips.
             Statement::for_resources([ResourceName::named("shop"), database_resource_name("*")])
                 .allowing(&action)
                 .with("quota", 5_u64),

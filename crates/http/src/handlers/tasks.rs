@@ -20,7 +20,7 @@ fn allowed<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks> {
 }
 
 /// Lists the tasks.
-#[allow(clippy::unused_async)] // as all routes are
+#[allow(clippy::unused_async)] // the signature of all handlers
 pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     Ok(Response::json(200, &allowed(&context)?.list())?)
 }
@@ -55,7 +55,7 @@ pub async fn begin(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
 }
 
 /// Cancels a running task, or removes a finished one.
-#[allow(clippy::unused_async)] // as all routes are
+#[allow(clippy::unused_async)] // the signature of all handlers
 pub async fn cancel(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     allowed(&context)?.cancel(context.name(0))?;
     Ok(Response::done())

@@ -69,7 +69,7 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
     Ok(Response::json(200, &results)?)
 }
 
-/// Returns the operation of a step, and notes the fields of its document that are `ignored`.
+/// Returns the operation of a step, and records the fields of its document that are `ignored`.
 async fn operation(
     database: &AsyncDatabase,
     step: &Step<'_>,

@@ -1,7 +1,7 @@
 //! Live queries: a GET response as server-sent events, sent again whenever it changes.
 //!
 //! Clients with the same target and permissions form a [group], which is evaluated once for all of them. A [listener]
-//! sends only the newest result when its client is ready, so a slow client queues nothing and blocks nobody.
+//! sends only the newest result when its client is ready, so a slow client queues nothing and blocks no other.
 
 mod feeds;
 mod group;

@@ -136,7 +136,7 @@ impl ChangeWatch {
         })
     }
 
-    /// Waits until something has changed since, or the database is gone.
+    /// Waits for the next change, or for the deletion of the database.
     pub async fn changed(self) {
         match self {
             Self::Changed => {}

@@ -147,7 +147,7 @@ mod tests {
     fn counters_do_not_go_back_when_databases_come_and_go() {
         let mut labels = Labels::default();
         labels.assign(databases(100..303, 2));
-        // Three are new, and before all others by name. One of those with a shared label is gone.
+        // Three new databases sort first by name, and one with the shared label is deleted.
         let given = labels.assign(databases((97..301).chain(302..303), 3));
         assert_eq!(given.len(), 201);
         assert!(given.iter().all(|one| one.database != "db097"));

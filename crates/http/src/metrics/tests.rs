@@ -22,7 +22,7 @@ fn is_name(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(is_part) && !text.as_bytes()[0].is_ascii_digit()
 }
 
-/// Reads `name="value",..` up to the closing brace. Returns what follows.
+/// Reads `name="value",..` up to the closing brace. Returns the remaining text.
 fn parse_labels(mut text: &str) -> (Vec<(String, String)>, &str) {
     let mut labels = Vec::new();
     loop {
@@ -155,7 +155,7 @@ fn every_metric_is_printed() {
     assert_eq!(printed, listed.collect::<BTreeSet<_>>());
 }
 
-/// The metrics that a file of the documentation names, without what histograms have behind their names.
+/// The metric names in a documentation file, without histogram suffixes.
 fn named_in(file: &str) -> BTreeSet<String> {
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
     let text = fs::read_to_string(docs.join(file)).unwrap();

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 pub use self::labels::RequestLabels;
 use self::needs::Needs;
-#[allow(clippy::wildcard_imports)] // they are for the table
+#[allow(clippy::wildcard_imports)] // the routing table uses them
 use self::spec::*;
 use crate::handlers::{
     calls, databases, documents, events, groups, kv, lists, login, maintenance, permissions,

@@ -1,7 +1,8 @@
 //! The permission that a route needs, which is checked before its query or body is read.
 //!
-//! It is a necessary condition, found from the path alone: one of the actions has to be allowed on something within the database or
-//! collection that is named. So a refusal does not depend on what exists. The storage checks each operation exactly.
+//! It is a necessary condition, found from the path alone: one of the actions has to be allowed on something within the
+//! database or collection that is named. A refusal thus does not reveal which names exist. The storage checks each
+//! operation exactly.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
@@ -21,7 +22,7 @@ use bonsaidb_core::permissions::bonsai::{
 /// The permission that a route needs.
 #[derive(Clone, Copy, Debug)]
 pub enum Needs {
-    /// No permission: logins, the description of the API, and custom APIs, which decide themselves.
+    /// No permission: logins, the description of the API, and custom APIs, which do their own authorization.
     Nothing,
     /// One of these actions, on any resource below the one in the path.
     OneOf(&'static [BonsaiAction]),

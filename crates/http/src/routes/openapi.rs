@@ -34,7 +34,7 @@ const PROBLEMS: &[(u16, &str)] = &[
 ];
 
 /// Describes all routes.
-#[allow(clippy::unused_async)] // as all routes are
+#[allow(clippy::unused_async)] // the signature of all handlers
 pub async fn describe(_: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     Ok(Response::json(200, &description())?)
 }

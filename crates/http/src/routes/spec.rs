@@ -275,7 +275,7 @@ pub const STATUS: &str = r#"{
     }]
 }"#;
 pub const LOGGED_IN: &str = r#"{"user": "ada", "token?": "secret"}"#;
-/// A page of documents, or how many there are.
+/// A page of documents, or their count.
 pub const DOCUMENTS: &str = r#"{"|": [
     {"items": [{"id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {"text": "Water the tree", "color": "green"}}, "error?": "it is damaged"}], "next?": "/db/notes/docs/notes?after=2a", "after?": "2a"},
     1204000

@@ -59,7 +59,7 @@ impl HttpClient {
         self.settings.proxies.client_address(peer, headers)
     }
 
-    /// Whether others cannot read the connection, so that it may carry passwords and tokens.
+    /// Whether the connection is confidential, so that it may carry passwords and tokens.
     pub fn is_private(&self) -> bool {
         let is_local = self.client.address().ip().to_canonical().is_loopback();
         self.is_secure || self.is_from_router || self.is_proxy || is_local

@@ -101,8 +101,7 @@ impl AsyncStorage {
         offload(&self.runtime, || self.storage.close()).await
     }
 
-    /// Creates the first user, who may do everything, unless there are users. See
-    /// [`Storage::create_first_administrator`].
+    /// Creates the first user, with all permissions, unless users exist. See [`Storage::create_first_administrator`].
     ///
     /// # Errors
     ///
@@ -135,7 +134,7 @@ impl AsyncStorage {
         Ok(self.wrap(database))
     }
 
-    /// Does something with the storage where it may block.
+    /// Runs a closure with the storage on a blocking thread.
     pub(crate) async fn block<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Storage) -> Result<T, crate::Error> + Send + 'static,
@@ -162,7 +161,7 @@ impl AsyncStorage {
         self.block(Storage::statistics).await
     }
 
-    /// Copies all databases to another place. See [`Storage::backup`].
+    /// Makes a full backup of all databases. See [`Storage::backup`].
     ///
     /// # Errors
     ///
@@ -203,7 +202,7 @@ impl AsyncStorage {
             .await
     }
 
-    /// Reads all databases, and returns what is wrong. See [`Storage::verify`].
+    /// Checks the integrity of all databases, and returns their problems. See [`Storage::verify`].
     ///
     /// # Errors
     ///
@@ -256,7 +255,7 @@ impl AsyncDatabase {
         Ok(Self { database, runtime })
     }
 
-    /// Reads all of the database, and returns what is wrong. See [`Database::verify`].
+    /// Checks the integrity of the database, and returns its problems. See [`Database::verify`].
     ///
     /// # Errors
     ///

@@ -66,7 +66,7 @@ impl<H: Host> Accounts<'_, H> {
         self.modify_user(id, |user| set(&mut user.groups, group, is_member))
     }
 
-    /// Gives a role to a user, or takes it away.
+    /// Grants or revokes a user's role.
     pub fn set_role(
         &self,
         user: &Reference<'_>,

@@ -140,7 +140,7 @@ impl Sessions {
             is_challenge_used: AtomicBool::new(false),
         });
         live.insert(id, Arc::downgrade(&registration));
-        drop(live); // The handle may be dropped when it cannot be made.
+        drop(live); // A failure below drops the registration, which takes this lock.
         SessionHandle::registered(self, registration, &Permissions::default())
     }
 

@@ -102,7 +102,7 @@ impl<'a> DatabaseList<'a> {
 
     /// Returns the complete backup in the location, if there is one.
     pub fn earlier(&self) -> Result<Option<Contents>> {
-        // A location may be unable to list a folder that is not there yet.
+        // A location may be unable to list a folder that does not exist yet.
         if !self.objects.contains(self.at(), NAME).unwrap_or(false) {
             return Ok(self.find().ok());
         }

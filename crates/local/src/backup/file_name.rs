@@ -85,7 +85,7 @@ mod tests {
     fn every_name_is_found_in_a_file_name_of_its_own() {
         let long = "ä/".repeat(5_000);
         let names = [
-            "7$2a", "hello", "$11", "3f$", "a b", ".hidden", "Ünï", // as they are
+            "7$2a", "hello", "$11", "3f$", "a b", ".hidden", "Ünï", // unescaped
             "", ".", "..", "a/b", "/", "\0", "$$", "$$612f62", "$$new", "$$long-", &long,
         ];
         for (place, name) in names.into_iter().enumerate() {

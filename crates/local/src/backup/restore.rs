@@ -341,7 +341,7 @@ impl Database {
     }
 }
 
-/// Creates a database from what `fill` writes to each of its parts. Returns false if the name exists.
+/// Creates a database, and calls `fill` to write each of its parts. Returns false if the name exists.
 fn create_filled<T>(
     storage: &Storage,
     selected: &Selected<T>,

@@ -79,7 +79,7 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
         };
         let is_encrypted = self.parts.iter().any(|(_, part)| part.store.is_encrypted());
         let entries = CatalogEntry::parts(&*cluster, name, schema, shards, true, is_encrypted)?;
-        // The insertion may commit even if it reports a failure. The node then adopts the files, or sets them aside.
+        // The insertion may commit even if it reports a failure. The node then adopts the files, or quarantines them.
         self.is_published = true;
         drop(state);
         let is_new = replicated::insert(&self.catalog, name, &entries)?;

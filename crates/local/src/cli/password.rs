@@ -73,7 +73,7 @@ fn read_keys(
 mod tests {
     use super::*;
 
-    /// Returns the password that some keys make, and what is shown.
+    /// Returns the password and the echoed output for a sequence of key presses.
     fn typed(keys: &[Key]) -> (Result<SensitiveString, ReadPasswordError>, String) {
         let mut keys = keys.iter().cloned();
         let mut echoed = String::new();

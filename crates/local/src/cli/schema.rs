@@ -44,7 +44,7 @@ impl FromStr for CollectionOrView {
 
 #[twin(methods)]
 impl Command {
-    /// Runs the command, which prints names in their order, one a line, or the version and policy of a view.
+    /// Runs the command, which prints sorted names, one per line, or the version and policy of a view.
     ///
     /// # Errors
     ///

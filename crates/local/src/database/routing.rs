@@ -92,7 +92,7 @@ impl Database {
         }
         let mut here = self.storage.open_local(&self.state.name)?;
         if !Arc::ptr_eq(&here.state.current, &self.state.current) {
-            // That is a later database of the same name.
+            // The name was reused by a later database.
             return Err(core::Error::DatabaseNotFound(self.state.name.clone()).into());
         }
         here.routing = Routing::Local;

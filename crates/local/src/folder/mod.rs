@@ -148,7 +148,7 @@ fn encryption(configuration: &StorageConfiguration) -> Result<EncryptionPolicy> 
 }
 
 #[cfg(not(feature = "encryption"))]
-#[allow(clippy::unnecessary_wraps)] // as with the feature
+#[allow(clippy::unnecessary_wraps)] // the same signature as with the feature
 fn encryption(_: &StorageConfiguration) -> Result<EncryptionPolicy> {
     Ok(EncryptionPolicy::Never)
 }

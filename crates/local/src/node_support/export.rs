@@ -18,8 +18,8 @@ use crate::transactions::{self, TRANSACTIONS_TABLE};
 use crate::{Result, Storage};
 
 impl Storage {
-    /// Writes a line for each document and key that the transactions after `id` have changed, with what it holds now. Returns how many
-    /// transactions there are. Of an encrypted database it writes their ids alone.
+    /// Writes one line with the current value of each document and key that changed after transaction `id`. Returns the
+    /// number of transactions. For an encrypted database, it writes only ids.
     ///
     /// # Errors
     ///

@@ -33,7 +33,7 @@ impl Storage {
         CatalogEntry::all(&self.catalog())
     }
 
-    /// The databases that other nodes of the cluster have instead of this one. Its backups and verifications leave them out.
+    /// The databases without a replica on this node. Its backups and verifications skip them.
     ///
     /// # Errors
     ///
@@ -54,7 +54,7 @@ impl Storage {
         self.cluster().is_some()
     }
 
-    /// Returns the position that another node must reach to show the writes through this one. `None` without a cluster.
+    /// Returns the position that another node must reach to see this node's writes. `None` without a cluster.
     #[doc(hidden)]
     pub fn bookmark(&self, database: &str) -> Option<bonsaidb_core::connection::Bookmark> {
         Some(self.cluster()?.bookmark(database))

@@ -62,7 +62,7 @@ pub(super) fn metered<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
     }
 }
 
-/// Returns the processor time of this thread. It is zero on systems that do not tell.
+/// Returns the processor time of this thread. It is zero on systems that do not report it.
 fn thread_cpu_time() -> Duration {
     #[cfg(any(target_os = "linux", target_os = "macos"))]
     return rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime)

@@ -8,7 +8,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Inline work that takes longer has waited for the disk, or was preempted.
 const SLOW: Duration = Duration::from_millis(1);
-/// So many slow runs in a row point to the disk.
+/// The number of consecutive slow runs that indicates disk I/O.
 const SLOW_IN_A_ROW: u32 = 3;
 /// The time for which all work is then offloaded.
 const OFFLOAD_FOR: Duration = Duration::from_secs(1);
@@ -56,7 +56,7 @@ impl Scheduler {
     }
 
     pub async fn planner_permit(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.planners).acquire_owned().await.ok() // It is never closed.
+        Arc::clone(&self.planners).acquire_owned().await.ok() // The semaphore is never closed.
     }
 
     fn offload_from(&self, now: Instant) {
@@ -106,7 +106,7 @@ mod tests {
         assert!(scheduler.try_inline().is_none());
     }
 
-    /// The first read of an idle database once opened its file, and flushed another one, in the calling task.
+    /// Regression: the first read of an idle database opened its file, and flushed another one, in the calling task.
     #[test]
     fn the_request_that_opens_a_file_is_offloaded() {
         let scheduler = Scheduler::default();

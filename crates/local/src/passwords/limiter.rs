@@ -1,10 +1,11 @@
 //! The limiter of password logins, for all transports: failures are counted for each account, each address, and each pair of both.
 //!
-//! 1. Attempts queue only behind those of the same pair, so a guesser cannot lock out an owner at another address.
-//! 2. The failures of an account delay only the addresses that have failed on it. That slows guessers with many addresses.
+//! 1. Attempts queue only behind those of the same pair, so an attacker cannot lock out an owner at another address.
+//! 2. The failures of an account delay only the addresses that have failed on it. That slows distributed brute-force
+//!    attacks.
 //! 3. An address that has failed too often, on whatever accounts, is refused for a while.
 //!
-//! Names that no user has are counted like others. Logins without an address form one pair for each account.
+//! Unknown usernames are counted too. Logins without an address form one pair for each account.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -99,7 +100,7 @@ impl LoginLimiter {
         Ok(due)
     }
 
-    /// Registers the outcome of an attempt. A success clears its pair alone: a guesser may own an account, too.
+    /// Registers the outcome of an attempt. A success clears its pair alone: an attacker may own an account, too.
     pub fn end(
         &self,
         account: Account,
@@ -124,7 +125,7 @@ impl LoginLimiter {
         }
     }
 
-    /// Returns how many recent attempts of an address have failed.
+    /// Returns the number of recent failures of an address.
     pub fn failures_of(&self, address: IpAddr) -> u32 {
         self.0
             .lock()

@@ -22,14 +22,14 @@ pub const PASSWORD_BYTES_MAX: usize = 4_096;
 
 /// The queue limit. Beyond it the oldest job is shed, which its caller reports as too many logins.
 const WAITING_MAX: usize = 1_000;
-/// An address with more failures is a suspect; with any, if more than [`BACKLOG`] passwords wait.
+/// The failures tolerated before an address is deprioritized. None are tolerated while more than [`BACKLOG`] jobs wait.
 const TYPOS: u32 = 1;
 const BACKLOG: usize = 16;
-/// Beside one busy thread, these get a tenth and a thirtieth of a core.
+/// The niceness of hashing threads. Against one busy thread, they get a tenth and a thirtieth of a core.
 const NICENESS: i32 = 10;
 const SUSPECT_NICENESS: i32 = 15;
-/// After a wrong password, a thread with more to do pauses for this many times the hash, up to a limit. A low priority is not enough:
-/// a request that has waited for the disk then waits for the end of the hasher's time slice.
+/// After a wrong password, a thread with queued jobs pauses for this multiple of the hash time, up to a limit. A low
+/// priority is not enough: a request that has waited for the disk then waits for the end of the hasher's time slice.
 const PAUSE_FACTOR: u32 = 4;
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The iteration count at which calibration starts.
@@ -146,7 +146,7 @@ impl Passwords {
                 if !sender.is_disconnected() {
                     let (begun, outcome) = (Instant::now(), work(&passwords));
                     let is_wrong = is_wrong(&outcome);
-                    let _ = sender.send(outcome); // The receiver may be gone.
+                    let _ = sender.send(outcome); // The receiver may have been dropped.
                     let jobs = if is_suspect {
                         &passwords.suspect_jobs
                     } else {
@@ -328,7 +328,7 @@ mod tests {
         assert_eq!(next_iterations(u32::MAX, Duration::ZERO, second), u32::MAX);
     }
 
-    /// Returns passwords whose only thread is busy until the sender is dropped.
+    /// Returns a hashing pool whose only thread is busy until the sender is dropped.
     fn busy() -> (Arc<Passwords>, flume::Sender<()>) {
         let mut configuration = ArgonConfiguration::for_this_machine();
         configuration.hashers = 1;
@@ -348,7 +348,7 @@ mod tests {
         (passwords, release)
     }
 
-    /// Guessers with many addresses kept an owner waiting for one hash of each.
+    /// Regression: in a distributed attack, a valid login waited for one hash per attacking address.
     #[test]
     fn a_login_does_not_wait_behind_a_burst() {
         let (passwords, release) = busy();

@@ -17,7 +17,8 @@ pub struct SlotState {
     pub is_staged: bool,
 }
 
-/// A reference to a slot. An empty slot goes with its last reference, because callers can request arbitrary names.
+/// A reference to a slot. An empty slot is removed with its last reference, because callers can request arbitrary
+/// names.
 pub struct Slot<'a> {
     slots: &'a Slots,
     name: String,

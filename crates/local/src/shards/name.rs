@@ -17,7 +17,7 @@ pub struct Part {
 }
 
 impl Part {
-    /// The parts of a database with so many shards.
+    /// The parts of a database with the given number of shards.
     pub fn all(shards: u16) -> impl Iterator<Item = Self> {
         let numbers = once(0).chain((1..=shards).filter(move |_| shards > 1));
         numbers.map(move |number| Self { number, shards })

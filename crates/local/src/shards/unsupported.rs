@@ -7,7 +7,7 @@ use bonsaidb_core::{Error, Result};
 
 use super::name;
 
-/// Fails unless a database of this schema can have so many shards.
+/// Fails unless a database of this schema can have this many shards.
 pub(crate) fn check_schema(database: &str, schematic: &Schematic, shards: u16) -> Result<()> {
     if !(1..=SHARDS_MAX).contains(&shards) {
         return Err(Error::unsupported(format!(

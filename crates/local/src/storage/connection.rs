@@ -18,7 +18,7 @@ impl StorageHandle for Storage {
 
     fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
         crate::span::enter_operation!(request.name());
-        // A session changes nothing by permissions that may be stale.
+        // A session must not write on the basis of stale permissions.
         let needs_current = self.session().is_some() && request.effect() != Effect::Read;
         self.await_lease(needs_current.then_some(ReadLevel::Current))?;
         let (catalog, accounts) = (self.catalog(), self.accounts());
@@ -88,7 +88,7 @@ impl Storage {
             .map_or(Ok(()), |cluster| cluster.await_lease(level))
     }
 
-    /// The same, but a node that reaches no leader continues with its own state.
+    /// Like `await_lease`, but a node that reaches no leader continues with its own state.
     pub(crate) fn try_lease(&self) -> Result<(), Error> {
         self.await_lease(Some(ReadLevel::OwnWrites))
     }

@@ -82,7 +82,7 @@ impl Storage {
         self.state.auth.passwords.prepare();
     }
 
-    /// Creates the first user, who may do everything, and returns its id; or `None` if there are users already.
+    /// Creates the first user, with all permissions, and returns its id; or `None` if there are users already.
     ///
     /// It is a member of the group `administrators`, which is created with it. A handle that acts for a session
     /// cannot do this.

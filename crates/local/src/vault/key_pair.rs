@@ -117,7 +117,7 @@ impl PublicKey {
     ///
     /// # Errors
     ///
-    /// [`Error::Encryption`] if the bytes are not those of one.
+    /// [`Error::Encryption`] if the bytes are not a public key.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Error> {
         let key = serialization::from_slice::<Self>(bytes).map_err(unusable)?;
         let Self::P256(public) = &key;

@@ -21,9 +21,9 @@
 //! ```
 //!
 //! A database is encrypted as a whole if the configuration has a
-//! [`default_encryption_key`](crate::config::StorageConfiguration::default_encryption_key), or a collection of its schema asks for it by
-//! [`encryption_key`](bonsaidb_core::schema::Collection::encryption_key). One that was not is encrypted when it is opened; one that is stays
-//! so, whatever the configuration says later.
+//! [`default_encryption_key`](crate::config::StorageConfiguration::default_encryption_key), or a collection of its
+//! schema requires it by [`encryption_key`](bonsaidb_core::schema::Collection::encryption_key). A plaintext database is
+//! encrypted when it is opened, and stays encrypted regardless of later configuration.
 //!
 //! Each kind of key can be changed: [`Storage::change_vault_key`](crate::Storage::change_vault_key),
 //! [`Storage::change_master_key`](crate::Storage::change_master_key), and that of a file by
@@ -146,7 +146,7 @@ impl Vault {
         self.keys.clone()
     }
 
-    /// The key that encrypts the private key of a cluster node. The first call that may write makes it.
+    /// The key that encrypts the private key of a cluster node. The first call on a writable storage creates it.
     pub fn node_secret(&self, read_only: bool) -> Result<Option<[u8; 32]>, Error> {
         let mut held = lock(&self.ring);
         let (ring, readers) = &mut *held;

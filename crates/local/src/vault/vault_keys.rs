@@ -63,7 +63,7 @@ impl VaultKeys {
         slots.map_while(|slot| slot).collect()
     }
 
-    /// Makes `pair` the current key. The one before it is kept as a former one, and read back, before its slot is touched.
+    /// Makes `pair` the current key. The previous key is first copied to a retired slot, and read back.
     pub fn rotate(&self, id: StorageId, pair: KeyPair) -> Result<(), Error> {
         if let Some(current) = self.0.vault_key_for(id)? {
             let (retired, public) = (self.retired(id)?, PublicKey::from(&current));

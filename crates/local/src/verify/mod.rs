@@ -56,8 +56,8 @@ impl Display for Problem {
 impl Storage {
     /// Checks all databases, and returns their problems. Changes nothing.
     ///
-    /// A database whose files are missing or cannot be opened is a problem as well. See
-    /// [`Database::verify`] for what is checked of the others. `docs/operations/damage.md` says what to do.
+    /// A database whose files are missing or cannot be opened is a problem as well. See [`Database::verify`] for the
+    /// other checks. `docs/operations/damage.md` describes the remedies.
     ///
     /// # Errors
     ///

@@ -133,7 +133,7 @@ fn receiver_of(expression: &Expr) -> TokenStream {
     receiver.map_or_else(|| quote!(self), |receiver| quote!(#receiver))
 }
 
-/// A closure or a path, but for `self`. Groups come from macros.
+/// Whether it is a closure, or a path other than `self`. Macros may wrap it in a group.
 fn is_function(expression: &Expr) -> bool {
     match expression {
         Expr::Closure(_) => true,

@@ -13,14 +13,14 @@ fn normal(text: &str) -> String {
     tokens(text).to_string().replace(' ', "")
 }
 
-/// Asserts what both flavors of `item` are; the blocking twin comes first.
+/// Asserts both expansions of `item`, the blocking one first.
 #[track_caller]
 fn both(arguments: &str, item: &str, blocking: &str, original: &str) {
     let expanded = normal(&expand(tokens(arguments), &tokens(item)).to_string());
     assert_eq!(expanded, normal(&format!("{blocking}{original}")));
 }
 
-/// Asserts what the twin of an item is whose async text stays as written.
+/// Asserts the blocking expansion of an item whose async form is unchanged.
 #[track_caller]
 fn twin(item: &str, blocking: &str) {
     both("", item, blocking, item);

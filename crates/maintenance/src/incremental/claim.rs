@@ -4,7 +4,8 @@
 //! Locations have no atomic creation, so concurrent storages are fenced by what they list after writing:
 //!
 //! 1. Before anything else, a storage stores a *claim* on a number that is greater than all backups and all claims of others.
-//! 2. It goes on, and later commits, only while no other storage has a claim on that number or a greater one, and no backup was added.
+//! 2. It proceeds, and later commits, only while no other storage has a claim on that number or a greater one, and no
+//!    backup was added.
 //!
 //! So of two storages at least one sees the other. A claim that a crash leaves only makes another storage skip a number.
 

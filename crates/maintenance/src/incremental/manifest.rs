@@ -56,7 +56,7 @@ pub(super) struct StoredDatabase {
     /// Whether document values begin with their revision number, as a varint.
     #[serde(default)]
     pub has_revisions: bool,
-    /// Whether its file was encrypted. Earlier formats do not say.
+    /// Whether its file was encrypted. Earlier formats do not record it.
     #[serde(default)]
     pub is_encrypted: Option<bool>,
     /// The id counters of the collections.

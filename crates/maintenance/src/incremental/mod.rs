@@ -226,8 +226,8 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// # Errors
     ///
-    /// Those of [`Storage::restore_with`], and [`Error::ChangedPrimaryKey`]. [`Error::IncompleteBackup`] names the databases that were on
-    /// other nodes of a cluster, unless the options say what to restore: all others are restored.
+    /// Those of [`Storage::restore_with`], and [`Error::ChangedPrimaryKey`]. [`Error::IncompleteBackup`] names the
+    /// databases that were on other nodes of a cluster, unless the options select databases: all others are restored.
     pub fn restore_backup(&self, number: u32, options: &RestoreOptions) -> Result<()> {
         self.read(|archive| restore::restore(&self.storage, archive, number, options))
     }

@@ -143,7 +143,7 @@ impl Acme {
                 }
             };
             let mut random = [0];
-            let _ = getrandom::fill(&mut random); // Zero will do.
+            let _ = getrandom::fill(&mut random); // Without entropy, zero is acceptable.
             tokio::select! {
                 () = sleep(timing::jitter(pause, random[0])) => {}
                 () = self.certificates.installed.notified() => {}

@@ -22,7 +22,7 @@ pub enum Command {
         /// The certificate chain in PEM, starting with the server's
         certificate_chain: PathBuf,
     },
-    /// Remove the certificate, so that the next `serve` orders or makes one
+    /// Remove the certificate, so that the next `serve` orders or generates one
     Remove,
 }
 

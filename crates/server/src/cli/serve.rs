@@ -232,7 +232,7 @@ impl Serve {
             let path = server.pinned_certificate_path();
             tracing::info!(path = %path.display(), "generated a certificate, which QUIC and HTTPS clients must trust");
         }
-        // An earlier attempt may have stored one without learning of it.
+        // An earlier attempt may have stored one despite reporting a failure.
         certificates.load_and_pin().await
     }
 

@@ -73,7 +73,7 @@ impl Cluster {
         if let Some(selector) = &self.selector {
             node.set_selector(Arc::clone(selector));
         }
-        let _ = self.node.set(node); // A storage has at most one.
+        let _ = self.node.set(node); // A storage has at most one node.
     }
 
     /// Waits until the server's own database is readable, which takes a leader.

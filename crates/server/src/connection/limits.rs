@@ -20,7 +20,7 @@ pub(super) const SHORT_BYTES: usize = 4 << 10;
 /// The maximum number of sessions, and of subscribers, per connection.
 const HANDLES_MAX: usize = 4_096;
 
-/// Fails if a connection has as many sessions or subscribers as it may.
+/// Fails if a connection has reached its limit of sessions or subscribers.
 pub(super) fn check_handles(count: usize, what: &str) -> Result<(), Error> {
     if count >= HANDLES_MAX {
         return Err(Error::limit_exceeded(format!(
@@ -117,7 +117,7 @@ pub(super) fn check_name(name: &str) -> Result<(), Error> {
     }
 }
 
-/// Keeps a name that no database can have out of errors and logs, except for its beginning.
+/// Rejects an overlong name, and truncates it for errors and logs.
 pub(super) fn check_length(name: &str) -> Result<(), Error> {
     if name.len() <= NAME_BYTES_MAX {
         return Ok(());

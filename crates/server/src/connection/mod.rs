@@ -54,7 +54,7 @@ struct Connection {
     identity: OnceLock<Identity>,
     state: Mutex<State>,
 
-    /// Whether others cannot read the connection, so that it may carry passwords.
+    /// Whether the connection is confidential, so that it may carry passwords.
     is_private: bool,
 }
 

@@ -97,7 +97,7 @@ impl ConnectionQuota {
         )
     }
 
-    /// The same, but it fails if the request has timed out meanwhile.
+    /// Like `acquire_worker`, but fails if the request has timed out meanwhile.
     pub async fn acquire_worker_for<'a>(
         &'a self,
         envelope: &Envelope<'_>,

@@ -90,7 +90,7 @@ impl Connection {
             operation,
             Operation::Control(Control::Login(_) | Control::EndSession)
         );
-        // The duration of these says nothing about the server.
+        // The duration of these requests does not reflect the server's speed.
         let may_wait = matches!(
             operation,
             Operation::Database(_, Some(Request::FollowTransactions { .. }))

@@ -65,7 +65,7 @@ pub(crate) async fn listen(server: &ServerHandle, config: BonsaiListenConfig) ->
     }
     endpoint.set_server_config(None); // No new clients.
     server.state.shutdown.closed().await;
-    // Closing discards what is unsent, and each connection has a goodbye to send.
+    // Closing discards unsent data, and each connection still has to send its `Bye` frame.
     let _ = timeout(CLOSE_TIMEOUT, server.state.shutdown.idle()).await;
     endpoint.close(0_u8.into(), b"the server has shut down");
     let _ = timeout(CLOSE_TIMEOUT, endpoint.wait_idle()).await;

@@ -202,7 +202,7 @@ impl Metrics {
         ConnectionGauge(Arc::clone(self), protocol)
     }
 
-    /// Returns how many connections there are of each kind.
+    /// Returns the number of connections for each protocol.
     pub fn connections(&self) -> impl Iterator<Item = (Protocol, u64)> {
         Protocol::ALL
             .iter()

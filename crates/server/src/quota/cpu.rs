@@ -31,7 +31,7 @@ const OFFENDER_COST: [f64; 2] = [4., 25.];
 /// The debt that is tolerated without throttling, and the maximum debt.
 const BURST: Duration = Duration::from_millis(250);
 const DEBT_MAX: Duration = Duration::from_secs(5);
-/// An address without rights may use this much in each period. Beyond it, it is an offender.
+/// The CPU time per period for an address without permissions. An address that exceeds it is an *offender*.
 const ALLOWANCE: Duration = Duration::from_millis(5);
 const ALLOWANCE_PERIOD: Duration = Duration::from_secs(10);
 
@@ -141,7 +141,7 @@ impl Quota {
             });
     }
 
-    /// Charges an address whose client may do nothing, for what `meter` has counted without a quota.
+    /// Charges the time that `meter` has counted without a quota to the address of a client without permissions.
     pub fn charge_without_rights(&self, meter: &Meter) {
         let time = Duration::from_nanos(meter.nanoseconds.swap(0, Ordering::Relaxed)) + OVERHEAD;
         let (mut full_at, now) = (lock(&self.allowance_full_at), Instant::now());
@@ -255,7 +255,7 @@ impl Meter {
         )
     }
 
-    /// Ends the request. Only one that is ordinary has free time: it has succeeded, and is not about logins.
+    /// Ends the request. The free time applies only to a successful request that is not a login.
     pub(super) fn end(&self, is_ordinary: bool) {
         let Some(quota) = self.quota() else { return };
         let time = Duration::from_nanos(self.nanoseconds.load(Ordering::Relaxed));

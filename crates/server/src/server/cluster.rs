@@ -8,7 +8,7 @@ use crate::cluster::Node;
 use crate::{Backend, CustomServer, Result};
 
 impl<B: Backend> CustomServer<B> {
-    /// Returns the node of this server if it is one of a cluster, unless the handle acts for a session.
+    /// Returns this server's cluster node. It is `None` outside a cluster, and for a handle with a session.
     pub fn node(&self) -> Option<&Node> {
         self.state()
             .cluster
@@ -16,7 +16,8 @@ impl<B: Backend> CustomServer<B> {
             .filter(|_| self.session().is_none())
     }
 
-    /// Makes a cluster of this server, while it serves. Other nodes reach it at `address`, a host and a UDP port.
+    /// Bootstraps a one-node cluster from this running server. Other nodes reach it at `address`, a host and a UDP
+    /// port.
     ///
     /// # Errors
     ///

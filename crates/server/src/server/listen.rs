@@ -122,7 +122,7 @@ impl<B: Backend> CustomServer<B> {
         self.serve(stream, peer, Transport::WebSocket).await;
     }
 
-    /// Serves a client over anything that carries bytes in order, until it is gone.
+    /// Serves a client over any ordered byte stream, until it disconnects.
     #[doc(hidden)]
     pub async fn serve<S: ByteStream>(&self, stream: S, address: SocketAddr, transport: Transport) {
         connection::serve(&self.handle, Box::pin(stream), address, transport, true).await;

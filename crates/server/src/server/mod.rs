@@ -54,8 +54,8 @@ pub struct CustomServer<B: Backend = NoBackend> {
 pub type Server = CustomServer<NoBackend>;
 
 impl<B: Backend> CustomServer<B> {
-    /// Opens the storage of a server. Clients reach it when it listens. With the feature `cluster`, and a storage that is part of one, it
-    /// waits until this node can answer reads: in quorum mode, until it reaches a leader.
+    /// Opens the storage of a server. Clients reach it when it listens. With the feature `cluster`, and a storage that
+    /// is part of one, it waits until this node can serve reads: in quorum mode, until it reaches a leader.
     ///
     /// # Errors
     ///

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! 1. The pending keys of a level sort after those of all higher levels.
-//! 2. Pages are filled. Only the last two before an unchanged subtree share their rows, unless a table ends there: it is appended to.
+//! 2. Pages are full. Only the last two before an unchanged subtree split their rows evenly, except at the end of a
+//!    table, where appends are expected.
 
 use std::ops::Range;
 
@@ -15,17 +16,17 @@ use super::row_buffer::RowBuffer;
 use crate::error::Result;
 use crate::rows::TABLE_BYTES;
 
-/// A leaf of several rows grows up to this length, if it would waste much otherwise. A longer row has a leaf of its own.
+/// The maximum size of a multi-row leaf, which grows only to avoid wasted space. A longer row gets its own leaf.
 pub(super) const LEAF_BYTES_MAX: usize = 4 * BLOCK_BYTES;
-/// So that salvage finds the length of a leaf in its first block.
+/// The limit keeps the length of a leaf in its first block, where salvage needs it.
 pub(super) const LEAF_ROWS_MAX: usize = 500;
 /// More than any leaf takes.
 const LOOKAHEAD_BYTES: usize = packed::DECODED_BYTES_MAX + BLOCK_BYTES;
-/// A page with less is merged with the next one.
+/// A page with fewer bytes is merged with the next one.
 const UNDERFULL_BYTES: usize = BLOCK_BYTES / 4;
 /// The minimum fan-out, however long the separators are.
 const CHILDREN_MIN: usize = 4;
-/// Longer separators are cut. Shorter ones stay whole keys, which reports of damage can show.
+/// Longer separators are truncated. Shorter ones stay whole keys, for damage reports.
 const SEPARATOR_BYTES: usize = 64;
 
 /// A page and its separator.

@@ -40,7 +40,7 @@ pub(crate) struct Cursor<'t> {
 
 struct Level<'t> {
     node: Node<'t>,
-    /// The children, groups or rows that are still to come.
+    /// The remaining children, groups or rows.
     rest: Range<usize>,
     current: usize,
 }
@@ -67,7 +67,7 @@ impl Span {
         if let Bound::Included(key) | Bound::Excluded(key) = start {
             bytes.extend_from_slice(key);
         }
-        // A key with a zero appended is the next one.
+        // Appending a zero byte gives the successor of a key.
         bytes.extend(matches!(start, Bound::Excluded(_)).then_some(0));
         let start_bytes = bytes.len();
         if let Bound::Included(key) | Bound::Excluded(key) = end {
@@ -114,7 +114,7 @@ impl Span {
         })
     }
 
-    /// Replaces the content of `rows` by those of a group that are within this.
+    /// Decodes the rows of a group that lie in this range into `rows`.
     fn decode(&self, leaf: PackedLeaf<'_>, group: usize, rows: &mut RowBuffer) -> Option<()> {
         rows.clear();
         leaf.visit(group, |key, value| {
@@ -157,7 +157,8 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// Moves to the next row, and returns whether there is one. After an error, it goes on after the page that failed.
+    /// Moves to the next row, and returns whether there is one. After an error, it continues after the page that
+    /// failed.
     #[inline]
     pub fn advance(&mut self) -> Result<bool> {
         if let Some(root) = self.root.take() {
@@ -180,7 +181,7 @@ impl<'t> Cursor<'t> {
                     self.key.extend_from_slice(leaf.suffix(next));
                     return Ok(true);
                 }
-                // Only the way to the first leaf is pinned.
+                // Only the path to the first leaf is pinned.
                 Node::Pinned(parent)
                     if self.pages_read < depth.min(LEVELS_MAX) && !self.bypasses_cache =>
                 {

@@ -1,6 +1,6 @@
 //! The free blocks of a file, and the page in which each commit records them.
 //!
-//! The page also has a copy of its commit, so that salvage can do without the header. It lists its own blocks as free.
+//! The page also has a copy of its commit, so that salvage does not need the header. It lists its own blocks as free.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,12 +13,12 @@ use crate::memory::Reuse;
 use crate::rows::ALL_KEYS;
 use crate::varint;
 
-/// Extents by their first blocks, with their ends. None touches another, and the last one is endless.
+/// The free extents, as a map from first block to end. They are never adjacent, and the last is unbounded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct FreeList(BTreeMap<u64, u64>);
 
 impl FreeList {
-    /// Returns the free blocks of a commit. If its page is missing or damaged, all branches are read for that.
+    /// Returns the free blocks of a commit. If its page is missing or damaged, it is rebuilt from the branch pages.
     pub fn of(tree: &Tree) -> Result<Self> {
         let mut free = match Self::stored(tree) {
             Ok(Some(free)) => free,
@@ -34,7 +34,7 @@ impl FreeList {
         }
     }
 
-    /// Takes all blocks of the file as used: any may be below a damaged branch.
+    /// Treats all blocks of the file as used: any may be below a damaged branch.
     fn after_end(tree: &Tree) -> Result<Self> {
         let length = tree
             .file
@@ -76,7 +76,7 @@ impl FreeList {
             .is_some_and(|(_, end)| block < *end)
     }
 
-    /// Takes the lowest `count` blocks in a row from block `from` on, so that the file stays short.
+    /// Allocates the lowest `count` contiguous blocks at or after `from` (first fit), which keeps the file short.
     pub fn allocate(&mut self, count: u64, from: u64) -> u64 {
         let found = self
             .0

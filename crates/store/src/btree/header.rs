@@ -1,7 +1,8 @@
 //! The file header: two commit slots, a bit that selects the current one, and the dirty flag.
 //!
-//! A commit is written to the spare slot, and counts once one bit is flipped. Up to format 3 the files were redb's, whose header has
-//! the same frame. Its slots are read as well, so such a file is converted by its first commit.
+//! A commit is written to the spare slot, and takes effect once one bit is flipped. Up to format 3 the files were
+//! redb's, whose header has the same layout. Its slots are read as well, so such a file is converted by its first
+//! commit.
 
 use super::leaf::Leaf;
 use super::page::{PageRef, checksum};
@@ -59,7 +60,7 @@ impl Commit {
         slot
     }
 
-    /// Reads a slot of either kind as one of ours. Returns `None` if it is damaged.
+    /// Decodes a slot in our format or redb's. Returns `None` if it is damaged.
     pub fn decode(slot: &[u8; SLOT_BYTES]) -> Option<Self> {
         let page = |flag: usize, at: usize| PageRef::read(&slot[at..]).filter(|_| slot[flag] != 0);
         (slot[112..] == checksum(&slot[..112])).then_some(Self {

@@ -1,7 +1,7 @@
 //! The database file: one copy-on-write B+ tree of [rows](crate::rows), written in sorted batches.
 //!
 //! Invariants:
-//! 1. There is at most one commit at a time, and it is durable when it returns. One that the disk has no room for is refused.
+//! 1. There is at most one commit at a time, and it is durable when it returns. On a full disk it is refused.
 //! 2. After closing, nothing of the file is read or written, also if a snapshot is still held.
 //! 3. The header's dirty flag is set durably before the first write to the file or its WAL stream. It is cleared only
 //!    when all commits are in the file.
@@ -54,7 +54,7 @@ use crate::rows::{ALL_KEYS, Direction, DuplicateKey, KeyRange, Row, split_row_ke
 use crate::sync::lock;
 use crate::write_set::Writes;
 
-/// Returns whether a file was closed with everything in it, so that nothing of it is in the WAL alone.
+/// Returns whether a file was closed cleanly, so that it needs no WAL replay.
 pub(crate) fn was_closed(file: &dyn Backing) -> io::Result<bool> {
     Ok(!Header::read(file)?.is_dirty())
 }

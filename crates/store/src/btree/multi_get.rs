@@ -31,8 +31,8 @@ impl PinnedValue {
 }
 
 impl Tree {
-    /// Finds the rows of up to [`PREFETCH_KEYS`] keys, as far as that is quick: `None` says nothing about a row. Each step is done for all keys
-    /// before the next, so that the waits for memory overlap (group prefetching).
+    /// Looks up at most [`PREFETCH_KEYS`] keys on the fast path; `None` means unknown, not absent. Each step is done
+    /// for all keys before the next, so that cache misses overlap (group prefetching).
     pub fn find_many(
         &self,
         table: TableId,
@@ -75,7 +75,7 @@ impl Tree {
     }
 }
 
-/// Goes from each page that is a branch to the child with its key. Returns whether there was any.
+/// Descends one level from each branch page. Returns whether any page was a branch.
 fn descend_unpinned(
     table: TableId,
     keys: &[&[u8]],

@@ -14,10 +14,10 @@ use crate::varint;
 
 /// The longest key and value, together, of a packed row.
 pub(super) const ROW_BYTES_MAX: usize = 1_024;
-/// A page takes no further row when its rows have this length decoded.
+/// The limit on the decoded size of a page's rows.
 pub(super) const DECODED_BYTES_MAX: usize = 64 << 10;
 pub(super) const GROUP_ROWS: usize = 16;
-/// Up to this many groups are prefetched for a binary search, which would wait for one after the other.
+/// Up to this many groups are prefetched for a binary search, which would otherwise miss the CPU cache serially.
 const PREFETCHED_GROUPS_MAX: usize = 32;
 /// The kind, the number of rows, the used length, and a CRC-32 by which salvage recognizes the page.
 const HEADER_BYTES: usize = 12;
@@ -168,13 +168,13 @@ impl<'p> PackedLeaf<'p> {
     }
 }
 
-/// Writes `bytes` at `start`, and returns where they end.
+/// Writes `bytes` at `start`, and returns the end offset.
 #[inline]
 fn patch(buffer: &mut [u8], start: usize, bytes: &[u8]) -> Option<usize> {
     let end = start + bytes.len();
     match (buffer.get_mut(start..end)?, bytes) {
         (_, []) => {}
-        // Two overlapping copies of a fixed length take no call.
+        // Two overlapping copies of a fixed length avoid a call to `memcpy`.
         (span, _) if bytes.len() < 4 => {
             for at in [0, bytes.len() / 2, bytes.len() - 1] {
                 span[at] = bytes[at];
@@ -196,7 +196,7 @@ fn copy_ends<const N: usize>(bytes: &[u8], span: &mut [u8]) {
 
 /// Reads the numbers of a row, and returns the own bytes of its key and value.
 #[inline(always)]
-#[allow(clippy::inline_always)] // The call costs as much as the rest.
+#[allow(clippy::inline_always)] // A call would double the cost.
 fn split_row<'p>(rest: &mut &'p [u8], lengths: &mut Lengths) -> Option<(&'p [u8], &'p [u8])> {
     let mut flags = *rest.split_off_first()?;
     while flags != 0 {

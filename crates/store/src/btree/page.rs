@@ -74,7 +74,7 @@ pub(super) const fn offset_of(block: u64) -> u64 {
     block.saturating_mul(BLOCK_BYTES as u64)
 }
 
-/// Returns how much of a page its checksum covers.
+/// Returns the number of bytes that a page's checksum covers.
 pub(super) fn used_bytes(page: &[u8]) -> Option<usize> {
     match *page.first()? {
         LEAF | WIDE_LEAF => Some(Leaf::new(page).used_bytes()),

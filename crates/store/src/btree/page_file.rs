@@ -15,7 +15,7 @@ use crate::memory::{MemoryBudget, PREFETCH_KEYS, Reuse};
 use crate::rows::{VALUE_BYTES_MAX, open_row_value};
 use crate::sync::lock;
 
-/// Up to this length, memory is taken for a page without a look at the length of the file.
+/// The largest page that is allocated without checking the length of the file.
 const UNCHECKED_BYTES: u64 = 1 << 20;
 
 pub(super) type Page = Arc<[u8]>;
@@ -93,7 +93,7 @@ impl PageFile {
         let length = usize::try_from(offset_of(at.blocks)).unwrap_or(usize::MAX);
         let read = |buffer| match read_page(&*backing, at.extent(), buffer) {
             Ok(page) if at.matches(&page) => Ok((page, true)),
-            // In an encrypted page the key of another row may be random, and that row seem not to be there.
+            // In an encrypted page, damage may garble another row's key, so that the row seems absent.
             Ok(mut page) if !backing.is_encrypted() && has_damaged_row(&page) => {
                 Leaf::mark_suspect(Arc::make_mut(&mut page));
                 Ok((page, false))

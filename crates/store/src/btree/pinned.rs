@@ -12,11 +12,12 @@ pub(super) struct Pinned {
     pub page: Page,
     /// The common prefix of all separators.
     prefix: Box<[u8]>,
-    /// The next bytes of each. They take few cache lines, and decide most comparisons.
+    /// The first bytes of each separator after the common prefix. They take few cache lines, and decide most
+    /// comparisons.
     heads: Box<[u32]>,
     /// The first and the last of them.
     ends: [u32; 2],
-    /// Made when the first child is pinned: most branches are right above the leaves.
+    /// Allocated when the first child is pinned: most branches are right above the leaves.
     children: OnceLock<Box<[OnceLock<Box<Pinned>>]>>,
 }
 
@@ -69,14 +70,14 @@ impl Pinned {
         }
         let wanted = head(&key[self.prefix.len()..]);
         if self.children.get().is_none() {
-            // Such branches are many, and seldom in the processor's cache. The likely child arrives during the search.
+            // Such branches are numerous, and seldom in the CPU cache. Prefetch the likely child during the search.
             std::hint::black_box(self.branch().child(interpolate(
                 wanted,
                 self.ends,
                 self.heads.len(),
             )));
         }
-        // Counting loads all cache lines at once, where a binary search would wait for one after the other.
+        // Counting loads all cache lines at once, where a binary search would miss serially.
         let first = self
             .heads
             .iter()
@@ -101,7 +102,7 @@ impl Pinned {
         interpolate(head(rest), [lower, upper], BLOCK_BYTES)
     }
 
-    /// Returns the last pinned branch on the way to a key, and the child that comes next.
+    /// Returns the last pinned branch on the path to a key, and the child that comes next.
     #[inline]
     pub fn descend(&self, key: &[u8]) -> (&Self, usize) {
         let index = self.find(key);

@@ -20,7 +20,7 @@ pub(super) struct RandomReadAhead(OnceLock<Box<[AtomicU32]>>);
 
 impl RandomReadAhead {
     /// Counts the read of a block, and returns the blocks to read ahead. Threads may lose each other's counts.
-    #[allow(clippy::cast_possible_truncation)] // The lowest bits are wanted.
+    #[allow(clippy::cast_possible_truncation)] // The truncation is intended.
     pub fn count(&self, block: u64) -> Option<Range<u64>> {
         let extent = (block >= FIRST_BLOCK).then_some(block / EXTENT_BLOCKS)?;
         let counters = self
@@ -39,7 +39,7 @@ impl RandomReadAhead {
 mod tests {
     use super::*;
 
-    /// Returns how many extents are read ahead in 200,000 scattered reads.
+    /// Returns the number of extents that are read ahead in 200,000 scattered reads.
     fn extents_read_ahead(file_blocks: u64) -> usize {
         let read_ahead = RandomReadAhead::default();
         let blocks = (0..200_000).map(|read| FIRST_BLOCK + read * 2_654_435_761 % file_blocks);

@@ -4,7 +4,7 @@
 #[derive(Debug, Default)]
 pub(super) struct RowBuffer {
     pub bytes: Vec<u8>,
-    /// For each row: where its key starts, where its value starts, and where that ends.
+    /// The offsets of each row: key start, value start and value end.
     pub spans: Vec<[usize; 3]>,
 }
 

@@ -44,14 +44,14 @@ pub(crate) enum Finding<'p> {
 
 type OnFinding<'t, E> = dyn FnMut(Finding<'_>) -> Result<(), E> + 't;
 
-/// A file whose rows are read.
+/// The salvage scan of one file.
 pub(crate) struct Scan<'f> {
     file: &'f dyn Backing,
     blocks: u64,
     /// The last commit, and its free blocks.
     commit: Option<Commit>,
     free: Option<FreeList>,
-    /// Whether the file is known to have been closed with everything in it.
+    /// Whether the file is known to have been closed cleanly.
     pub(crate) was_closed: bool,
 }
 
@@ -143,7 +143,7 @@ impl<'f> Scan<'f> {
             .filter_map(|header| header.commit(file))
             .collect::<Vec<_>>();
         if was_closed || !header.is_sound() {
-            // Else the last commit may have been cut short, and the flags say so.
+            // Otherwise the last commit may be torn, which the flags indicate.
             commits.sort_by_key(|commit| std::cmp::Reverse(commit.number));
         }
         let mut scan = Self {
@@ -179,8 +179,8 @@ impl<'f> Scan<'f> {
         }
     }
 
-    /// Finds the last commit without the header, by the newest free list. That of a later commit may be damaged too: then the row that
-    /// counts the records of the WAL is greater somewhere else, and nothing is certain.
+    /// Finds the last commit without the header, by the newest free list. A later commit's list may be damaged too.
+    /// Then another leaf has a higher WAL position, and all rows are uncertain.
     fn search(&mut self) {
         let (mut newest, mut furthest) = (None::<(Commit, u64)>, Vec::new());
         for (block, page) in

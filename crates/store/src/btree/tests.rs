@@ -22,7 +22,7 @@ fn file() -> Arc<dyn Backing> {
     MemoryFolder::new().open("f", OpenMode::Create).unwrap()
 }
 
-/// With pinned branches, but too little for a cache, so that a page that is reused too early shows.
+/// The budget allows pinned branches but no cache, which exposes a page that is reused too early.
 fn open(file: &Arc<dyn Backing>) -> BTreeFile {
     BTreeFile::open(
         FileInfo::new("d".to_owned(), "f".into()),
@@ -33,7 +33,7 @@ fn open(file: &Arc<dyn Backing>) -> BTreeFile {
     .unwrap()
 }
 
-/// Returns the keys of later tables are long, so that trees get high.
+/// Returns a key. Those of later tables are long, which makes the trees tall.
 fn key(table: u32, number: u32) -> Vec<u8> {
     let padding = [0, 0, 300, 5_000][(table - PLAIN) as usize];
     [
@@ -69,7 +69,7 @@ fn check(tree: &Tree, model: &Model, range: KeyRange<'_>) {
     }
 }
 
-/// Rows at even distances, which are removed or get values of up to some length.
+/// Edits of evenly spaced rows: removals, or values up to a given length.
 fn run() -> impl Strategy<Value = (u32, u32, u32, u32, Option<u32>)> {
     let length = prop::option::weighted(
         0.7,

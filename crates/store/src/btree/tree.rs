@@ -53,7 +53,7 @@ impl Tree {
         Ok(self.root.get_or_init(|| Pinned::new(root)))
     }
 
-    /// Returns the first page on the way to a key that is not pinned, or the root if that is a leaf.
+    /// Returns the first page on the path to a key that is not pinned, or the root if that is a leaf.
     #[inline]
     fn descend(&self, root: PageRef, key: &[u8]) -> Result<(PageRef, Page)> {
         let mut pinned = self.root(root)?;
@@ -69,7 +69,8 @@ impl Tree {
         Err(self.file.damaged(root))
     }
 
-    /// Returns a child of a pinned branch. If that is a branch, it is pinned while there is room. `key` is read next.
+    /// Returns a child of a pinned branch. If that is a branch, it is pinned while the budget allows. `key` is read
+    /// next.
     #[inline]
     pub(super) fn child<'t>(
         &self,
@@ -165,8 +166,8 @@ impl Tree {
         Ok(offset_of(blocks))
     }
 
-    /// Calls `each` with the blocks and the height of all pages over a range, and reads only the branches. It returns false for a page that
-    /// cannot be right.
+    /// Calls `each` with the blocks and the height of all pages over a range, and reads only the branches. It returns
+    /// false for an invalid page.
     pub(super) fn walk(
         &self,
         range: KeyRange<'_>,

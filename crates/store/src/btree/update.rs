@@ -204,7 +204,7 @@ impl Update<'_, '_, '_> {
         Ok(())
     }
 
-    /// Applies the edits before a stored row, and returns whether that stays.
+    /// Applies the edits before a stored row, and returns whether that row survives.
     fn reach(&mut self, key: &[u8], value: &[u8]) -> Result<bool, Abort> {
         while let [span, later @ ..] = self.cleared
             && !span.ends_after(key)

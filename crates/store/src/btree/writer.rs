@@ -107,7 +107,7 @@ impl Writer {
         synced.map_err(|source| info.io("sync", source))
     }
 
-    /// Makes the header durable that was read: a process that was killed may have left it in the cache of the operating system.
+    /// Syncs the header that was read, since a killed process may have left it only in the OS page cache.
     pub fn sync_header(&mut self, backing: &dyn Backing) -> Result<()> {
         // After a failed sync, only another write makes it dirty again.
         self.is_header_stale = true;
@@ -147,7 +147,7 @@ impl Writer {
             .fold(before.clone(), |all, (_, free)| all.intersection(free));
         let end = writable.end();
         let mut pages = PageWriter::new(backing, &file.info, before.clone(), writable);
-        // On a full disk, the pages would take what the WAL needs.
+        // On a full disk, the pages would take the space that the WAL needs.
         let (commit, replaced) = self
             .write_pages(batch, &mut pages)
             .inspect_err(|_| truncate(backing, end, 0))?;
@@ -170,7 +170,7 @@ impl Writer {
         let (mut commit, mut replaced) = update(&self.tree, batch, pages)?;
         pages.flush()?;
         replaced.extend(self.tree.commit.free_list.map(super::page::PageRef::extent));
-        // No reader survives the process, so the stored list has what readers hold now.
+        // No reader survives the process, so the stored list includes the blocks that readers still pin.
         for extent in &replaced {
             pages.free.insert(extent);
         }
@@ -195,7 +195,7 @@ impl Writer {
         Ok(offset_of(self.free()?.used_blocks()))
     }
 
-    /// Clears the dirty flag, and cuts off its free end if it was written.
+    /// Clears the dirty flag, and truncates the free tail of a file that was written.
     pub fn close(&mut self, backing: &dyn Backing) -> Result<()> {
         self.mark_dirty(backing, false)?;
         if self.free.is_some() && self.tree.commit.free_list.is_some() {
@@ -205,7 +205,7 @@ impl Writer {
     }
 }
 
-/// Cuts the file at a block, if more than `slack_bytes` follow. A failure costs only space.
+/// Truncates the file at a block, if more than `slack_bytes` follow. A failure costs only space.
 fn truncate(backing: &dyn Backing, end: u64, slack_bytes: u64) {
     if backing
         .length()

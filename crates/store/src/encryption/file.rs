@@ -14,7 +14,7 @@ use crate::fs::{Backing, DATA_FILE, Folder, OpenMode};
 /// The maximum size of one encrypted write.
 const PIECE_BYTES: usize = 1 << 20;
 
-/// A file that encrypts what is written to it.
+/// A file with transparent encryption.
 pub(super) struct EncryptedFile {
     file: Arc<dyn Backing>,
     key: Xts,
@@ -28,13 +28,13 @@ impl Debug for EncryptedFile {
 }
 
 impl MasterKeys {
-    /// Creates an empty file an encrypted one, with a key of its own.
+    /// Initializes an empty file as an encrypted one, with a new data key.
     pub(crate) fn create_file(&self, file: Arc<dyn Backing>) -> io::Result<Arc<dyn Backing>> {
         let header = Header::create(self, &*file)?;
         Ok(Arc::new(EncryptedFile::new(file, &header)))
     }
 
-    /// Opens a file that [is encrypted](super::is_encrypted), or was before its beginning was lost.
+    /// Opens a file that [is encrypted](super::is_encrypted), even if the first copy of its header is lost.
     pub(crate) fn open_file(&self, file: Arc<dyn Backing>) -> io::Result<Arc<dyn Backing>> {
         let header = Header::read(self, &*file)?;
         Ok(Arc::new(EncryptedFile::new(file, &header)))
@@ -180,7 +180,7 @@ mod tests {
         MemoryFolder::new().open("file", OpenMode::Create).unwrap()
     }
 
-    /// Reads and writes at any place do what they do to a file that is not encrypted.
+    /// Reads and writes at any offset behave as on a plaintext file.
     #[test]
     fn an_encrypted_file_behaves_like_a_plain_one() {
         let plain = file();
@@ -288,7 +288,7 @@ mod tests {
         }
     }
 
-    /// Loses power in the last of some writes, and with it the sector that is being written.
+    /// Simulates a power loss after a number of writes, which destroys the sector being written.
     #[derive(Debug)]
     struct Failing(Arc<dyn Backing>, AtomicUsize);
 

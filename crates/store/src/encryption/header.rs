@@ -8,7 +8,7 @@
 //! The data key is random, and wrapped with a master key. Its two slots are far enough apart that local disk damage
 //! leaves one. Each has its own sector, and can be rewrapped at any time.
 //!
-//! Files of format 1 have both within the first 4096 bytes. Compacting makes files of format 2 of them.
+//! Files of format 1 have both within the first 4096 bytes. Compaction upgrades them to format 2.
 //!
 //! Invariants:
 //! 1. At least one slot has the key, intact and durable. If both do, it is the same key.

@@ -26,9 +26,9 @@ pub struct MasterKeys(Arc<KeyRing>);
 
 struct KeyRing {
     keys: RwLock<BTreeMap<u32, XChaCha20Poly1305>>,
-    /// The first part of nonces if the system has no random numbers for each.
+    /// The nonce prefix, for when the system's random number generator fails.
     nonce: [u8; NONCE_BYTES - 8],
-    /// The second part of the next one.
+    /// The counter that completes the next such nonce.
     next: AtomicU64,
 }
 

@@ -75,7 +75,7 @@ impl DatabaseFiles {
     /// Rewraps the data keys with the current master key. The caller holds the `file_lock` of an open database, or the
     /// registry slot of a closed one.
     pub(crate) fn renew_keys(&self) -> Result<()> {
-        // One that is being deleted may get its name back.
+        // A pending deletion may still be rolled back.
         self.renew_keys_of(&[DATA_FILE, DELETED_FILE])
     }
 

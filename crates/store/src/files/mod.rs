@@ -119,7 +119,7 @@ impl DatabaseFiles {
         Ok(self.open(true)?.wal_position()?.is_some())
     }
 
-    /// Opens the file, which must be there.
+    /// Opens the file, which must exist.
     pub(crate) fn open(&self, read_only: bool) -> Result<Arc<BTreeFile>> {
         let mode = if read_only {
             OpenMode::Read
@@ -173,14 +173,14 @@ impl DatabaseFiles {
     /// Returns the length of the database file.
     pub(crate) fn bytes(&self) -> Result<u64> {
         if !self.exists(DATA_FILE)? {
-            return Ok(0); // It has nothing yet.
+            return Ok(0); // The file is still empty.
         }
         let path = self.path(DATA_FILE);
         let file = self.io("read", &path, self.folder.open(&path, OpenMode::Read))?;
         self.io("read", &path, file.length())
     }
 
-    /// Fails if the file was removed from outside. It can be written still, but all of it is gone once it is closed.
+    /// Fails if another process has unlinked the file. Writes to it would succeed, and be lost on close.
     pub(crate) fn check_present(&self) -> Result<()> {
         // A running deletion has renamed the file. It may be waiting for the WAL, and so for the caller.
         let Ok(is_deleted) = self.is_deleted.try_lock() else {
@@ -239,7 +239,7 @@ impl DatabaseFiles {
         self.rename(DELETED_FILE, DATA_FILE)
     }
 
-    /// Removes what is left of a deleted database, and the folder if there is nothing else in it.
+    /// Removes the remaining files of a deleted database, and its folder if that is then empty.
     pub(crate) fn remove(&self) -> Result<()> {
         self.remove_if_there(SNAPSHOT_FILE)?;
         let deleted = self.folder.open(&self.path(DELETED_FILE), OpenMode::Write);
@@ -267,7 +267,6 @@ impl DatabaseFiles {
         Ok(())
     }
 
-    /// Removes the temporary file `name`. A failure is ignored: the next open removes the file.
     /// Removes the temporary file `name`. A failure is ignored: the next open removes the file.
     pub(crate) fn discard(&self, name: &str) {
         let _ = self.remove_if_there(name);

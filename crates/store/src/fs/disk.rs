@@ -45,7 +45,7 @@ impl Folder for DiskFolder {
 
     fn exists(&self, path: &str) -> io::Result<bool> {
         match self.locate(path).try_exists() {
-            // There is a file where the path has a folder.
+            // A component of the path is a file.
             Err(error) if error.kind() == io::ErrorKind::NotADirectory => Ok(false),
             found => found,
         }

@@ -11,8 +11,7 @@ use crate::sync::lock;
 /// Files grow by pieces of this size, so growing copies nothing.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// A folder in memory. Opening a store in it again, after closing the one before, finds what was
-/// written.
+/// A folder in memory. Its contents survive closing and reopening a store.
 #[derive(Debug, Default)]
 pub struct MemoryFolder {
     names: Mutex<Names>,

@@ -28,7 +28,7 @@ pub enum OpenMode {
     Read,
     /// An existing file, to be read and written.
     Write,
-    /// A new, empty file, to be read and written; whatever had the name is replaced.
+    /// Creates an empty file for reading and writing, and replaces any existing one.
     Create,
 }
 
@@ -59,7 +59,7 @@ pub trait Folder: Debug + Send + Sync + 'static {
     /// Any I/O error.
     fn list(&self, path: &str) -> io::Result<Vec<String>>;
 
-    /// Creates a folder, and those it is in, unless it exists. The name is durable on return.
+    /// Creates a folder, and its parents, unless it exists. The name is durable on return.
     ///
     /// # Errors
     ///
@@ -99,7 +99,7 @@ pub trait Folder: Debug + Send + Sync + 'static {
         true
     }
 
-    /// Returns how many more bytes can be written, if that is known.
+    /// Returns the free space in bytes, if it is known.
     ///
     /// # Errors
     ///

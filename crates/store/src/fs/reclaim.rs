@@ -10,7 +10,8 @@ use super::Backing;
 const STEP_BYTES: u64 = 2 << 20;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Frees a file that has lost its name and has no reader, in the background. If that fails, or the process ends, closing frees the rest.
+/// Frees an unlinked file without readers, in the background. If that fails, or the process ends, closing frees the
+/// rest.
 pub(crate) fn reclaim(file: Arc<dyn Backing>) {
     if file.length().is_ok_and(|length| length > 8 * STEP_BYTES) {
         let thread = thread::Builder::new().name("bonsaidb-reclaim".to_owned());
@@ -19,7 +20,7 @@ pub(crate) fn reclaim(file: Arc<dyn Backing>) {
 }
 
 fn shrink(file: &dyn Backing) -> io::Result<()> {
-    // An operator may have kept it under another name.
+    // The file may have another hard link.
     if !file.is_unlinked() {
         return Ok(());
     }

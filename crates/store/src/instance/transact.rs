@@ -69,14 +69,14 @@ impl Instance {
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
         let mut last = None;
         let submitted = self.plan_until_admitted(kind, &mut |planned| {
-            last = None; // The outcome of an outdated attempt may hold what this one needs.
+            last = None; // The result of an outdated attempt may hold locks that this one needs.
             last.insert(plan(planned)).is_ok()
         })?;
         let last = last.expect("the plan runs at least once");
         Ok(submitted.map(|index| Ok((last?, index?))))
     }
 
-    /// Returns the non-generic part of `submit`. `plan` returns whether it succeeded.
+    /// The non-generic part of `submit`. `plan` returns whether it succeeded.
     fn plan_until_admitted(
         self: &Arc<Self>,
         kind: Kind,

@@ -175,8 +175,8 @@ impl Import {
     }
 }
 
-/// Gives a buffer that is getting long a mapping of its own, whose unused part takes no memory. Below 32 MiB, glibc may keep it and each
-/// of its earlier sizes in the arena of this thread for good (`M_MMAP_THRESHOLD` in `mallopt(3)`).
+/// Moves a growing buffer to its own memory mapping, whose unused part takes no memory. Below 32 MiB, glibc may keep it
+/// and each of its earlier sizes in the arena of this thread permanently (`M_MMAP_THRESHOLD` in `mallopt(3)`).
 #[inline]
 fn reserve_mapped<T>(buffer: &mut Vec<T>) -> &mut Vec<T> {
     const MAPPED_BYTES: usize = 32 << 20;

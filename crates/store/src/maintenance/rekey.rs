@@ -33,7 +33,7 @@ pub(crate) fn encrypt(inner: &Instance, store: &Registry, progress: OnProgress<'
 
 /// Rotates all encrypted files and the WAL to the current master key.
 pub(crate) fn renew_keys(store: &Registry) -> Result<()> {
-    // Also those that are just being made or deleted: their folders are there, and their slots are locked.
+    // This includes databases that are being created or deleted: their folders exist, and their slots are locked.
     for name in store.folder_names()? {
         let slot = store.slot(&name)?;
         let slot = lock(&slot);
@@ -71,7 +71,7 @@ fn flush(inner: &Instance) -> Result<()> {
     }
 }
 
-/// Rotates the WAL, and checkpoints each database with `flush`. Returns whether the old segments are gone.
+/// Rotates the WAL, and checkpoints each database with `flush`. Returns whether the old segments were removed.
 fn rotate_wal(store: &Registry, flush: impl Fn(&Arc<Instance>) -> Result<()>) -> Result<bool> {
     let Some(wal) = store.wal() else {
         return Ok(true);

@@ -37,7 +37,7 @@ pub struct Verification {
 /// One integrity problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// The name of the table, if it is about one.
+    /// The name of the affected table, if any.
     pub table: Option<String>,
     /// The key, if it is about one value.
     pub key: Option<Vec<u8>>,

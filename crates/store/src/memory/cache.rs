@@ -1,6 +1,6 @@
 //! The page cache of all files of a store: sharded, with second-chance (CLOCK) eviction.
 //!
-//! An entry counts only for the checksum that it was verified against, so a reused page needs no invalidation.
+//! An entry is valid only for the checksum that it was verified against, so a reused page needs no invalidation.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -36,7 +36,7 @@ pub(crate) enum Reuse {
 pub(crate) struct PageCache([RwLock<Shard>; SHARDS]);
 
 #[derive(Default)]
-#[repr(align(64))] // A cache line has one lock.
+#[repr(align(64))] // One lock per cache line, against false sharing.
 struct Shard {
     entries: HashMap<CacheKey, Entry, foldhash::fast::FixedState>,
     /// Each key once, the next candidate for eviction first.
@@ -66,7 +66,7 @@ impl PageCache {
     pub fn get(&self, key: CacheKey, checksum: &[u8; 16], offset: usize) -> Option<Arc<[u8]>> {
         let shard = read(&self.0[shard_of(key)]);
         let page = shard.get(key, checksum)?;
-        // Counting the reference waits for one line of the page. The others can arrive meanwhile.
+        // The reference count misses on one cache line of the page. Prefetch the others in parallel.
         prefetch_start::<HEAD_LINES>(page);
         if offset > 0 {
             prefetch_start::<GUESSED_LINES>(
@@ -116,8 +116,8 @@ impl PageCache {
         }
     }
 
-    /// Returns the page that `read` returns, and caches it if that says so. `read` gets the buffer of an evicted page if that has the `length`:
-    /// reusing it keeps allocators with an arena for each thread from holding the cache once in each.
+    /// Loads a page with `read`, which also decides whether to cache it. `read` gets an evicted buffer of the same
+    /// `length`, if any. Without this reuse, each per-thread allocator arena could grow to the size of the cache.
     pub fn load<E>(
         &self,
         (key, checksum): (CacheKey, [u8; 16]),
@@ -134,7 +134,7 @@ impl PageCache {
         };
         let mut shard = write(lock);
         let evicted = shard.shrink_to(bytes_left).or_else(|| shard.take_spare());
-        // Account for it now, or another thread would fill the room with a new buffer.
+        // Account for it now, or another thread would fill the space with a new buffer.
         shard.bytes += cost;
         drop(shard);
         let loaded = read(evicted.filter(|buffer| buffer.len() == length));
@@ -254,7 +254,7 @@ mod tests {
             .unwrap();
     }
 
-    /// Returns how many of the pages were cached.
+    /// Returns the number of cache hits.
     fn read(cache: &PageCache, pages: std::ops::Range<u64>, reuse: Reuse) -> usize {
         let is_hit = |page: &u64| {
             let is_hit = cache.get((1, *page), &[0; 16], 0).is_some();
@@ -291,7 +291,7 @@ mod tests {
                 cache.retire((1, page - 16));
             }
             load(&cache, page, Reuse::Likely, |buffer| {
-                // As another thread would meanwhile.
+                // Simulate a concurrent thread.
                 load(&cache, page + 160_000, Reuse::Likely, Option::unwrap);
                 buffer.unwrap()
             });

@@ -1,7 +1,7 @@
 //! The memory budget of a store. Memtables and other buffers reserve what they use, and the page cache gets the rest.
 //!
-//! The cache does not take back what a reservation has released. Allocators keep such memory, often for another thread, so the process
-//! would grow each time.
+//! The cache does not regrow when a reservation is released. Allocators retain freed memory, often in another thread's
+//! arena, so the process would grow each time.
 
 mod cache;
 mod prefetch;
@@ -15,7 +15,7 @@ pub(crate) use self::prefetch::prefetch_start;
 
 /// Reservations are multiples of this, so that most changes touch nothing shared.
 const STEP_BYTES: usize = 32 << 10;
-/// The cache keeps one in so many bytes of the budget, whatever is reserved.
+/// The divisor of the budget that gives the minimum size of the page cache.
 const CACHE_SHARE_MIN: usize = 16;
 
 /// The memory that all databases of a store share.
@@ -42,7 +42,7 @@ pub enum Usage {
 }
 
 impl MemoryBudget {
-    /// Returns a budget of so many bytes. A store makes its own.
+    /// Returns a budget of the given size in bytes. A store creates its own.
     pub fn new(bytes: usize) -> Arc<Self> {
         Arc::new(Self {
             bytes,
@@ -80,7 +80,7 @@ impl MemoryBudget {
     }
 }
 
-/// A part of a [`MemoryBudget`], which is given back when this is dropped. Its owner limits its size.
+/// A part of a [`MemoryBudget`], which is released on drop. Its owner limits its size.
 #[derive(Debug)]
 pub struct Reservation {
     budget: Arc<MemoryBudget>,
@@ -89,7 +89,7 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// Sets the size. The page cache shrinks as far as it grows, by up to a quarter of the budget for each purpose.
+    /// Sets the size. The page cache shrinks by the same amount, by up to a quarter of the budget for each purpose.
     #[inline]
     pub fn resize(&self, bytes: usize) {
         let bytes = bytes - bytes % STEP_BYTES;

@@ -3,7 +3,7 @@
 /// The batch size of a multi-get. Its rows fit the processor's L1 cache.
 pub(crate) const PREFETCH_KEYS: usize = 32;
 
-/// Loads the first cache lines of `bytes` at once, so that their reader does not wait for one after the other.
+/// Prefetches the first cache lines of `bytes` in parallel.
 #[inline]
 pub(crate) fn prefetch_start<const LINES: usize>(bytes: &[u8]) {
     if let Some(last) = bytes.len().checked_sub(1) {

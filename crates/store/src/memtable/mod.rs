@@ -7,7 +7,7 @@
 //! 1. The latch is held for a short batch of rows, and never during I/O or a call to other code.
 //! 2. A published version is never changed or removed.
 //! 3. `bytes` is about the memory taken, and 0 without rows.
-//! 4. The filter, once there is one, knows every row.
+//! 4. The filter, once it exists, contains every row.
 
 mod filter;
 pub(crate) mod key;
@@ -101,7 +101,7 @@ fn row_bytes(key: &Key, version: &RowVersion) -> usize {
 }
 
 impl Memtable {
-    /// Creates an empty one that is expected to take up to `bytes_max`.
+    /// Creates an empty memtable with an expected maximum size of `bytes_max`.
     pub(crate) fn new(bytes_max: usize, memory: &Arc<MemoryBudget>) -> Self {
         let [bytes, tombstones, skipped_tombstones] = Default::default();
         Self {
@@ -120,7 +120,7 @@ impl Memtable {
         Self::new(self.bytes_max, self.reservation.budget())
     }
 
-    /// Adds a write set, as of a version that readers do not know yet.
+    /// Adds a write set under an unpublished version.
     pub(crate) fn add(&self, writes: &Writes, version: u64) {
         let rows = writes.tables().flat_map(|(table, rows)| {
             rows.iter()
@@ -182,7 +182,7 @@ impl Memtable {
         let (buffer, mut end, mut bytes) = (Arc::new(buffer), 0, 0);
 
         let mut rows = write(&self.rows);
-        // In a loop of its own, the waits for memory overlap.
+        // A separate loop lets the cache misses overlap.
         if let Some(filter) = self.filter(&rows) {
             for (table, key, _) in batch {
                 with_row_key(*table, key, |key| filter.add(key));
@@ -218,7 +218,7 @@ impl Memtable {
         self.bytes.fetch_add(bytes, Relaxed);
     }
 
-    /// Returns the filter, which is made when there are many rows.
+    /// Returns the Bloom filter, which is created once there are many rows.
     fn filter(&self, rows: &Rows) -> Option<&BloomFilter> {
         if rows.len() < FILTERED_ROWS_MIN {
             return self.filter.get();
@@ -257,7 +257,8 @@ impl Memtable {
         self.tombstones.load(Relaxed)
     }
 
-    /// Returns whether it should be written to the file: it is full, or its tombstones have cost readers more than that will.
+    /// Returns whether a checkpoint is due: the memtable is full, or its tombstones have cost readers more than a
+    /// checkpoint would.
     pub(crate) fn is_large(&self, bytes_max: usize) -> bool {
         let (fixed, bytes_each) = CHECKPOINT_TOMBSTONES;
         self.bytes() >= bytes_max

@@ -12,7 +12,7 @@ use crate::rows::{Direction, KeyRange};
 use crate::sync::read;
 
 impl Memtable {
-    /// Returns the newest of each row up to `version`, within a range of keys.
+    /// Returns the newest version of each row up to `version`, within a range of keys.
     pub(crate) fn range(
         &self,
         version: u64,
@@ -44,7 +44,7 @@ pub(crate) struct MemtableRange<'a> {
     direction: Direction,
     /// Keys with the locations of their values, or `None` for tombstones.
     batch: VecDeque<(Key, Option<ValueSpan>)>,
-    /// Neighbours mostly share one, so few references are counted.
+    /// Adjacent rows mostly share a buffer, which saves reference counting.
     buffers: Vec<Arc<Vec<u8>>>,
     batch_rows: usize,
 }
@@ -101,7 +101,7 @@ impl MemtableRange<'_> {
         Some(())
     }
 
-    /// Goes to the next row, or at first to the first one. Unlike the iterator, it moves no row.
+    /// Advances to the next row; the first call selects the first. Unlike the iterator, it yields no owned row.
     #[inline]
     pub(crate) fn advance(&mut self) {
         self.batch.pop_front();

@@ -170,7 +170,7 @@ fn versions_may_be_added_out_of_order() {
     assert!(found.eq([1, 2, 2, 4]));
 }
 
-/// The head of a queue was found after up to 8,192 tombstones, each time.
+/// Regression: each read of a queue's head skipped up to 8,192 tombstones.
 #[test]
 fn tombstones_that_readers_keep_passing_make_it_large() {
     let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));

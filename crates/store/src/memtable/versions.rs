@@ -52,7 +52,7 @@ impl RowVersions {
         }
     }
 
-    /// Removes a version that is there, and returns whether others are left.
+    /// Removes an existing version, and returns whether others remain.
     pub fn remove(&mut self, number: u64) -> bool {
         let Self::Many(all) = self else {
             return false;

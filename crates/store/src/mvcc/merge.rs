@@ -18,7 +18,7 @@ use crate::rows::{Direction, KeyRange, is_empty_range};
 use crate::write_set::{Effect, TableWrites, WritesRange};
 
 /// One source above the stored rows, at its next entry.
-#[allow(clippy::large_enum_variant)] // Most layers are the large one.
+#[allow(clippy::large_enum_variant)] // Most layers are the large variant.
 pub(crate) enum Layer<'a> {
     Writes {
         range: WritesRange<'a>,
@@ -89,8 +89,7 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// Calls `visitor` with one row after the other, damaged or not, until it breaks. It must not panic.
-    /// Returns whether it broke.
+    /// Calls `visitor` with each row, damaged or not, until it breaks. It must not panic. Returns whether it broke.
     pub(crate) fn visit(
         &mut self,
         mut visitor: &mut dyn FnMut(ScanItem<'_>) -> ControlFlow<()>,
@@ -189,8 +188,7 @@ impl<'a> Merge<'a> {
         value.over(below).map(|value| ScanItem::Intact(key, value))
     }
 
-    /// Moves every layer past the key of the `first`, and past the row that was read ahead if that
-    /// has the same.
+    /// Moves every layer past the key of the `first`, and past the row that was read ahead if it has the same key.
     fn pass(&mut self, first: usize, with_stored: bool) {
         if with_stored {
             self.is_ahead = false;

@@ -35,7 +35,7 @@ pub trait Read {
         Ok(value.map(|value| visitor(&value)).is_some())
     }
 
-    /// Returns whether all that is read here is committed. A plan also sees writes that may still fail.
+    /// Returns whether this reader sees only committed data. A plan also sees writes that may still fail.
     fn is_committed(&self) -> bool {
         false
     }
@@ -120,7 +120,7 @@ impl<'a> Entries<'a> {
     ///
     /// # Errors
     ///
-    /// Those of [`Read::get`], and what `visitor` returns. After an error there are no more entries.
+    /// Those of [`Read::get`], and those of `visitor`. After an error there are no more entries.
     pub fn visit<E: From<Error>>(
         &mut self,
         mut visitor: impl FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, E>,
@@ -132,7 +132,7 @@ impl<'a> Entries<'a> {
     ///
     /// # Errors
     ///
-    /// Those of [`Read::get`] but [`Error::Damaged`], and what `visitor` returns. After an error there are no more entries.
+    /// Those of [`Read::get`] but [`Error::Damaged`], and those of `visitor`. After an error there are no more entries.
     pub fn visit_all<E: From<Error>>(
         &mut self,
         mut visitor: impl FnMut(&[u8], Result<&[u8]>) -> Result<ControlFlow<()>, E>,

@@ -26,7 +26,8 @@ impl Snapshot {
         }
     }
 
-    /// Returns the last write set to replicated tables that this snapshot contains, 0 when there was none yet.
+    /// Returns the index of the last write set to replicated tables that this snapshot contains, 0 when there was none
+    /// yet.
     pub fn index(&self) -> LogIndex {
         self.published.progress.index
     }
@@ -41,8 +42,8 @@ impl Snapshot {
         self.published.catalog.find(name, scope)
     }
 
-    /// Returns about how many bytes a table takes: its leaves in the file, and its keys and values that are in the WAL alone. It reads
-    /// about a hundredth of the table.
+    /// Estimates the size of a table in bytes: its leaves in the file, and its keys and values that are not
+    /// checkpointed yet. It reads about a hundredth of the table.
     ///
     /// # Errors
     ///

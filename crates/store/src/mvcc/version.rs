@@ -238,7 +238,7 @@ impl Version {
         ))
     }
 
-    /// Reads every row there is after `after`, in ascending order. Keys are returned with their table's number.
+    /// Reads every row after `after`, in ascending order. Keys are returned with their table's number.
     pub(crate) fn all_rows(&self, after: Option<&[u8]>) -> Result<Merge<'_>> {
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let all = (start, Bound::Unbounded);

@@ -271,7 +271,7 @@ impl RaftLog {
         }
         let (unneeded, point) = (cache.unneeded(), cache.enqueued);
         drop(cache);
-        // The only durable copy of the vote may be in a segment that goes.
+        // The only durable copy of the vote may be in a segment that is about to be removed.
         self.sync_up_to(point)?;
         self.wal.advance(self.stream, unneeded);
         Ok(())

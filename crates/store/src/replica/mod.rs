@@ -94,7 +94,8 @@ impl Replica {
         read_members(&*self.inner.file.published()?)
     }
 
-    /// Estimates the size of the database: what its file takes on the disk, and its memtables. A suspended database stays so.
+    /// Estimates the size of the database in bytes: its file and its memtables. It does not resume a suspended
+    /// database.
     pub fn bytes(&self) -> u64 {
         let file = self.inner.files.handle();
         let stored = file.and_then(|file| file.allocated_bytes().ok());
@@ -183,7 +184,7 @@ impl Replica {
     }
 
     /// Checkpoints the applied state, so that the file needs no WAL. Rolls back queued writes, so the Raft group must
-    /// have stopped for good.
+    /// have stopped permanently.
     ///
     /// # Errors
     ///
@@ -211,7 +212,7 @@ impl Replica {
         let pipeline = &self.inner.pipeline;
         // A transaction that is admitted meanwhile would take the index of this entry.
         self.follow();
-        // Making room may wait for a thread that waits for the entries before.
+        // Back-pressure may wait for a thread that is waiting for the earlier entries.
         self.quorum().notify();
         if pipeline.last_index().as_u64() > self.quorum().committed() {
             // The entry displaces this node's proposals.

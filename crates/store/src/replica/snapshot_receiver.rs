@@ -47,7 +47,7 @@ pub struct SnapshotReceiver {
 }
 
 impl SnapshotReceiver {
-    /// About how many bytes of rows one call of [`next_digests`](Self::next_digests) covers.
+    /// The approximate bytes of rows that one call of [`next_digests`](Self::next_digests) covers.
     pub const COMPARED_BYTES: usize = 2 << 20;
 
     /// Returns digests of the next rows that earlier attempts have left, for [`RaftSnapshot::compare`](super::RaftSnapshot::compare). They are empty when
@@ -221,7 +221,7 @@ impl Store {
         received.files.renew_keys_of(&[SNAPSHOT_FILE])?;
         received.fresh = None;
         raft_log.end();
-        // Nothing of the old file is needed, so it does not matter if the disk has no room for closing it.
+        // The old file is obsolete, so a failure to close it on a full disk is harmless.
         let _ = inner.close(Stop::Closed);
         received.files.install_snapshot()?;
         inner.forget_streams();

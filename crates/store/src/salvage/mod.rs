@@ -242,7 +242,7 @@ impl<'a> Salvage<'a> {
         is_certain: bool,
     ) -> Result<()> {
         self.is_uncertain |= !is_certain;
-        // As long as all is certain, no key is there twice.
+        // Duplicate keys occur only among uncertain rows.
         let known = if self.is_uncertain {
             self.find(table, key)?
         } else {

@@ -58,7 +58,8 @@ impl SystemRows {
         std::str::from_utf8(&self.meta(NAME_KEY)?.1).ok()
     }
 
-    /// Returns whether a table was made after the file was written, so that the WAL alone has its name. Imports write rows of such tables.
+    /// Returns whether a table was created after the file was written, so that only the WAL has its name. Imports write
+    /// rows of such tables.
     pub(super) fn is_later(&self, id: TableId) -> bool {
         let (meta, first) = (id.scope().meta_table(), id.scope().first_table());
         let next = self.0.get(&to_row_key(meta, NEXT_TABLE_KEY));
@@ -94,7 +95,7 @@ impl SystemRows {
         })
     }
 
-    /// Returns the tables that were dropped, of which there may be rows.
+    /// Returns the dropped tables that may still have rows.
     pub(super) fn dropped(&self) -> BTreeSet<TableId> {
         let rows = self.rows().filter(|(table, ..)| *table == TableId::DROPPED);
         let dropped = rows.filter_map(|(_, key, _)| number(key).map(TableId::new));

@@ -25,7 +25,7 @@ const MARK: Mark<'_> = Mark {
 /// The entries of all tables by their names.
 type Entries = BTreeMap<(String, Vec<u8>), Vec<u8>>;
 
-/// Returns a file with all that there can be, of which parts were replaced and deleted several times.
+/// Returns a file with every kind of page, after several rounds of updates and deletions.
 fn filled() -> (Vec<u8>, Entries) {
     let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
     for round in 0..6 {
@@ -47,7 +47,7 @@ fn fill(plan: &mut Plan<'_>, round: u64) -> Result<(), Error> {
     let node = plan.table("node", Scope::Node)?;
     for key in 0..3_000_u64 {
         let row_key = key.to_be_bytes().to_vec();
-        // Some are as they were at first, some are replaced, and some are gone.
+        // Some rows are unchanged, some updated and some deleted.
         if round == 0 || (key / 50) % 6 == round {
             let value = format!("{key} in round {round} ").repeat(8).into_bytes();
             plan.put(small, row_key.clone(), value.clone());
@@ -58,7 +58,7 @@ fn fill(plan: &mut Plan<'_>, round: u64) -> Result<(), Error> {
         }
     }
     for key in 0..8_u8 {
-        // What is after them in their pages is what was there before.
+        // The rest of their pages holds stale bytes.
         let value = vec![u8::try_from(round).unwrap(); 5_000 + 9_000 * usize::from(key)];
         plan.put(long, vec![key], value);
     }
@@ -92,7 +92,7 @@ fn folder_with(bytes: &[u8]) -> Arc<dyn Folder> {
     folder
 }
 
-/// All entries of a database that opens, is sound, and can be used as any other.
+/// Returns all entries, after checking that the database opens, verifies and is usable.
 fn entries(folder: &Arc<dyn Folder>) -> Entries {
     let store = Store::open(Arc::clone(folder), Options::default()).unwrap();
     let database = store.database(DATABASE).unwrap();
@@ -195,7 +195,7 @@ fn every_kind_of_page_may_be_damaged() {
             let mut damaged = bytes.clone();
             damage(&mut damaged[place.offset..][..place.bytes]);
             let (salvaged, found) = salvaged(&damaged);
-            // The names of the tables are in one leaf, and former ones are taken if that is damaged.
+            // The table catalog is in one leaf. If that is damaged, stale versions are used.
             uncertain.extend(salvaged.is_uncertain.then_some(place.offset));
             for (key, value) in &found {
                 let is_of_now = expected.get(key) == Some(value);
@@ -269,14 +269,14 @@ fn a_file_of_which_nothing_is_left_stays_as_it_is() {
     assert_eq!(read(&folder), bytes);
 }
 
-/// A page that the disk did not write is intact, and yet not as it should be.
+/// A lost write leaves a page that is intact but stale.
 #[test]
 fn rows_of_a_stale_page_are_uncertain() {
     let (bytes, expected) = filled();
     let page_map = page_map(&bytes);
     let leaf = page_map.iter().rfind(|place| place.kind == "leaf").unwrap();
     let mut damaged = bytes;
-    // The place of padding, which no row covers.
+    // Flip a header bit that no row checksum covers.
     damaged[leaf.offset + 1] ^= 1;
     let (salvaged, found) = salvaged(&damaged);
     assert!(salvaged.is_uncertain && !salvaged.gaps.is_empty());
@@ -299,7 +299,7 @@ proptest! {
             let end = damaged.len().min(start + length);
             match with {
                 Some(with) => damaged[start..end].fill(with),
-                // Another part of the file is written there.
+                // A misdirected write.
                 None => damaged.copy_within(..end - start, start),
             }
         }

@@ -161,7 +161,7 @@ impl Draft {
             .flat_map(|change| change.writes.tables());
         match self.kind {
             Kind::Transaction => {
-                // Most append a record, which is found sooner than the first table that is written.
+                // Most drafts append a record, which is cheaper to check than the written tables.
                 let appended = self.appends.iter().map(|append| append.table);
                 let written = self.writes.tables().chain(listed).map(|(table, _)| table);
                 appended.chain(written).any(is_replicated)

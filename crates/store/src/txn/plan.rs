@@ -38,7 +38,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Returns the last write set to replicated tables that this plan sees.
+    /// Returns the index of the last write set to replicated tables that this plan sees.
     pub fn index(&self) -> LogIndex {
         self.head.tail.progress.index
     }

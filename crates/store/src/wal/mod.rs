@@ -4,8 +4,8 @@
 //! the leader when no write is running, and flushes the queue with one sync in its own thread. So a single writer never
 //! switches threads, and under load one sync serves all records enqueued during the previous one.
 //!
-//! Derived writes are logged in order too, but nobody waits for them: they are flushed with the next transaction. So a
-//! crash always leaves a prefix of a database's write sets.
+//! Derived writes are logged in order too, but no caller waits for them: they are flushed with the next transaction. So
+//! a crash always leaves a prefix of a database's write sets.
 //!
 //! Invariants, beside those of the queue:
 //! 1. At most one thread writes. A group is written only when the one before it is durable.
@@ -118,7 +118,8 @@ impl Wal {
         lock(&self.retention).last() > 0
     }
 
-    /// Removes the segments before this one, durably, unless some database needs them. Returns whether they are gone.
+    /// Removes the segments before this one, durably, unless some database needs them. Returns whether they were
+    /// removed.
     pub(crate) fn remove_before(&self, segment: u64) -> Result<bool> {
         self.remove_unneeded();
         self.folder.sync_names(WAL_FOLDER)?;

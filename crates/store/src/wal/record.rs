@@ -79,7 +79,7 @@ pub(crate) struct Record {
 #[derive(Debug, Default)]
 pub(crate) struct Encoded {
     bytes: Vec<u8>,
-    /// The shared values, and where in `bytes` each of them belongs.
+    /// The shared values, each with its insertion offset in `bytes`.
     shared: Vec<(usize, Arc<Vec<u8>>)>,
     shared_bytes: usize,
 }

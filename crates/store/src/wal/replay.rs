@@ -162,7 +162,7 @@ struct Replay<'a> {
 }
 
 impl Replay<'_> {
-    /// Reads a segment up to where the next one says that it ends.
+    /// Reads a segment up to the end that its successor's header records.
     fn read_segment(&mut self, segment: &mut Segment, limit: Option<Position>) -> Result<()> {
         let id = segment.header.id;
         self.at.segment = id;

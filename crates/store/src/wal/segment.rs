@@ -90,8 +90,8 @@ impl Header {
         bytes
     }
 
-    /// Returns whether a file with this header can be of this length: it grows by steps, and is cut to its
-    /// header when nothing in it is needed.
+    /// Returns whether a file length is valid for this header. A segment grows in steps, and is truncated to its header
+    /// when obsolete.
     pub(super) fn allows(&self, length: u64) -> bool {
         length == self.length
             || length == HEADER_BYTES as u64

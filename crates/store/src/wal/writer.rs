@@ -35,7 +35,7 @@ use crate::histogram::Histogram;
 use crate::ids::{Stream, WalTime};
 use crate::sync::lock;
 
-/// The minimum room for a frame, so that no segment ends in many tiny ones.
+/// The minimum space for a frame, so that no segment ends in many tiny ones.
 const FRAGMENT_BYTES_MIN: u64 = 64;
 /// From this length on a file grows by larger steps.
 const LARGE_BYTES: u64 = 8 << 20;
@@ -226,7 +226,7 @@ impl Writer {
         announcements
     }
 
-    /// Writes what fits into the current segment, and syncs it once.
+    /// Writes the frames that fit into the current segment, and syncs it once.
     fn write_frames(
         &mut self,
         content: &mut Content<'_>,

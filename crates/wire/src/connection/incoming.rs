@@ -17,7 +17,7 @@ const BACKLOG_MAX: usize = 1 << 20;
 pub(super) struct PartialBody {
     length: usize,
     pub body: Vec<u8>,
-    /// Whether it is a large request whose rest may come, without credit.
+    /// Whether it is an admitted large request, whose remaining frames need no credit.
     is_admitted: bool,
 }
 
@@ -307,7 +307,7 @@ impl Connection {
 }
 
 impl PartialBody {
-    /// Begins a body with its first part, which has the length of the whole in front.
+    /// Begins a body with its first part, which starts with the total length.
     fn begin(part: &[u8]) -> Result<(Self, u32), Violation> {
         let (length, part) = part.split_first_chunk().ok_or(SHORT_FRAME)?;
         let length = u32::from_le_bytes(*length);

@@ -302,7 +302,7 @@ impl Connection {
         frame::write(&mut self.ready, Kind::Bye, 0, &code.to_le_bytes(), text);
     }
 
-    /// Returns whether a side has said goodbye, and no request or output remains.
+    /// Returns whether a side has sent `Bye`, and no request or output remains.
     #[must_use]
     pub fn is_done(&self) -> bool {
         let is_sent = self.ready.is_empty() && self.send_queue.is_empty();

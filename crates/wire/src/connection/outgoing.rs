@@ -38,8 +38,8 @@ impl Connection {
         self.outgoing_bytes
     }
 
-    /// Returns whether a [message](Self::push) would have to wait, at a server. Then [`Event::Credit`](super::Event::Credit) says when
-    /// there is credit.
+    /// Returns whether a [message](Self::push) would have to wait, at a server. Then
+    /// [`Event::Credit`](super::Event::Credit) signals new credit.
     pub fn lacks_credit(&mut self, id: u32) -> bool {
         self.open.get_mut(&id).is_some_and(|open| {
             open.is_waiting |= open.credit <= 0;
@@ -93,7 +93,7 @@ impl Connection {
         self.partial.remove(&id);
         self.long_request = self.long_request.filter(|long| *long != id);
         let request = self.open.get(&id).map(|open| open.outgoing.front());
-        // The server need not hear of a request that was never sent.
+        // An unsent request needs no cancel frame.
         let is_known = request.is_some_and(|request| request.is_none_or(|body| body.sent > 0));
         if self.close(id) && is_known {
             frame::write(&mut self.ready, Kind::Cancel, id, &[], &[]);
@@ -140,7 +140,7 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// [`Unsent::Full`] if there is no credit: [`Event::Credit`](super::Event::Credit) says when there is.
+    /// [`Unsent::Full`] if there is no credit: [`Event::Credit`](super::Event::Credit) signals new credit.
     pub fn push(&mut self, id: u32, message: Vec<u8>) -> Result<(), Unsent> {
         let open = self.open.get_mut(&id).ok_or(Unsent::Gone)?;
         if open.credit <= 0 {

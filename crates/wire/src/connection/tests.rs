@@ -7,7 +7,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const CLIENT: Identity = [1; 16];
 const SERVER: Identity = [2; 16];
 
-/// Carries what one side has to send to the other, in pieces. Returns how much it was.
+/// Delivers one side's output to the other in pieces, and returns its length.
 fn pass(from: &mut Connection, to: &mut Connection, piece: usize, now: Duration) -> usize {
     let mut bytes = Vec::new();
     from.transmit(&mut bytes);
@@ -75,7 +75,8 @@ fn a_large_request_waits_until_it_is_admitted_and_small_ones_go_on() {
     assert_eq!(server.event(), Some(Event::Large(second, 3_000_000)));
 }
 
-/// The server was not told of such a cancellation, and kept its reservation. The client lost its credit, or kept that of the whole request.
+/// Regression: the server got no cancel frame, and leaked its reservation. The client's credit was also wrong
+/// afterwards.
 #[test]
 fn a_large_request_that_is_cancelled_halfway_leaves_nothing() {
     let (mut client, mut server) = default_pair();
@@ -103,7 +104,7 @@ fn a_large_request_must_not_go_on_before_it_is_admitted() {
     assert!(server.receive(&more, NOW).is_err());
 }
 
-/// Credit was renewed when half of it was used, and the other half was too little for the next frame.
+/// Regression: credit was renewed when half of it was used, and the other half was too little for the next frame.
 #[test]
 fn the_least_credit_is_enough_for_any_request() {
     let limits = Limits {
@@ -236,7 +237,7 @@ fn limits_hold_on_both_sides() {
         Some(Event::Response(first, vec![0; 100_000]))
     );
     assert!(client.request(vec![3], false).is_ok());
-    // One that does not keep to it.
+    // A peer that violates the limit.
     let mut bytes = Vec::new();
     for id in 100..103 {
         frame::write(&mut bytes, Kind::Request, id, &[], &[]);
@@ -260,7 +261,7 @@ fn who_is_silent_is_asked_and_then_given_up() {
         client.tick(41 * SECOND),
         Err(Violation("keep-alive timed out"))
     );
-    // A frame that comes byte by byte.
+    // A frame that arrives byte by byte.
     server.receive(&[0], 30 * SECOND).unwrap();
     server.receive(&[0], 45 * SECOND).unwrap();
     assert_eq!(
@@ -306,8 +307,8 @@ impl Random {
     }
 }
 
-/// Requests, responses, cancellations and pieces of any length, in any order: each request that was not cancelled has its own
-/// response in the end, and nothing is left.
+/// Requests, responses, cancellations and pieces of any length, in any order: each request that was not cancelled
+/// eventually gets its response, and no state leaks.
 #[test]
 fn every_request_gets_its_response() {
     for seed in 0..12 {

@@ -27,7 +27,7 @@ pub struct Handle;
 
 impl Handle {
     /// Spawns a task.
-    #[allow(clippy::unused_self)] // a runtime of Tokio is one of several
+    #[allow(clippy::unused_self)] // mirrors Tokio's runtime handle
     pub fn spawn(&self, task: impl Future + 'static) {
         spawn_local(async move {
             task.await;
@@ -110,7 +110,7 @@ fn fire_after(time: Duration) -> oneshot::Receiver<()> {
             () = sender.closed() => false,
         };
         if has_fired {
-            let _ = sender.send(()); // The receiver may be gone.
+            let _ = sender.send(()); // The receiver may have been dropped.
         }
     });
     receiver

@@ -105,7 +105,7 @@ impl<'a> IntoIterator for &'a CertificateChain {
     }
 }
 
-/// The first one is for a host, and those behind it are for authorities, which need no name.
+/// The first is the end-entity certificate. The others are CA certificates, which need no host name.
 fn check(certificates: &[Certificate]) -> Result<(), String> {
     let (host, authorities) = certificates
         .split_first()

@@ -28,7 +28,7 @@ pub struct PrivateKey {
     pub error: String,
 }
 
-/// The certificate and the key do not belong together, or none could be made.
+/// The certificate does not match the key, or generating them failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this certificate and this key cannot be used together: {error}")]
 pub struct KeyPair {

@@ -95,7 +95,7 @@ fn time(time: AnyRef<'_>) -> SystemTime {
 
 fn domains(extensions: &[u8]) -> der::Result<Option<Vec<String>>> {
     for extension in sequence(AnyRef::from_der(extensions)?)? {
-        // Between them, it may say that it is critical.
+        // Skip the optional `critical` flag.
         if let [id, .., value] = sequence(extension)?[..]
             && id.value() == SUBJECT_ALTERNATIVE_NAME
         {

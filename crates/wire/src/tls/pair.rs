@@ -14,7 +14,7 @@ pub struct KeyPair {
 }
 
 impl KeyPair {
-    /// Makes a new key and a self-signed certificate for the host `name`: clients have to know it.
+    /// Generates a new key and a self-signed certificate for the host `name`. Clients must pin it.
     ///
     /// # Panics
     ///
@@ -25,7 +25,7 @@ impl KeyPair {
         Self::try_self_signed(name).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Makes a new key and a self-signed certificate for the host `name`: clients have to know it.
+    /// Generates a new key and a self-signed certificate for the host `name`. Clients must pin it.
     ///
     /// # Errors
     ///

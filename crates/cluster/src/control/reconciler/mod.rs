@@ -272,7 +272,7 @@ impl Reconciler {
             }
             Action::CatchUp => {
                 let name = running.database.clone();
-                // A program that lacks the schema can hold a replica all the same.
+                // A program that lacks the schema can still hold a replica.
                 let _ = self
                     .offload(move |this| Ok(this.node.storage.build_lazy_views(&name)?))
                     .await;

@@ -105,7 +105,6 @@ impl Tree {
     }
 
     /// Compiles `statements`. Of two values for a configuration key, the later one wins.
-    /// Compiles `statements`. Of two values for a configuration key, the later one wins.
     pub fn new(statements: Vec<Statement>) -> Self {
         let mut tree = Self::default();
         for statement in statements {

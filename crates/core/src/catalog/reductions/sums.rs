@@ -85,7 +85,7 @@ macro_rules! impl_summand {
     )+)+};
 }
 
-#[allow(clippy::cast_lossless)] // `usize` among them
+#[allow(clippy::cast_lossless)] // includes `usize`
 mod integers {
     use super::Summand;
 
@@ -112,7 +112,7 @@ impl FloatSum {
             let (sum, lost) = two_sum(sum, lost + self.1 + other.1);
             Self(sum, lost)
         } else {
-            Self::of(sum) // Of infinity nothing is lost.
+            Self::of(sum) // An infinite sum has no rounding error.
         };
     }
 }
@@ -178,7 +178,7 @@ pub trait Number {
 macro_rules! impl_number {
     ($($number:ty),+) => {$(
         impl Number for $number {
-            #[allow(clippy::cast_lossless, clippy::cast_precision_loss)] // the nearest one
+            #[allow(clippy::cast_lossless, clippy::cast_precision_loss)] // rounds to the nearest float
             fn to_f64(self) -> f64 {
                 self as f64
             }

@@ -41,10 +41,10 @@
 //! # }
 //! ```
 //!
-//! A third version lists `previous = [NoteV1, NoteV2]`, and needs `From<NoteV2>`; the first conversion then makes a `NoteV2`.
-//! When there are no documents of the first version any more, `previous = [_, NoteV2]` does without its type. Views are
-//! built anew from the converted documents when the version of a collection changes.
-//! The guide `docs/guide/migrations.md` in the repository also renames fields and collections.
+//! A third version lists `previous = [NoteV1, NoteV2]`, and needs `From<NoteV2>`; the first conversion then makes a
+//! `NoteV2`. Once no documents of the first version remain, `previous = [_, NoteV2]` omits its type. Views are rebuilt
+//! from the converted documents when the version of a collection changes. The guide `docs/guide/migrations.md` in the
+//! repository also renames fields and collections.
 //!
 //! Contents start with a marker and the version. Contents without a marker have version 1, so adding the first previous
 //! version changes no document. A document from a newer program is an error that names both versions.
@@ -64,7 +64,7 @@ use crate::catalog::Collection;
 /// The prefix of versioned contents. Neither UTF-8 nor Pot can start with it.
 const MARKER: [u8; 4] = *b"\xffver";
 
-/// Returns the version of serialized contents, and what follows it.
+/// Returns the version of serialized contents, and the bytes after the version marker.
 #[must_use]
 #[inline]
 pub fn split(contents: &[u8]) -> (u16, &[u8]) {

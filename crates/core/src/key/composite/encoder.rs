@@ -7,8 +7,8 @@ use super::{
 };
 use crate::key::{IncorrectByteLength, Key, KeyEncoding};
 
-/// Encodes several values into one key, which sorts by the first value, then by the second, and so
-/// on. [`CompositeKeyDecoder`](super::CompositeKeyDecoder) gets them back.
+/// Encodes several values into one key, which sorts by the first value, then by the second, and so on.
+/// [`CompositeKeyDecoder`](super::CompositeKeyDecoder) decodes them.
 ///
 /// ```
 /// use bonsaidb_core::key::{ByteSource, CompositeKeyDecoder, CompositeKeyEncoder};
@@ -39,7 +39,7 @@ impl Default for CompositeKeyEncoder<EscapeNullBytes> {
 }
 
 impl CompositeKeyEncoder<AllowNullBytes> {
-    /// Returns an encoder that allows null bytes. It writes what the default one writes.
+    /// Returns an encoder that allows null bytes. Its output equals that of the default encoder.
     #[must_use]
     pub const fn allowing_null_bytes() -> Self {
         Self {

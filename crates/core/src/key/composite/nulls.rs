@@ -18,7 +18,7 @@ pub trait CompositeKeyNullHandler {
     ///
     /// # Errors
     ///
-    /// Returns an error if the rule forbids what the field contains.
+    /// Returns an error if the rule rejects the field.
     fn handle_nulls(&self, encoded: &mut Cow<'_, [u8]>) -> Result<(), CompositeKeyError>;
 
     /// Reverts [`handle_nulls`](Self::handle_nulls).

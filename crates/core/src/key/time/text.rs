@@ -19,7 +19,7 @@ pub(crate) fn duration(nanos: i128) -> String {
     format!("{sign}{}{}s", nanos / second, fraction(nanos % second))
 }
 
-/// A moment in UTC, such as `2031-03-20T04:31:47Z`, given in nanoseconds since 1970.
+/// Formats nanoseconds since 1970 as a UTC timestamp, such as `2031-03-20T04:31:47Z`.
 pub(crate) fn moment(nanos: i128) -> String {
     let seconds = nanos.div_euclid(NANOS_PER_SECOND);
     let (year, month, day) = date(seconds.div_euclid(SECONDS_PER_DAY));
@@ -55,7 +55,7 @@ fn date(days: i128) -> (i128, i128, i128) {
     (era * 400 + year + next_year, month, day)
 }
 
-/// Reads what [`duration`] writes.
+/// Parses the output of [`duration`].
 pub(crate) fn parse_duration(text: &str) -> Option<i128> {
     let seconds = text.strip_suffix('s')?;
     match seconds.strip_prefix('-') {
@@ -64,7 +64,7 @@ pub(crate) fn parse_duration(text: &str) -> Option<i128> {
     }
 }
 
-/// Reads what [`moment`] writes, a date alone too.
+/// Parses the output of [`moment`], or a date without a time.
 pub(crate) fn parse_timestamp(text: &str) -> Option<i128> {
     let (date, time) = text.split_once('T').unwrap_or((text, "00:00:00Z"));
     let (sign, date) = match date.strip_prefix('-') {

@@ -16,8 +16,8 @@ where
     value.to_variable_vec().map(Cow::Owned)
 }
 
-/// Decodes `bytes`, all of them. `InvalidData` unless they are what the result encodes to,
-/// `UnexpectedEof` if there are too few.
+/// Decodes all of `bytes`. Fails with `InvalidData` if they are not the canonical encoding, and with `UnexpectedEof` if
+/// they are truncated.
 pub(in crate::key) fn decode<T>(bytes: &[u8]) -> io::Result<T>
 where
     T: Variable,

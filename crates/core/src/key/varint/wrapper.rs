@@ -14,7 +14,7 @@ use super::{decode, encode};
 use crate::key::{ByteSource, CompositeKind, Key, KeyEncoding, KeyKind, KeyLayout, KeyVisitor};
 
 mod sealed {
-    /// Keeps [`VariableInteger`](super::VariableInteger) to the primitive integers.
+    /// Restricts [`VariableInteger`](super::VariableInteger) to the primitive integers.
     pub trait Sealed {
         /// `Signed` or `Unsigned`.
         const KIND: super::KeyKind;

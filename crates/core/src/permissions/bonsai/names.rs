@@ -139,7 +139,7 @@ fn text_identifier(text: &str) -> Identifier<'static> {
     }
 }
 
-/// Reads a topic. One that is text is named by the bytes that `publish` makes of it.
+/// Parses a topic. A text topic is identified by its serialized bytes, as in `publish`.
 fn topic_identifier(text: &str) -> Result<Identifier<'static>, String> {
     match text_identifier(text) {
         Identifier::String(topic) => to_identifier(&topic)

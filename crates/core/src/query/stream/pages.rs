@@ -37,7 +37,7 @@ pub enum Selection {
     Mappings {
         /// The query.
         query: ViewQuery,
-        /// Whether their documents come with them.
+        /// Whether the pages include the source documents.
         with_documents: bool,
     },
 }
@@ -72,7 +72,7 @@ impl Selection {
         }
     }
 
-    /// What tells its tokens from those of others.
+    /// Returns the hash that binds a page token to this collection or view.
     pub(crate) fn source(&self) -> Source {
         match self {
             Self::Documents { collection, .. } => Source::new(collection),
@@ -96,7 +96,7 @@ pub struct Page {
     pub headers: Vec<Header>,
     /// Whether another page follows.
     pub has_more: bool,
-    /// Takes the place of `documents` in what [`Pages::next_flat_page`] returns.
+    /// Replaces `documents` in the pages of [`Pages::next_flat_page`].
     #[doc(hidden)]
     #[serde(skip)]
     pub flat: super::FlatDocuments,
@@ -137,7 +137,7 @@ impl Page {
         whole
     }
 
-    /// Returns the documents, for an answer that has all of them or none.
+    /// Returns the documents, for an all-or-nothing response.
     ///
     /// # Errors
     ///
@@ -187,7 +187,7 @@ pub trait AsyncPages: Send {
     /// The errors of the list or query.
     async fn next_page(&mut self) -> Result<Option<Page>>;
 
-    /// The same for a caller that takes [flat](Page::flat) documents, in this page and all later ones.
+    /// Like `next_page`, for a caller that accepts [flat](Page::flat) documents, in this page and all later ones.
     #[doc(hidden)]
     #[only(blocking)]
     fn next_flat_page(&mut self) -> Result<Option<Page>> {

@@ -120,7 +120,7 @@ impl TreeBuilder<'_> {
         outer.segment.push(&key.part, count, reduced.as_deref())
     }
 
-    /// Ends the segment that is being gathered, if it has any keys; the next one begins at `next`.
+    /// Finishes the current segment, unless it is empty. The next one begins at `next`.
     fn end_segment(&mut self, outer: &mut Outer, next: &[u8]) -> Result<()> {
         match outer.segment.cut(next, self.shape, &self.reducer)? {
             Some((start, record)) => self.add_segment(outer, &start, record),

@@ -34,7 +34,7 @@ use crate::views::reduce_tree::values::Reducer;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Violation {
     pub invariant: u8,
-    /// The key of the row where it shows.
+    /// The key of the first row that violates it.
     pub row: Vec<u8>,
 }
 

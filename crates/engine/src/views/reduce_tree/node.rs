@@ -119,7 +119,7 @@ impl Node {
     }
 }
 
-/// A node that differs from what is stored.
+/// A recomputed node that differs from the stored one.
 pub(super) struct Difference {
     pub start: Vec<u8>,
     /// `None` if there is no such node any more.
@@ -128,7 +128,7 @@ pub(super) struct Difference {
     pub was_heavy: bool,
 }
 
-/// Compares the stored nodes of `level` from `from` up to `to` with those that should be there.
+/// Compares the stored nodes of `level` from `from` up to `to` with the recomputed ones.
 pub(super) fn differences(
     rows: &Rows<'_>,
     scope: &Scope,

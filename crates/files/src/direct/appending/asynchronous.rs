@@ -16,7 +16,7 @@ use super::{WriteBuffer, default_buffer_size};
 use crate::direct::{Async, File, changes};
 use crate::layout::FileLayout;
 
-/// The bytes come back, so that nothing is lost if they could not be appended.
+/// An append in flight. It returns its buffer, so that a failure loses no bytes.
 type Appending = Pin<Box<dyn Future<Output = (Vec<u8>, Result<()>)> + Send>>;
 
 /// The async counterpart of [`BufferedAppend`](super::BufferedAppend).

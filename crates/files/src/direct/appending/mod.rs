@@ -41,7 +41,7 @@ impl WriteBuffer {
         self.bytes.len() >= self.size
     }
 
-    /// Takes as much as fits, and returns how much that is.
+    /// Buffers as many bytes as fit, and returns their number.
     fn fill(&mut self, data: &[u8]) -> usize {
         let room = self.size.saturating_sub(self.bytes.len());
         let count = room.min(data.len());
@@ -55,8 +55,7 @@ impl WriteBuffer {
 
 /// A buffered writer that appends to a file. The [buffer size](Self::set_buffer_size) defaults to 1 MiB.
 ///
-/// Each buffer is one transaction. So if the program ends before the last one, the file has all that was appended before, and
-/// nothing of the rest.
+/// Each full buffer is appended in one transaction, so a crash leaves a prefix of the written bytes.
 ///
 /// Dropping it appends the rest, but ignores errors: call [`flush`](Write::flush) first.
 ///

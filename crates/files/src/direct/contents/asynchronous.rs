@@ -91,7 +91,7 @@ where
     }
 }
 
-/// The rest of the file block by block. If the reader is in a block, the first item is the rest of that. An error is the last item.
+/// Yields the remaining blocks. The first item starts at the current position, and an error ends the stream.
 impl<D, Config> Stream for Contents<Async<D>, Config>
 where
     D: AsyncConnection + Clone + Unpin + 'static,

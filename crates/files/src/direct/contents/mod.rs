@@ -19,8 +19,9 @@ use crate::layout::FileLayout;
 
 /// The contents of a file as they were when [`File::contents`](super::File::contents) was called.
 ///
-/// Of a [`Blocking`] file it is a [`Read`] and an iterator of blocks. Of an [`Async`](super::Async) one, with the feature `async`, it implements
-/// `AsyncRead` and `AsyncSeek` of Tokio, and `Stream` of the crate `futures`. [`Seek`] never waits.
+/// For a [`Blocking`] file it is a [`Read`] and an iterator of blocks. For an [`Async`](super::Async) one, with the
+/// feature `async`, it implements `AsyncRead` and `AsyncSeek` of Tokio, and `Stream` of the crate `futures`. [`Seek`]
+/// never waits.
 ///
 /// It does not see later appends, and fails if the next blocks were deleted. It holds at most one
 /// [buffer](Self::with_buffer_size) in memory.
@@ -78,15 +79,15 @@ impl<Database: Clone, Config: FileLayout> Contents<Database, Config> {
         }
     }
 
-    /// Sets how many bytes are fetched at once, and are in memory. It is at least a block; without this, ten blocks.
+    /// Sets the read buffer size in bytes. The minimum is one block, and the default ten.
     ///
-    /// Where a file consists of short blocks, because little was appended at a time, more of them are fetched at once.
+    /// If small appends have left short blocks, each request fetches more of them.
     pub fn with_buffer_size(mut self, size_in_bytes: usize) -> Self {
         self.cursor.set_buffer_size(size_in_bytes);
         self
     }
 
-    /// Returns the length of the file, wherever the reader is.
+    /// Returns the length of the whole file in bytes, regardless of the position.
     pub const fn len(&self) -> u64 {
         self.cursor.extent().len()
     }
@@ -96,7 +97,7 @@ impl<Database: Clone, Config: FileLayout> Contents<Database, Config> {
         self.cursor.extent().is_empty()
     }
 
-    /// Returns when bytes were appended last, or `None` if the file was empty.
+    /// Returns the time of the last append, or `None` if the file was empty.
     pub fn last_appended_at(&self) -> Option<TimestampAsNanoseconds> {
         self.cursor.extent().last_appended_at()
     }
@@ -104,7 +105,7 @@ impl<Database: Clone, Config: FileLayout> Contents<Database, Config> {
 
 #[twin]
 impl<D: AsyncConnection + Clone, Config: FileLayout> Contents<AsyncMode<D>, Config> {
-    /// Returns the bytes from here to the end. The reader stays where it is.
+    /// Returns the remaining bytes, without advancing the reader.
     ///
     /// # Errors
     ///
@@ -117,7 +118,8 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> Contents<AsyncMode<D>, Conf
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::OutOfMemory`] if there are too many, and an error if the file was deleted or truncated.
+    /// [`io::ErrorKind::OutOfMemory`] if the bytes do not fit in memory, and an error if the file was deleted or
+    /// truncated.
     pub async fn into_vec(mut self) -> io::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         let remaining = usize::try_from(self.cursor.remaining()).unwrap_or(usize::MAX);
@@ -131,7 +133,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> Contents<AsyncMode<D>, Conf
         Ok(bytes)
     }
 
-    /// Returns the text from here to the end. The reader stays where it is.
+    /// Returns the remaining bytes as text, without advancing the reader.
     ///
     /// # Errors
     ///
@@ -150,7 +152,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> Contents<AsyncMode<D>, Conf
         String::from_utf8(bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
     }
 
-    /// Loads what comes next. Returns false at the end.
+    /// Fetches the next blocks. Returns false at the end of the file.
     async fn load(&mut self) -> io::Result<bool> {
         while let Some(wanted) = self.cursor.wanted().map_err(io::Error::other)? {
             let ids = ids(self.cursor.file(), wanted.clone());
@@ -177,7 +179,7 @@ impl<D: Connection + Clone, Config: FileLayout> Read for Contents<Blocking<D>, C
     }
 }
 
-/// The rest of the file block by block. If the reader is in a block, the first item is the rest of that. An error is the last item.
+/// Yields the remaining blocks. The first item starts at the current position, and an error ends the iteration.
 impl<D: Connection + Clone, Config: FileLayout> Iterator for Contents<Blocking<D>, Config> {
     type Item = io::Result<Vec<u8>>;
 

@@ -21,7 +21,7 @@ pub enum GroupCommand {
     Create {
         /// The name of the new group
         name: String,
-        /// An action, such as Database.Document.Get, or Database.Document for all on documents
+        /// An action, such as Database.Document.Get, or Database.Document for all document actions
         #[arg(long = "allow", value_name = "ACTION", value_parser = parse_action_name)]
         actions: Vec<ActionName>,
         /// A resource, such as bonsaidb.shop.orders; defaults to all
@@ -35,7 +35,7 @@ pub enum GroupCommand {
     Allow {
         /// The name of the group
         name: String,
-        /// The action, such as Database.Document.Get, or Database.Document for all on documents
+        /// The action, such as Database.Document.Get, or Database.Document for all document actions
         #[arg(value_parser = parse_action_name)]
         action: ActionName,
         /// The resource, such as bonsaidb.shop.orders, or * for all
@@ -51,7 +51,7 @@ pub enum GroupCommand {
 
 #[twin(methods)]
 impl GroupCommand {
-    /// Runs the command, and prints what was done.
+    /// Runs the command, and prints its result.
     ///
     /// # Errors
     ///

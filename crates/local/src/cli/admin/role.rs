@@ -16,7 +16,7 @@ use crate::Result;
 pub enum RoleCommand {
     /// List roles, with the groups they are in
     List,
-    /// Create a role, which is in no group yet
+    /// Create a role without groups
     Create {
         /// The name of the new role
         name: String,
@@ -44,7 +44,7 @@ pub enum RoleCommand {
 
 #[twin(methods)]
 impl RoleCommand {
-    /// Runs the command, and prints what was done.
+    /// Runs the command, and prints its result.
     ///
     /// # Errors
     ///

@@ -48,7 +48,7 @@ pub enum TokenCommand {
 
 #[twin(methods)]
 impl TokenCommand {
-    /// Runs the command, and prints what was done.
+    /// Runs the command, and prints its result.
     ///
     /// # Errors
     ///

@@ -68,7 +68,7 @@ pub enum UserCommand {
 
 #[twin(methods)]
 impl UserCommand {
-    /// Runs the command, and prints what was done.
+    /// Runs the command, and prints its result.
     ///
     /// # Errors
     ///

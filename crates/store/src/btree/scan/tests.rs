@@ -4,7 +4,7 @@ use super::*;
 use crate::btree::page::{checksum, offset_of};
 use crate::fs::{Folder, MemoryFolder, OpenMode};
 
-/// Pages of which each matches its checksum, and which all lead to the same ones: 100 to the power of 20 ways.
+/// The pages have valid checksums and share their children, which gives 100^20 paths.
 #[test]
 fn pages_that_lead_to_the_same_ones_are_followed_once() {
     let file = MemoryFolder::new().open("f", OpenMode::Create).unwrap();

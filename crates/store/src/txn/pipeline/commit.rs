@@ -79,7 +79,7 @@ impl Pipeline {
                 let before = last.map(|last| state.advance_to(last));
                 self.freeze_if_large(&mut state);
                 state.check();
-                // Store this last: a thread that sees it goes on to check for a due checkpoint.
+                // Store this last: a thread that sees it then checks for a due checkpoint.
                 let committed = state.committed.position;
                 self.committed.store(committed, Ordering::Release);
                 (uninserted, before)

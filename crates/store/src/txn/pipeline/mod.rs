@@ -346,7 +346,7 @@ impl Pipeline {
         self.checkpoint_due.swap(false, Ordering::AcqRel)
     }
 
-    /// Returns the frozen memtable does not count, because waiting can only limit the new one.
+    /// The frozen memtable does not count, because waiting can only limit the new one.
     fn is_full_state(&self, state: &State) -> bool {
         let is_writing = state.published.frozen.is_some() || state.cut.is_some();
         state.poison.is_none()

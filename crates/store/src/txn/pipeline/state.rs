@@ -24,7 +24,7 @@ pub(super) struct State {
     pub(super) filling: Arc<Memtable>,
     /// The last entry for the active memtable, while a freeze is pending.
     pub(super) cut: Option<Arc<CommitQueueEntry>>,
-    /// Whether a memtable was frozen and `checkpoint_due` does not say so yet.
+    /// Whether a memtable was frozen and `checkpoint_due` is not set yet.
     pub(super) has_rotated: bool,
     pub(super) poison: Option<Arc<Error>>,
     pub(super) stop: Option<Stop>,

@@ -51,7 +51,7 @@ pub trait AnyTimestamp {
     ///
     /// # Errors
     ///
-    /// Returns [`TimeError::DeltaNotRepresentable`] if this moment was before the Unix epoch.
+    /// Returns [`TimeError::DeltaNotRepresentable`] if this timestamp is before the Unix epoch.
     fn duration_since_unix_epoch(&self) -> Result<Duration, TimeError>;
 }
 

@@ -16,7 +16,7 @@ use crate::key::time::TimeError;
 use crate::key::time::text::parse_seconds;
 use crate::key::{ByteSource, CompositeKind, Key, KeyEncoding, KeyLayout, KeyVisitor, varint};
 
-/// A moment that counts whole units of time since `Epoch`.
+/// A timestamp that counts whole units of time since `Epoch`.
 ///
 /// ```
 /// use std::time::{Duration, UNIX_EPOCH};
@@ -87,7 +87,7 @@ where
     ///
     /// # Errors
     ///
-    /// Returns [`TimeError::DeltaNotRepresentable`] if this moment is before the Unix epoch.
+    /// Returns [`TimeError::DeltaNotRepresentable`] if this timestamp is before the Unix epoch.
     pub fn to_timestamp_string(&self) -> Result<String, TimeError> {
         let since_epoch = self.duration_since_unix_epoch()?;
         let seconds = since_epoch.as_secs();

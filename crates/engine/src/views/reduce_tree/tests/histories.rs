@@ -24,7 +24,7 @@ use crate::views::reduce_tree::rows::Rows;
 
 const FUNCTIONS: [Function; 5] = [concatenation, sum, count, extremes, concatenation];
 
-/// One tree, kept within a plan.
+/// A test tree within one uncommitted plan.
 struct Bench<'v> {
     view: &'v Reducing,
     layout: Layout,
@@ -127,7 +127,7 @@ fn batch(
     let mut dirty = BTreeSet::new();
     let style = random.below(12);
     if style >= 10 && bench.layout == Layout::NonUnique {
-        // Other documents have the keys, as many as before.
+        // Replace the documents of the keys, and keep their number.
         let only = some_key(model, random);
         let removed = model.keys().filter(|(key, _)| style == 10 || *key == only);
         for (key, id) in removed.cloned().collect::<Vec<_>>() {
@@ -137,7 +137,7 @@ fn batch(
             dirty.insert(change(plan, place, model, (&key, &id), value));
         }
     } else if style < 2 {
-        // Everything goes, or everything of one key.
+        // Delete all entries, or all of one key.
         let only = some_key(model, random);
         let removed = model.keys().filter(|(key, _)| style == 0 || *key == only);
         for (key, id) in removed.cloned().collect::<Vec<_>>() {
@@ -168,7 +168,7 @@ fn batch(
     if random.chance(20)
         && let Some((entry, _)) = all(plan, bench.tables.entries).into_iter().next()
     {
-        dirty.insert(entry); // Touched, and as it was.
+        dirty.insert(entry); // Dirty, but unchanged.
     }
     dirty.into_iter().collect()
 }
@@ -325,7 +325,7 @@ fn a_heavy_key_changes_its_documents_in_two_parts() {
             let old = (0..300).map(|id| put(plan, id, true)).collect::<Vec<_>>();
             bench.apply(plan, &old);
             let cuts = old.iter().rposition(|entry| bench.shape.cuts(entry, 1));
-            // The last node stays, and all that comes falls into it.
+            // The last node remains, and receives all new entries.
             let last = u16::try_from(cuts.unwrap()).unwrap();
             let gone = (0..last).map(|id| put(plan, id, false)).collect::<Vec<_>>();
             let new = (1_000..1_045).map(|id| put(plan, id, true));
@@ -432,8 +432,8 @@ fn each_violated_invariant_is_detected() {
     });
 }
 
-/// With nodes of 32 and 16: a change, a range and a build of many entries call the function as
-/// often as the height of the tree demands.
+/// With fan-outs of 32 and 16, the number of reduce calls for a change, a range and a build follows the height of the
+/// tree.
 #[test]
 fn calls_of_the_function_grow_with_the_height() {
     const COUNT: u32 = 100_000;
