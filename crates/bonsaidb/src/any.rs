@@ -1,4 +1,5 @@
-//! Connection types that hold either an in-process server or a network client.
+//! Enums over an in-process server and a network client, so that an application can choose at run time where its
+//! database is.
 
 use bonsaidb_client::{AsyncClient, AsyncRemoteDatabase};
 use bonsaidb_core::Error;

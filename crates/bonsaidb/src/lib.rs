@@ -1,4 +1,4 @@
-//! A document database for Rust programs.
+//! A document database for Rust programs, embedded or as a server or cluster.
 //!
 //! Data is described as Rust types. A [`Collection`](core::schema::Collection) holds documents of one type; a
 //! [`View`](core::schema::View) is an index over them that its program defines with `map` and `reduce`; a database is a set

@@ -1,4 +1,5 @@
-//! The top-level built-in commands, and their execution on a local storage or a remote server.
+//! The enum of the built-in top-level commands, such as `serve`, `cluster` and `backups`, and their execution on a data
+//! directory or a remote server.
 
 use anyhow::Result;
 use bonsaidb_http::gateway::{Method, Request};

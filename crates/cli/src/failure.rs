@@ -1,4 +1,4 @@
-//! Failures of commands: an error line and an exit status.
+//! Error reporting of the command line: the message that it prints, and the exit status for each kind of error.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,5 @@
-//! Command dispatch: chooses the target of a command, which is the application's storage or a server.
+//! The execution of one parsed command: it connects to the server that `--url` names, or opens the application's data
+//! directory, and runs the command there.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,5 @@
-//! The target of a command, a storage in this process or a remote server: connecting, logging in, and sending it JSON
-//! API requests.
+//! The connection over which commands send their JSON API requests: to a data directory opened in this process, or to a
+//! remote server after a login.
 
 use std::path::Path;
 use std::time::Duration;

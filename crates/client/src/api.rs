@@ -1,4 +1,5 @@
-//! Custom APIs in a client: the encoding of calls, and the callbacks for responses that the server pushes.
+//! The client side of custom APIs (application-defined RPCs): the encoding of calls, and the callbacks for responses
+//! that the server pushes.
 
 use std::collections::HashMap;
 use std::fmt::{self, Debug};

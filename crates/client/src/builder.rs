@@ -1,4 +1,4 @@
-//! [`Builder`]: the configuration of a client.
+//! [`Builder`]: the configuration of a network client, such as server addresses, timeouts and callbacks.
 
 #[cfg(target_family = "wasm")]
 mod browser;

@@ -1,4 +1,5 @@
-//! Timeouts on the client's runtime, for callers that may be outside of it.
+//! Request and connect timeouts. Their timers run on the client's async runtime, so they also work for callers outside
+//! of any runtime.
 
 use std::future::Future;
 use std::time::Duration;

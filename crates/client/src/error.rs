@@ -1,4 +1,4 @@
-//! The errors of a client.
+//! The error types of the network client: connection failures, server errors, and errors of application-defined RPCs.
 
 use bonsaidb_core as core;
 use bonsaidb_core::api::{ApiName, Infallible};

@@ -1,4 +1,5 @@
-//! The connection state of a client: reconnects, retries, timeouts, and failover between addresses.
+//! The connection manager that all handles of a client share. It opens the connection on demand, and handles
+//! reconnects, retries, timeouts, and failover between server addresses.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

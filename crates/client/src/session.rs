@@ -1,4 +1,4 @@
-//! The sessions of a client, and their resumption after a reconnect.
+//! The login sessions of a client, and their resumption after a reconnect.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};

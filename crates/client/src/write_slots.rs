@@ -1,4 +1,5 @@
-//! Idempotency keys for a client's writes: a slot and a sequence number, by which a server recognizes a retry.
+//! The allocator of idempotency keys for a client's writes. Each write in flight takes a slot from a fixed pool, and
+//! that slot's next sequence number. The server recognizes a retry by this pair.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -1,6 +1,6 @@
-//! Fencing for forced failovers, and the history of the log forks that they cause. A forced failover of the cluster
-//! starts a new *epoch*, and that of one database a new *generation*. Each starts from the data of one node, its
-//! *founder*.
+//! Epochs: the fencing numbers that shut out old leaders after an operator forces a failover, and the record of where
+//! each failover forked the Raft logs. A forced failover of the whole cluster starts a new *epoch*, and that of one
+//! database a new *generation*. Each starts from the data of one node, its *founder*.
 //!
 //! Invariants, which the model of forced failover checks:
 //! 1. Nodes of different epochs exchange only heartbeats. The lower one adopts the higher epoch.

@@ -1,5 +1,6 @@
-//! Read leases on `_admin`, the system database of users and permissions. A node authorizes from its own replica while
-//! its last read barrier began less than [`LEASE`] ago.
+//! Time-based read leases on `_admin`, the replicated system database of users and permissions. They let a node
+//! authorize requests from its own replica, for [`LEASE`] after it last confirmed with the leader that the replica is
+//! current.
 //!
 //! Invariant: a change of `_admin` is acknowledged only when each node has applied it, or its earlier lease has
 //! expired. So a revocation holds on all nodes, including partitioned ones. The rates of monotonic clocks may differ by

@@ -1,4 +1,5 @@
-//! The local node: its identity, storage, durable state and connections.
+//! The resources of this cluster node that all its components share: its id, its databases, its persistent membership
+//! state, and its connections to peers.
 
 use std::io;
 use std::net::Ipv6Addr;

@@ -1,5 +1,5 @@
-//! Leader discovery. A node that is outside a group, or knows no leader, tries the replicas in rotation, which wakes
-//! them.
+//! Leader discovery: finds the node that leads a database's Raft group, and sends it requests. Without a known leader
+//! it tries the replicas in rotation, which also wakes an idle group.
 
 use std::sync::Arc;
 

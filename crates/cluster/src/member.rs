@@ -1,4 +1,5 @@
-//! Node ids, members, replication modes and invitations.
+//! The value types of cluster membership: node ids, member addresses, the replication mode (single leader or quorum),
+//! and join tokens (invitations).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

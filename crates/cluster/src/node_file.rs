@@ -1,4 +1,5 @@
-//! The node file: the durable identity, member list, epochs and group memberships of a node.
+//! The file `cluster-node`, in which a node persists its TLS identity, the member list, the history of forced
+//! failovers, and the Raft groups that it belongs to.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

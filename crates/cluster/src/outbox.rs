@@ -1,4 +1,4 @@
-//! The bounded queue of pub/sub messages for one peer. On overflow it drops and counts the oldest.
+//! The bounded send queue of pub/sub messages for one other cluster node. On overflow it drops and counts the oldest.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

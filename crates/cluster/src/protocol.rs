@@ -1,4 +1,5 @@
-//! The requests between nodes, apart from Raft messages.
+//! The message types of node-to-node RPCs other than Raft's, such as forwarded reads and writes, joins and membership
+//! changes.
 
 use std::borrow::Cow;
 use std::time::Duration;

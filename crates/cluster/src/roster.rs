@@ -1,5 +1,5 @@
-//! The roster: the versioned status of a node's replicas. Heartbeats carry only deltas, so idle databases cause no
-//! traffic.
+//! The roster: a node's versioned table of the status of each of its replicas, which heartbeats gossip to the other
+//! nodes. They carry only deltas, so idle databases cause no traffic.
 
 use std::collections::BTreeMap;
 

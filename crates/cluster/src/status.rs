@@ -1,4 +1,5 @@
-//! The status of a cluster, its nodes and their replicas.
+//! The cluster status report that operators and metrics read: the leader, the liveness of nodes, and each replica's
+//! role, size and replication lag.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

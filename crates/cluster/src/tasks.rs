@@ -1,4 +1,5 @@
-//! Polling intervals and helpers for async tasks.
+//! Async helpers for a cluster node's background work: polling intervals, task spawning, and waits that abort on a
+//! condition.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The bound on the error types that users supply.
+//! `AnyError`: a trait alias for thread-safe error types, which application-defined keys, serialization formats and
+//! backup locations return.
 
 /// A thread-safe error, as keys, formats and backup locations return.
 pub trait AnyError: std::error::Error + Send + Sync + 'static {}

@@ -1,4 +1,5 @@
-//! The macro that makes a builder awaitable: the first poll boxes and starts the builder's async method.
+//! An internal macro that implements `Future` for the builders of queries and key-value commands, so that `.await`
+//! executes them.
 
 use std::future::Future;
 use std::pin::Pin;

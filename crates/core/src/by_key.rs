@@ -1,4 +1,5 @@
-//! Macros that implement equality, hashing and ordering by a projection, where a derive would compare the wrong fields or add wrong bounds.
+//! Internal macros that implement `Eq`, `Hash` and `Ord` for a type by comparing one derived value, where `#[derive]`
+//! would compare the wrong fields or add wrong bounds.
 
 /// Implements `PartialEq`, `Eq` and `Hash` by a key.
 macro_rules! eq_by {

@@ -1,4 +1,4 @@
-//! `Debug` for types that show only a few of their fields.
+//! An internal macro that implements `Debug` with only selected fields of a type.
 
 /// Implements `Debug` as a non-exhaustive struct with the given values: `debug_fields!(self => Node { id: self.id() })`.
 #[doc(hidden)]

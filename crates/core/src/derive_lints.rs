@@ -1,4 +1,5 @@
-//! Support traits for the derives' warnings: a missing serde derive, or a view that its collection does not list.
+//! Marker traits behind the compile-time warnings of `#[derive(Collection)]` and `#[derive(View)]`: for a missing serde
+//! derive, and for a view that its collection does not list.
 //!
 //! This is autoref specialization. `check` on a `&&&Probe<T>` resolves to the first trait that applies to `T`: the
 //! expected one, a deprecated one that the derive generates, or [`Fallback`].

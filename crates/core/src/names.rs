@@ -1,4 +1,5 @@
-//! Names of schemas, collections, views and APIs.
+//! The identifier types for schemas, collections, views and custom APIs: names qualified by a namespace (*authority*),
+//! and their escaped text form.
 //!
 //! A [`Name`] may be any text. Where names are joined with `.`, or become file names, the
 //! *encoded* form is used: ASCII letters, digits and `-` stand for themselves, every other byte is

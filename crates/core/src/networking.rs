@@ -1,4 +1,4 @@
-//! The protocol version, and transport errors.
+//! The version of the client-server protocol, and the error type for timeouts and lost connections.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,5 @@
-//! A type-erased `Arc` that shortens compile times.
+//! `Opaque`: a shared pointer that hides the internal state of database and server handles from the type checker, which
+//! shortens the compile times of applications.
 //!
 //! For each async trait method, rustc proves again that its handle is `Send` and `Sync`, through every reachable type.
 //! A storage or server reaches thousands, which dominated the compile time, also of user programs. Behind this pointer,

@@ -1,4 +1,4 @@
-//! Macros that define a view in one expression.
+//! Shorthand macros that define a view (a secondary index) from a name, a key type and a map closure.
 
 /// Defines a unique view without values, or with values of a type, by a mapping function.
 ///

@@ -1,5 +1,5 @@
-//! The request dispatcher of a database, which executes reads, writes and deletions by query on its documents, views
-//! and key-value store.
+//! The entry point for executing a request on one open database. It dispatches reads, transactions and deletions by
+//! query to the documents, the indexes and the key-value store.
 
 use std::sync::Arc;
 

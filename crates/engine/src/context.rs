@@ -1,5 +1,5 @@
-//! The shared state of an open database: its storage engine, schema, collections and options, and the change counter
-//! that triggers background work.
+//! The state that all components of one open database share: the handle to its tables, its schema, its open collections
+//! and its options. It also counts writes, to trigger background maintenance.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};

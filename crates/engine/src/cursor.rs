@@ -1,4 +1,5 @@
-//! [`Cursor`]: a list or a view query that is read page by page, from one snapshot.
+//! [`Cursor`]: the server-side cursor of a collection scan or an index query, which returns results in batches from one
+//! MVCC snapshot.
 //!
 //! Between two pages a cursor holds only the snapshot and its position: no thread and no lock. Until it ends, the space of data
 //! that was overwritten since cannot be reused.

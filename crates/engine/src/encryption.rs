@@ -1,4 +1,5 @@
-//! The check that the encryption key of a collection is available in this build.
+//! The check that refuses access to a collection that requires encryption at rest, if this build lacks the feature or
+//! the key is unknown.
 
 use bonsaidb_core::document::KeyId;
 

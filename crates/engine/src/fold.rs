@@ -1,5 +1,5 @@
-//! Streaming aggregation of view entries, for queries that cannot use the stored reduce tree: those with a limit, and
-//! those merged from shards.
+//! Streaming aggregation: it applies a view's reduce function to index entries batch by batch. It serves queries that
+//! cannot use precomputed aggregates: those with a limit, and those merged from shards.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! Size limits of responses: the memory budget of a request, and the capacity of a page.
+//! Size limits of query results: the memory budget of one response, and the size of one batch of a streamed result.
 
 use std::mem;
 

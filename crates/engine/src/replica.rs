@@ -1,4 +1,5 @@
-//! The staleness check of an engine on a replica: it detects table changes and writes that arrived by replication.
+//! The detection of changes that replication makes under an open database. Created or dropped tables invalidate its
+//! cached table ids, and remote writes are counted for background maintenance.
 //!
 //! An engine holds table ids. It is *outdated* once the leader creates or drops a table, or a Raft snapshot replaces
 //! the file.

@@ -1,4 +1,4 @@
-//! A stable sort for cold paths that saves code size.
+//! A stable sort helper that is compiled once for all element types. Rarely run code uses it to keep binaries small.
 //!
 //! The standard library compiles its sort, about 25 kB of code, again for each element type and comparison. This one
 //! sorts indices, and is compiled once.

@@ -1,4 +1,4 @@
-//! The counters and gauges of indexes.
+//! The metrics of each index: its lag in documents, and its number of indexing errors.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,4 +1,5 @@
-//! The table names and row keys that several modules share, and table scans.
+//! The names of a database's internal tables and the keys of its metadata rows, with small helpers to read and drop
+//! tables.
 
 use bonsaidb_core::schema::{CollectionName, Qualified};
 pub use bonsaidb_store::continue_if;

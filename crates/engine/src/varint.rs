@@ -1,4 +1,4 @@
-//! The store's varints, and byte strings with a varint length prefix.
+//! Encoding helpers for the engine's row formats: variable-length integers, and length-prefixed byte strings.
 
 pub use bonsaidb_store::varint::{push, split, split_length};
 

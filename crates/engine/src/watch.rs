@@ -1,4 +1,5 @@
-//! Progress tracking and cancellation of one long call from another thread.
+//! A handle with which another thread reads the progress of a running backup, restore, verification or compaction, and
+//! cancels it.
 //!
 //! [`Watch::during`] installs the watch in a thread-local, where progress reporters find it.
 

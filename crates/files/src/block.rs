@@ -1,5 +1,5 @@
-//! The stored format of a block (a chunk of a file): its bytes, then a 16-byte trailer with its offset and generation
-//! (truncation count).
+//! The stored format of a block, one chunk of a large file in the database: its bytes, then a 16-byte trailer with its
+//! offset and generation (truncation count).
 
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::{Error, Result};

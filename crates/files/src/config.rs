@@ -1,4 +1,5 @@
-//! The `FileConfig` trait, which configures a set of files and creates, finds and lists them.
+//! The `FileConfig` trait, the entry point of large object storage: it configures a set of files in a database, and
+//! creates, finds and lists them.
 
 use std::fmt::{self, Debug};
 use std::marker::PhantomData;

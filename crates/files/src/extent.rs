@@ -1,4 +1,5 @@
-//! The extent of a file: the range of its block numbers and byte offsets.
+//! The extent: a record for each stored file with the range of its chunk (block) numbers and byte offsets, and thus its
+//! length.
 //!
 //! ```text
 //! numbers      1     2     3     4     5                  first = 3, next = 6

@@ -1,4 +1,5 @@
-//! The storage settings of a set of files: metadata type, block size and collection names, and their defaults.
+//! `FileLayout`: the settings of a large object store (metadata type, chunk size and the names of its two collections),
+//! and their defaults.
 
 use std::fmt::Debug;
 

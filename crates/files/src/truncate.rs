@@ -1,4 +1,4 @@
-//! The direction of a truncation.
+//! `Truncate`: the option that selects whether a stored file is shortened at its start or its end.
 
 /// The end at which [`File::truncate`](crate::direct::File::truncate) removes blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,4 +1,5 @@
-//! CPU-bound work on a runtime thread, without stalling the thread's other tasks.
+//! A helper that runs CPU-heavy work of an HTTP handler, such as converting large JSON, without stalling other tasks on
+//! its Tokio thread.
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;

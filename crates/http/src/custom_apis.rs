@@ -1,4 +1,5 @@
-//! Custom API calls in JSON.
+//! The adapter that lets HTTP clients call custom APIs (application-defined RPCs) by name, with JSON requests and
+//! responses.
 
 use std::sync::Arc;
 

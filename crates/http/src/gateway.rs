@@ -1,4 +1,5 @@
-//! The JSON API as a function from a request to a response, without any networking.
+//! The transport-independent entry point of the JSON API: it routes and authorizes a request, runs its handler, and
+//! returns the response.
 //!
 //! The HTTP service, the wire-protocol tunnel and the command line all call it. A request has exactly the permissions
 //! of the given storage handle.

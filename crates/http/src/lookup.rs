@@ -1,4 +1,5 @@
-//! Lookup of collections and views by name, and conversion of their ids and contents to and from JSON.
+//! Helpers for HTTP handlers: they resolve the collection and view names in a URL, and convert document ids and
+//! contents to and from JSON.
 
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::document::{DocumentId, Revision};

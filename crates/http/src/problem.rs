@@ -1,4 +1,4 @@
-//! Errors as problem details (RFC 9457).
+//! HTTP error responses: the mapping of database errors to status codes and JSON problem details (RFC 9457).
 
 use bonsaidb_core::Error;
 use bonsaidb_local as local;

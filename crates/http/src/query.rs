@@ -1,4 +1,4 @@
-//! The query string of a request.
+//! The parsing and validation of URL query parameters for the JSON API.
 
 use std::str::FromStr;
 

@@ -1,4 +1,5 @@
-//! Readiness checks of the storage, the WAL and the disk.
+//! The checks behind the readiness probe `/readyz`: the databases are open, the WAL is writable, and the disk has
+//! space.
 
 use std::fmt::Write;
 

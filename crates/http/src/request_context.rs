@@ -1,4 +1,5 @@
-//! The context of a route handler: the request, its path parameters, and the caller's storage handle.
+//! The argument that each HTTP handler receives: the request, its path parameters, and access to the databases with the
+//! caller's permissions.
 
 use std::fmt::Debug;
 

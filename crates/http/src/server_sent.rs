@@ -1,4 +1,4 @@
-//! Server-sent events, which browsers read by `EventSource`.
+//! The encoding of server-sent events (SSE), in which live queries and change feeds stream to HTTP clients.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! The state that all JSON API requests of a server share, such as live queries and background tasks, and the entry
-//! point for those tunneled through the wire protocol.
+//! The server-wide state of the JSON API, such as its live queries and background tasks. It also serves the JSON
+//! requests that the command line tunnels through the binary RPC protocol.
 
 use std::any::Any;
 use std::sync::{Arc, Mutex, Weak};

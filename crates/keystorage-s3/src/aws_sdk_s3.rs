@@ -1,4 +1,5 @@
-//! Stand-ins for the AWS SDK types that programs name, under the SDK's paths.
+//! Compatibility stand-ins for the few AWS SDK types, such as `Region`, that programs for BonsaiDb 0.5 import. This
+//! crate does not depend on the SDK.
 
 /// Settings of a client.
 pub mod config {

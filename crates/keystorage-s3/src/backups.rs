@@ -1,4 +1,5 @@
-//! Backups in a bucket. Objects have the names that files have in a folder: `PATH/SCHEMA/DATABASE/CONTAINER/OBJECT`.
+//! The backup destination for S3 buckets. Objects are named like the files of a backup in a folder:
+//! `PATH/SCHEMA/DATABASE/CONTAINER/OBJECT`.
 
 use std::sync::OnceLock;
 

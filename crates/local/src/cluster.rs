@@ -1,4 +1,5 @@
-//! The interface of a cluster node, through which handles route their requests. `bonsaidb-cluster` implements it.
+//! The trait through which the embedded database passes requests to the replication layer when it runs as a cluster
+//! node. `bonsaidb-cluster` implements it.
 
 #[cfg(feature = "async")]
 use std::sync::Arc;

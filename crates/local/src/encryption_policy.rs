@@ -1,4 +1,4 @@
-//! The policy that decides which databases are encrypted.
+//! The policy that decides which databases are encrypted at rest: none, all, or those whose schema requires it.
 
 use bonsaidb_core::document::KeyId;
 use bonsaidb_core::schema::Schematic;

@@ -1,5 +1,5 @@
-//! Callback traits through which the database catalog and account management reach the admin database and the cluster's
-//! placement.
+//! Dependency-inversion traits for the code that manages databases and accounts. `Host` gives it a connection to the
+//! system database `_admin`, and `Placement` lets a cluster choose the nodes of a database.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Storage internals exposed to `bonsaidb-maintenance`, such as backup locks and the vault. They are not covered by
-//! semantic versioning, and callers check permissions.
+//! The private API for the backup and repair tools of `bonsaidb-maintenance`: access to raw database files, backup
+//! locks and encryption keys. It is not covered by semantic versioning, and callers check permissions.
 
 use std::sync::Arc;
 

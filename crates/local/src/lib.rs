@@ -1,4 +1,5 @@
-//! The embedded BonsaiDb: a storage in a folder, with its databases and accounts.
+//! The embedded BonsaiDb, which runs in the application's process. A *storage* is one data directory with its databases
+//! and user accounts.
 //!
 //! [`Storage`] opens a folder, and [`Database`] is a [`Connection`](bonsaidb_core::connection::Connection).
 //! [`AsyncStorage`] and [`AsyncDatabase`] are their forms for a Tokio runtime.

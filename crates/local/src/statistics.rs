@@ -1,4 +1,4 @@
-//! The counters and gauges of a storage, for metrics.
+//! The metrics of the embedded database, such as commit and WAL sync latencies, file sizes, conflicts and index lag.
 //!
 //! They are cheap enough to scrape every few seconds: idle databases stay closed, and the lag of views is counted only
 //! up to a limit.

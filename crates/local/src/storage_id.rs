@@ -1,4 +1,5 @@
-//! The id of a storage, in a file that also serves as its lock.
+//! The unique id of a data directory, and the file `storage-id` that holds it and also serves as the directory's lock
+//! file.
 
 use std::fmt::{self, Debug, Display};
 use std::fs;

@@ -1,4 +1,5 @@
-//! The list of unreadable documents that views leave out.
+//! The diagnostic API that lists the documents that indexes have skipped, because they are corrupt or do not
+//! deserialize.
 
 use std::fmt::{self, Display};
 

@@ -1,4 +1,5 @@
-//! `#[derive(Action)]`: the name of a permission's action, from the variants of an enum.
+//! `#[derive(Action)]`: it turns the variants of an enum into named privileges (*actions*) that permission statements
+//! can grant.
 
 use proc_macro2::{Span, TokenStream};
 use quote::quote;

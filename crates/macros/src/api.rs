@@ -1,4 +1,4 @@
-//! `#[derive(Api)]`: the name, response type and error type of a custom API.
+//! `#[derive(Api)]`: it declares a type as an application-defined RPC, with a name, a response type and an error type.
 
 use proc_macro2::TokenStream;
 use quote::quote;

@@ -1,4 +1,4 @@
-//! Case conversion from function and field names to type names.
+//! Conversion from `snake_case` to `CamelCase`, for the names of types that the derive macros generate.
 
 /// `by_status` as `ByStatus`.
 pub fn camel_case(name: &str) -> String {

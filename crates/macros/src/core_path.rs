@@ -1,4 +1,5 @@
-//! The path by which generated code names the core crate.
+//! The resolution of the import path for `bonsaidb-core` in macro-generated code, which depends on the BonsaiDb crate
+//! that the application uses.
 //!
 //! The first of these among the dependencies of the crate that is being compiled, under whatever name it has there:
 //! `bonsaidb`, `bonsaidb-server`, `bonsaidb-local`, `bonsaidb-client`, `bonsaidb-core`. All but the last re-export it as

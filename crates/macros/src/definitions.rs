@@ -1,4 +1,4 @@
-//! Code fragments shared by the derives of collections, schemas and APIs.
+//! Code generation helpers that the derive macros share: qualified names, `impl` headers and the schema parameter.
 
 use proc_macro2::TokenStream;
 use quote::quote;

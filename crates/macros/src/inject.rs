@@ -1,4 +1,5 @@
-//! `#[derive(Inject)]`: the constructor of a service that holds other services.
+//! `#[derive(Inject)]`: an internal macro for constructor dependency injection. It generates `new` for a component of a
+//! cluster node from its `Arc` fields.
 
 use proc_macro2::TokenStream;
 use quote::quote;

@@ -1,4 +1,5 @@
-//! The dependencies of the package being compiled, read from its `Cargo.toml`.
+//! A minimal `Cargo.toml` reader, with which the derive macros find the name under which the application depends on
+//! BonsaiDb.
 //!
 //! Cargo passes no dependency names to a procedural macro. The crates `proc-macro-crate` and `toml` could read them, but every program would
 //! wait for them to compile. This module uses only the event parser that both are built on.

@@ -1,5 +1,5 @@
-//! Error recovery for derives: an expansion without the invalid arguments. Otherwise every use of the type would be
-//! another error, and hide the real one.
+//! Compile error recovery for the derive macros: after an invalid attribute argument, they still emit an implementation
+//! from the valid ones. Otherwise every use of the type would be another error, and hide the real one.
 
 use proc_macro2::{Spacing, TokenStream, TokenTree};
 use quote::quote;

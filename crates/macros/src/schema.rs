@@ -1,4 +1,4 @@
-//! `#[derive(Schema)]`: a list of collections under a name.
+//! `#[derive(Schema)]`: it declares a database schema from a name and a list of collections.
 
 use proc_macro2::TokenStream;
 use quote::quote;

@@ -1,4 +1,4 @@
-//! `#[derive(View)]`: the implementations of `View` and of its values' serialization.
+//! `#[derive(View)]`: it declares a map/reduce index with its collection, name, key type and value type.
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};

@@ -1,4 +1,5 @@
-//! Dictionary compression of field and variant names across many values of one type.
+//! Dictionary compression for stored documents: it replaces their field and variant names by numbers from a dictionary
+//! that the whole collection shares.
 //!
 //! The *stripped* form of a value is the number of its *shape* and its other atoms. A shape has all bytes up to the root, and if that
 //! is a struct, its header and the names of its fields. Each other name is replaced by the number of its entry.

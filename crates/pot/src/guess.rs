@@ -1,5 +1,5 @@
-//! Backtracking in the document decoder, for encoded values with two readings (such as `None` and `()`) of which a type
-//! may accept only one.
+//! Backtracking in the deserializer of the binary document format Pot. Some encodings are ambiguous, such as `None` and
+//! `()`; if the target type rejects one interpretation, the deserializer retries with the other.
 //!
 //! A serde visitor can be called only once. So the reader picks the usual reading, and records the guess. On failure it
 //! retries the whole value with each other combination of the recorded guesses, at most 32 times.

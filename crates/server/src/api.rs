@@ -1,4 +1,4 @@
-//! Custom APIs: application-defined requests and their handlers.
+//! The server side of custom APIs (application-defined RPCs): the handler trait, and the dispatch of a call to it.
 //!
 //! ```
 //! use bonsaidb_core::api::Api;

@@ -1,4 +1,5 @@
-//! Per-client state: address, sessions and the queue of unsolicited API responses.
+//! The server's record of one connected client: its address, its login sessions, and the queue of messages to push to
+//! it.
 
 use std::any::Any;
 use std::collections::HashMap;

@@ -1,4 +1,5 @@
-//! Background tasks that keep the servers of a cluster in step: broadcasts, the certificate and session expiry.
+//! Background tasks of a clustered server: they relay broadcast messages from other nodes to its clients, reload the
+//! shared TLS certificate, and delete expired sessions.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The control socket: a Unix socket in the storage folder, by which the folder's owner reaches the running server.
+//! The control socket: a Unix socket in the data directory, through which local command-line tools administer the
+//! running server.
 //!
 //! It speaks the wire protocol, and the identity in the peer's hello selects the service. Cluster administration is available from
 //! the start of a node, while the server still waits for a leader. Ordinary clients have all permissions, so they are admitted

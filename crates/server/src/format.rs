@@ -1,4 +1,5 @@
-//! The encodings of custom API requests and responses.
+//! The serialization formats of application-defined RPCs (custom APIs): binary Pot for native clients, and JSON for
+//! HTTP.
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::{Error, Result, serialization};

@@ -1,4 +1,5 @@
-//! The trait that handles JSON API requests tunneled through the wire protocol. `bonsaidb-http` implements it.
+//! The plug-in trait through which the server passes HTTP/JSON API requests, tunneled in its binary RPC protocol, to
+//! `bonsaidb-http`.
 
 use std::any::Any;
 use std::fmt::{self, Debug};

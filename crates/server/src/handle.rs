@@ -1,5 +1,5 @@
-//! The internal, non-generic handle to a running server: it opens and closes the server, admits clients, and reports
-//! their events to the application's callbacks.
+//! `ServerHandle`: the internal core of the public server type, which listeners and connections use. It opens and
+//! closes the server, admits clients, and calls the application's hooks.
 //!
 //! Listeners and connections use this handle instead of `CustomServer<B>`, so they are compiled once, in this crate.
 

@@ -1,4 +1,5 @@
-//! The server's internal database: certificates, ACME accounts and sessions.
+//! The schema of the server's hidden system database `_hosted`, which stores TLS certificates, ACME accounts and login
+//! sessions.
 
 use bonsaidb_core::schema::{Qualified, Schema, SchemaName, Schematic};
 

@@ -1,4 +1,4 @@
-//! The BonsaiDb server: network access to a storage.
+//! The BonsaiDb server, which serves the databases of a data directory to network clients.
 //!
 //! A [`Server`] is a storage that clients reach by QUIC ([`listen_on`](CustomServer::listen_on)), by WebSockets
 //! ([`listen_for_websockets_on`](CustomServer::listen_for_websockets_on)) and by a Unix socket

@@ -1,4 +1,5 @@
-//! Registries of open connections: all clients, and the bounded queue of those without any permission yet.
+//! The server's lists of open connections: all connected clients, and a bounded queue of not yet authorized
+//! connections, which are evicted under a flood.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;

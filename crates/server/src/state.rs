@@ -1,4 +1,5 @@
-//! The components of a running server, and their startup. Nothing here depends on the type of the backend.
+//! `ServerState`: the state that all connections of a server share, such as databases, sessions, quotas, certificates
+//! and metrics, and its initialization at startup.
 
 use std::sync::Arc;
 

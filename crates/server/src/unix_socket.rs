@@ -1,4 +1,4 @@
-//! Unix socket files: binding with a given mode, and the name of the control socket.
+//! The creation of the server's Unix domain sockets: it replaces a stale socket file, and sets the file's permissions.
 
 use std::fs::{self, Permissions};
 use std::io;

@@ -1,4 +1,5 @@
-//! The write alarm: one log message when the storage becomes unwritable, and one when it recovers.
+//! Edge-triggered logging of write failures, such as a full disk: one message when the databases become unwritable, and
+//! one when they recover.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,4 +1,5 @@
-//! The merging of partial aggregates from shards by the view's reduce function, where that is safe.
+//! The merging of per-shard aggregates with the view's reduce function, and the detection of functions for which that
+//! would give a wrong result.
 //!
 //! The contract of `reduce` requires neither commutativity nor an identity. In two cases the mappings are merged and
 //! reduced in order instead:

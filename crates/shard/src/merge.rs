@@ -1,4 +1,4 @@
-//! The k-way merge of the sorted pages of all shards. It holds one page of each in memory.
+//! The k-way merge of sorted scan results from all shards. It buffers one batch (page) per shard.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;

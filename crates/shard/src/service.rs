@@ -1,4 +1,5 @@
-//! [`Sharded`]: the dispatch of each request to one shard, or to all of them.
+//! [`Sharded`]: the request router of a hash-partitioned database. It sends a request to the shard that owns its
+//! document ids, or scatters it to all shards.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};

@@ -1,4 +1,4 @@
-//! The catalog: the names and numbers of a database's tables.
+//! The table catalog of one database, which maps table names to the numeric ids that prefix their keys.
 //!
 //! Invariants, for the tables of each scope:
 //! 1. `live` holds exactly the numbers in `names`, sorted, each once.

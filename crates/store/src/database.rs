@@ -1,4 +1,5 @@
-//! The public handle of a database: snapshots, transactions, tables and maintenance.
+//! `Database`: the storage engine's API for one set of ordered key-value tables, with snapshots, transactions, bulk
+//! loads and compaction.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The cache of open database files, and back-pressure across their memtables.
+//! The limits that all databases of a store share: it closes the files of idle databases to bound open file
+//! descriptors, and stalls writers while memtables exceed their memory budget.
 //!
 //! A store may have more databases than the process may have open files. Above the limit, the CLOCK algorithm picks
 //! idle databases to *suspend*: they are checkpointed, and their files closed. Handles stay valid, and the next

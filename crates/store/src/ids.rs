@@ -1,4 +1,5 @@
-//! Identifiers of tables, commits and WAL streams.
+//! The numeric id types of the storage engine: table ids, commit sequence numbers, and the id of each database's
+//! records in the shared WAL.
 
 use std::fmt;
 use std::hash::{BuildHasher, Hasher, RandomState};

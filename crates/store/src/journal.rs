@@ -1,4 +1,5 @@
-//! An unsynced redo journal beside the WAL, for changes that are acknowledged before they are committed.
+//! A redo journal without fsync, separate from the WAL. The key-value store's write-back cache uses it, so that
+//! acknowledged but uncommitted changes survive a process crash.
 //!
 //! An append is one write to the page cache. So a record survives the end of the process, and may be lost in a power
 //! failure. Its owner commits the changes later, with the number of the last record, and after a crash replays the

@@ -1,4 +1,4 @@
-//! The lock that keeps two processes, or two handles of one, from opening the same store.
+//! The file lock that keeps two processes, or two handles in one, from opening the same data directory.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io;

@@ -1,4 +1,5 @@
-//! The registry of a store's open databases, with the resources that they share.
+//! The storage engine's table of open databases by name, with the resources that they share, such as the WAL and the
+//! memory budget.
 //!
 //! Invariants:
 //! 1. There is at most one open [`Instance`] for each name.

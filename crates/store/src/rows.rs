@@ -1,4 +1,5 @@
-//! Rows: their key encoding, checksums, size limits and key ranges.
+//! The format of B+ tree rows: a key prefixed by its table id, and a checksummed value. Also their size limits, and
+//! helpers for key ranges.
 //!
 //! The key of a row is the number of the table, 4 bytes big-endian, then the key: rows of one
 //! table lie together, in the order of their keys. In a plain leaf, the value of a row is a CRC-32 (IEEE), 4 bytes

@@ -1,4 +1,5 @@
-//! The public handle of a store: opens, creates, deletes and closes the databases in one folder.
+//! `Store`: the entry point of the storage engine. It opens, creates, deletes and closes the databases in one
+//! directory, which share a WAL.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

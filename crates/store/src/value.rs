@@ -1,4 +1,5 @@
-//! The value of a write: owned if short, and shared between the WAL and the memtable if long.
+//! The byte buffer for a value in a write set. Short values are copied; long ones are reference-counted, so that the
+//! WAL and the memtable share them.
 
 use std::fmt;
 use std::ops::Deref;

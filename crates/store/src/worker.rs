@@ -1,4 +1,4 @@
-//! An on-demand background thread, which exits when it has no work.
+//! A helper that runs a background job, such as checkpointing, on a thread that starts on demand and exits when idle.
 
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};

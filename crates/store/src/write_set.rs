@@ -1,4 +1,4 @@
-//! The write set of a transaction: its effects by table and key.
+//! The write set of a transaction: its buffered puts and deletes, sorted by table and key.
 //!
 //! Invariants:
 //! 1. No table is present without at least one write.

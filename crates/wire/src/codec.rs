@@ -1,4 +1,4 @@
-//! The encoding of request and response bodies: postcard.
+//! The serialization of RPC request and response bodies, in the compact binary format postcard.
 
 use bonsaidb_core::Error;
 use serde::{Deserialize, Serialize};

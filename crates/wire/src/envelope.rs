@@ -1,4 +1,5 @@
-//! The envelope of a request: its session, timeout, idempotency number and target, around the encoded operation.
+//! The header of each RPC request: its session, timeout, idempotency key and database name, followed by the encoded
+//! operation.
 
 use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use serde::{Deserialize, Serialize};

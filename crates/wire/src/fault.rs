@@ -1,4 +1,4 @@
-//! [`Fault`]: the encoding of an error in a response.
+//! [`Fault`]: the wire format of an error in an RPC response, with a stable code and a message.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::api::ApiName;

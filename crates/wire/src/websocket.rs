@@ -1,4 +1,5 @@
-//! A WebSocket as a byte stream. Message boundaries have no meaning.
+//! The WebSocket transport of the RPC protocol: an adapter that presents WebSocket messages as one continuous byte
+//! stream.
 
 use std::fmt::Debug;
 use std::io;

@@ -1,4 +1,4 @@
-//! Command input, from an argument or standard input.
+//! The reading of a command's JSON input, such as the document for `put`, from an argument or standard input.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! Commands for the key-value store.
+//! The `kv` commands: get, set, increment, delete and list entries of the key-value store.
 
 use anyhow::Result;
 use bonsaidb_http::gateway::{Method, Request};

@@ -1,4 +1,5 @@
-//! The overview commands: the list of databases, health and verification.
+//! The `info`, `ping` and `verify` commands: the list of databases with their sizes, a liveness check, and the
+//! integrity check.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Arguments that select a document, a key range or a view.
+//! Command-line arguments that the data commands share: a document id, a key range and a view name.
 
 use bonsaidb_http::gateway::{Method, Request};
 use clap::Args;

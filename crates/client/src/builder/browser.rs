@@ -1,4 +1,5 @@
-//! The async runtime that the client builder selects in a browser: the event loop.
+//! The browser (WebAssembly) part of the client builder, which runs the client's tasks on the JavaScript event loop
+//! instead of Tokio.
 
 use bonsaidb_wire::runtime::Handle;
 

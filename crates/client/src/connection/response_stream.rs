@@ -1,5 +1,5 @@
-//! Streamed responses. Consuming a page returns its credit to the server, so a slow reader delays only its own
-//! response.
+//! The client's receiver of an RPC response that arrives in batches (pages). Consuming a page returns flow-control
+//! credit to the server, so a slow reader delays only its own response.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! [`AsyncRemoteDatabase`]: the client's handle of a database.
+//! [`AsyncRemoteDatabase`]: the async handle to one database on a server, which sends each read and write as an RPC.
 
 use std::ops::Deref;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Forced failover: one node starts a new [epoch](crate::epoch) from its own data, and the others adopt it through
-//! gossip.
+//! Forced failover, with which an operator recovers from the loss of the leader or the quorum. One node starts a new
+//! [epoch](crate::epoch) (a fencing number) from its own data, and the others adopt it through gossip.
 //!
 //! The epoch takes over `_admin` and the databases with the default placement. Other databases continue unchanged, or
 //! start a new [generation](crate::epoch::generation) if they have no quorum.

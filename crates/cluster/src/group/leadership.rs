@@ -1,4 +1,5 @@
-//! Leadership of a group: write admission in the store, and the proposal of admitted writes to openraft.
+//! The write path of a Raft leader. It lets the storage engine accept transactions while this node leads with a quorum,
+//! and proposes them to the Raft log in order.
 //!
 //! Invariants:
 //! 1. Proposals reach openraft in the order in which the store has admitted them.

@@ -1,4 +1,5 @@
-//! Quiescence: an idle group stops its timers. The leader stays in office, and a dead one is replaced on demand.
+//! Quiescence of idle Raft groups: a group without traffic stops its heartbeats and election timers,
+//! until a request wakes it. It keeps its leader, and replaces a dead one on demand.
 //!
 //! Nodes quiesce independently. All activity of a follower also reaches the leader, which has the longer idle timeout.
 //! So no follower misses the heartbeats of a healthy leader.

@@ -1,4 +1,5 @@
-//! Packet coalescing: a runtime for quinn that lets the messages of many groups share a packet.
+//! Packet coalescing between nodes: a runtime adapter that defers the send task of the QUIC library quinn, so that the
+//! messages of many Raft groups share one UDP packet.
 //!
 //! Tokio runs a newly woken task next, so a connection would send each message in its own packet. Here quinn's tasks
 //! first yield to all other ready tasks. That needs no timer, and adds no delay on an idle node.

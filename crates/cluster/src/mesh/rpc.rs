@@ -1,4 +1,5 @@
-//! RPC between nodes: the multiplexed protocol of `bonsaidb-wire`, on one long-lived QUIC stream for each peer and [`Lane`].
+//! RPC between cluster nodes: the multiplexed protocol of `bonsaidb-wire`, on one long-lived QUIC stream for each peer
+//! and traffic class ([`Lane`]).
 //!
 //! A response is any number of pushes, which are subject to flow control, and one final message. A failure has no body: callers retry.
 //! Cancelling a call only stops its pushes, so that no handler is interrupted in the middle of a change.

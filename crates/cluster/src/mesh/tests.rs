@@ -1,4 +1,4 @@
-//! Tests of the mesh: RPC, admission, and the limits on non-members.
+//! Tests of the node-to-node transport: RPC, the admission of peers, and the limits on connections from non-members.
 
 use futures_util::FutureExt;
 use futures_util::future::select_all;

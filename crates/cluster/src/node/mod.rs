@@ -1,4 +1,5 @@
-//! [`Node`]: the public handle of a cluster node.
+//! [`Node`]: the public API of a cluster node, to create or join a cluster, start and stop the node, and read the
+//! cluster's status.
 //!
 //! A node has its own Tokio runtime, so that a busy application does not delay heartbeats, and any thread may wait for
 //! a peer.

@@ -1,4 +1,5 @@
-//! The services of a node: construction, startup and shutdown. Each service holds only those that are listed before it.
+//! The wiring of a cluster node: it constructs, starts and stops its components (*services*), such as gossip,
+//! membership and request routing. Each depends only on those listed before it.
 //!
 //! Most constructors are derived by `Inject`: their parameters are the `Arc` fields of the service, in order.
 

@@ -1,4 +1,5 @@
-//! The balancer, which evens out bytes and leaderships among nodes.
+//! The load balancer, which plans the replica moves and leader transfers that even out data size and leaderships among
+//! nodes.
 //!
 //! Each move reduces the replicas that share a failure domain, or keeps their number and reduces the sum of squared
 //! loads. So planning terminates, and a second plan is empty.

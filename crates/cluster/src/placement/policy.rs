@@ -1,4 +1,4 @@
-//! Placement policies: constraints on the nodes of a database.
+//! Replica placement policies: the replica count, required node labels and pinned nodes of a database.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,5 +1,5 @@
-//! A cost model of a large cluster: the real planner decides, and snapshots share the bandwidth of nodes.
-//! `docs/operations/scale.md` has the results and the assumptions.
+//! Scale tests of replica placement. They run the real planner on a model of a large cluster, and estimate the time to
+//! rebalance and to recover from a lost rack. `docs/operations/scale.md` has the results and the assumptions.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

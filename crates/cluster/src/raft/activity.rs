@@ -1,4 +1,5 @@
-//! The idle tracking of a group. A quiesced group sends no heartbeats and starts no elections.
+//! The idle timer of a Raft group, which decides when the group quiesces: it then sends no heartbeats and starts no
+//! elections.
 //!
 //! Quiescence only stops timers. The group still handles every message, so Raft's safety does not depend on it.
 

@@ -1,5 +1,5 @@
-//! The chunking of snapshot messages. Each chunk is throttled separately, so that bursts and waits do not depend on row
-//! sizes.
+//! The splitting of Raft snapshot transfers into chunks. Each chunk is throttled separately, so that bursts and waits
+//! do not depend on row sizes.
 
 use std::io;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! openraft's log storage, implemented on the WAL that all databases of a node share.
+//! The Raft log and vote storage for the consensus library openraft, implemented on the WAL that all databases of a
+//! node share.
 
 use std::fmt::Debug;
 use std::io;

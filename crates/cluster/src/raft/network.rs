@@ -1,4 +1,5 @@
-//! openraft's network traits, with one stream for each of its clients and one for each snapshot.
+//! The network adapter for the consensus library openraft: it carries vote, append and snapshot RPCs between nodes.
+//! Each openraft client and each snapshot has its own stream.
 
 use std::future::Future;
 use std::io;

@@ -1,4 +1,5 @@
-//! openraft's state machine, which applies committed entries and snapshots to a replica.
+//! The Raft state machine for the consensus library openraft, which applies committed log entries and snapshots to a
+//! database replica.
 
 use std::io;
 use std::sync::{Arc, RwLock};

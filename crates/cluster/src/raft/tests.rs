@@ -1,4 +1,5 @@
-//! Cases of the storage suite of openraft that need only the log, run on a replica in memory.
+//! Tests of the Raft log storage: those cases of openraft's conformance suite that need only the log, run on an
+//! in-memory replica.
 //!
 //! Most others do not apply. They purge unapplied entries, start the log after a gap, or apply entries that are not in
 //! the log. A replica does none of these.

@@ -1,4 +1,4 @@
-//! The rate limit for all snapshots of a node: one fair token bucket for each direction.
+//! The bandwidth limit for all Raft snapshot transfers of a node: one fair token bucket for each direction.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! The transport traits of a Raft group, implemented by the mesh and by the simulation.
+//! The traits over which a Raft group exchanges messages with other nodes. QUIC implements them in production, and an
+//! in-memory network in simulation tests.
 
 use std::io;
 use std::pin::Pin;

@@ -1,4 +1,4 @@
-//! The registry of the Raft groups that run on this node.
+//! The registry of the Raft groups that run on this node, one for each database of which it has a replica.
 
 mod lifecycle;
 mod routes;

@@ -1,4 +1,5 @@
-//! Per-database routing hints of a node: the log index for read-your-writes, and the peer to try next.
+//! The request routing state that a node keeps for each database: the Raft log index of its last forwarded write (for
+//! read-your-writes), and the peer to try next when it knows no leader.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,4 +1,5 @@
-//! An entry of the group registry: a running Raft group with its read barrier and snapshot state.
+//! The per-database state of a Raft group that runs on this node: the group itself, whether its replica has caught up,
+//! its linearizable-read barrier, and its last snapshot error.
 
 use std::io;
 use std::sync::Mutex;

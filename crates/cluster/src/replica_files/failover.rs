@@ -1,5 +1,5 @@
 //! The handling of replica files after a forced failover of the cluster or of one database: a replica either continues
-//! in the new history, or is set aside as diverged.
+//! in the new history, or has diverged and is quarantined.
 //!
 //! The failover starts a new epoch, or a new [generation](crate::epoch::generation) of one database. The catalog names
 //! the source of a generation, and each node enters it when it starts the group.

@@ -1,5 +1,5 @@
-//! The creation, lookup and deletion of a node's replica files. They are empty or absent for Raft groups of which it is
-//! no member.
+//! The creation, lookup and deletion of the database files that hold this node's replicas. A database that is placed on
+//! other nodes has empty files here, or none.
 //!
 //! Invariants:
 //! 1. A group has the catalog id of its database, and a replica belongs to one group permanently.

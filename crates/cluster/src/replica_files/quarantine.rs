@@ -1,5 +1,5 @@
-//! The quarantine for data that has diverged from the cluster. It is never deleted, but moved to a readable storage
-//! below `_lost`.
+//! The quarantine for replicas that have diverged from the cluster, usually after a forced failover. They are never
+//! deleted, but moved below the folder `_lost`, where an operator can read them.
 
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};

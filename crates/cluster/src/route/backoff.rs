@@ -1,4 +1,4 @@
-//! Exponential back-off for requests that find no leader.
+//! Exponential back-off between the retries of a request whose database has no reachable Raft leader.
 //!
 //! It leaves processor time for the election and for heartbeats.
 

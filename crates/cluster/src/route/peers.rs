@@ -1,4 +1,5 @@
-//! [`Peers`]: the interface of the routing layer to the rest of the cluster, and the messages that it forwards.
+//! [`Peers`]: the trait through which request routing reaches other cluster nodes, to forward reads and writes and to
+//! wait for replication. Also the message types that it forwards.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,4 +1,5 @@
-//! The routing of reads: to this node's replica once it satisfies the read level, and otherwise to another node.
+//! The routing of reads in a cluster: to this node's replica once it is fresh enough for the requested consistency
+//! level, and otherwise to another node.
 
 use std::time::Instant;
 

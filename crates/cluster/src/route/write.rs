@@ -1,4 +1,5 @@
-//! The routing of writes: each becomes one idempotent transaction for the leader.
+//! The routing of writes in a cluster: each write request becomes one idempotent transaction, which is sent to the
+//! database's Raft leader.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! The callbacks through which the local storage uses the cluster: request routing, waits for a lease or leader,
-//! restores, and the placement of new databases.
+//! The cluster's implementation of the hooks that the embedded database (`bonsaidb-local`) calls: to route a request,
+//! to wait for a read lease or a leader, and to choose the nodes of a new or restored database.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The simulated cluster: it advances time, submits writes, and finally compares all replicas.
+//! The driver of the deterministic Raft simulation tests: it advances time, submits writes, and finally compares all
+//! replicas.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Random fault injection, with writes before, during and after each fault.
+//! Random fault injection for the Raft simulation tests: crashes, partitions and disk failures, with writes before,
+//! during and after each.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The simulated workload, its history of results, and the check of replicas against that history.
+//! The workload and the checker of the Raft simulation tests: it records the outcome of each write, and verifies the
+//! replicas against that history.
 //!
 //! A transaction appends its number, the *mark*, and mixes it into a checksum that it has read. Each node also records
 //! the marks in a node-local table.

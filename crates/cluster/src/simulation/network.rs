@@ -1,4 +1,5 @@
-//! A network in memory. Each stream keeps its order, and streams overtake each other. A lost message breaks its stream some time later.
+//! The in-memory network of the Raft simulation tests, with delays, losses and partitions. Each stream keeps its order,
+//! and streams overtake each other. A lost message breaks its stream some time later.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash};

@@ -1,4 +1,5 @@
-//! A simulated machine: a disk, and while it runs a store with its groups.
+//! One machine in the Raft simulation tests: a fault-injecting disk that survives crashes, and the storage engine and
+//! Raft groups that run on it.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -1,4 +1,4 @@
-//! The async runtime of groups in unit tests. During a simulation it is single-threaded, and a seed determines all
+//! The async runtime of Raft groups in unit tests. During a simulation it is single-threaded, and a seed determines all
 //! randomness.
 
 use std::cell::{Cell, RefCell};

@@ -1,4 +1,5 @@
-//! A watch channel that wakes its receivers in a fixed order. That of tokio picks a random one, which no seed controls.
+//! A deterministic replacement for Tokio's watch channel, for the Raft simulation tests. It wakes receivers in a fixed
+//! order, whereas Tokio's order is random and cannot be seeded.
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, RwLock, RwLockReadGuard};

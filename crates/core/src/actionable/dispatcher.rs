@@ -1,4 +1,5 @@
-//! The `Dispatcher` trait: routing a request to its handler, with the caller's permissions.
+//! The `Dispatcher` trait, with which an application routes its own request enum to handlers that check the caller's
+//! permissions.
 
 use async_trait::async_trait;
 

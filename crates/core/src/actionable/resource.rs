@@ -1,4 +1,5 @@
-//! Resources: the objects of actions, named by a path of identifiers.
+//! Resource names in access control: hierarchical paths such as `bonsaidb.shop.orders`, which identify the object of a
+//! permission.
 
 use std::fmt::{self, Display};
 

@@ -1,4 +1,4 @@
-//! `Statement`: one rule of an access policy.
+//! `Statement`: one rule of an access control policy, which allows a list of actions on a list of resources.
 
 use std::collections::HashMap;
 use std::fmt::{self, Display};

@@ -1,4 +1,5 @@
-//! Authentication tokens: the collection, and the challenge-response login.
+//! Authentication tokens (API keys): the system collection that stores them, their creation, and their
+//! challenge-response login.
 
 use std::time::Duration;
 

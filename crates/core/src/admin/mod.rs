@@ -1,4 +1,5 @@
-//! The administration database: databases, users, groups, roles and tokens.
+//! The schema of the system database `_admin`, which holds the list of databases, and the users, groups, roles and
+//! tokens.
 //!
 //! ```
 //! # fn main() -> Result<(), bonsaidb_local::Error> {

@@ -1,5 +1,5 @@
-//! Document ids in user-entered permission rules: encodes the `42` of `document.42` with its collection's primary key
-//! type.
+//! The conversion of a document id in a typed-in permission rule, such as the `42` of
+//! `bonsaidb.shop.orders.document.42`, to the encoded primary key that permission checks compare.
 
 #[cfg(feature = "async")]
 use crate::connection::AsyncStorageConnection;

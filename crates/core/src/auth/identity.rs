@@ -1,4 +1,4 @@
-//! Identities: users and roles.
+//! The types that identify an authenticated principal: a user or a role, by id or by name.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,5 @@
-//! The type-erased view interface, through which backends call `map` and `reduce`.
+//! The object-safe, byte-level interface of a view (a map/reduce index), through which the engine calls the
+//! application's `map` and `reduce` functions without their Rust types.
 
 use crate::catalog::reductions::Shape;
 use crate::catalog::{Error, ViewKind, ViewUpdatePolicy};

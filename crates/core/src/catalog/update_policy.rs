@@ -1,4 +1,5 @@
-//! View update policies: lazy, eager and unique.
+//! The index maintenance policies of views: lazy (updated by queries), eager (updated in each transaction), and unique
+//! (eager, with a uniqueness constraint).
 
 use std::fmt::{self, Debug, Display};
 

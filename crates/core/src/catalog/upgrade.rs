@@ -1,4 +1,5 @@
-//! The restore hook that converts documents from their layout in BonsaiDb 0.5, such as those of `bonsaidb-files`.
+//! A hook that converts a collection's documents while a backup of BonsaiDb 0.5 is restored. `bonsaidb-files` uses it,
+//! because its stored format has changed since that release.
 
 use crate::Result;
 use crate::names::CollectionName;

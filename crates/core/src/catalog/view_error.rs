@@ -1,4 +1,4 @@
-//! The errors of a view's functions.
+//! The error type of a view's `map` and `reduce` functions, and of encoding its keys.
 
 use crate::AnyError;
 

@@ -1,4 +1,4 @@
-//! In-process pub/sub.
+//! The in-process pub/sub broker. The module is named after the crate `circulate`, which BonsaiDb 0.5 re-exported here.
 //!
 //! A [`Relay`] delivers each message to the subscribers of its topic. Each database has one, which programs use through
 //! [`pubsub`](crate::pubsub). A program can also create a relay without a database.

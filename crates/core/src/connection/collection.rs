@@ -1,4 +1,4 @@
-//! The builder for operations on one collection.
+//! The CRUD API for the documents of one collection: get, insert, update, delete and list.
 
 use std::borrow::Borrow;
 use std::marker::PhantomData;

@@ -1,4 +1,4 @@
-//! The builder that lists the documents of a collection as bytes.
+//! The query builder for id range scans of a collection, which return documents in serialized form.
 
 use std::borrow::Borrow;
 use std::marker::PhantomData;

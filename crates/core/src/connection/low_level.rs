@@ -1,4 +1,5 @@
-//! The low-level connection trait: untyped operations that every backend implements, and the typed ones built on them.
+//! The low-level connection trait: transactions, document reads and view queries on names and bytes, which embedded and
+//! remote databases implement. Also the typed methods built on them.
 
 use std::borrow::Borrow;
 

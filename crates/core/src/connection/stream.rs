@@ -1,4 +1,5 @@
-//! Opening a result stream on a connection, and the decoders of its items.
+//! The start of a streaming list or view query: it requests the first batch of results, and supplies the functions that
+//! decode each item.
 
 use bonsaidb_macros::twin;
 

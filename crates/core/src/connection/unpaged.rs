@@ -1,4 +1,5 @@
-//! The fallback for connections without paged reads: the whole result as one page.
+//! The default implementation of streaming reads, for connection types without cursors: it runs the ordinary list or
+//! query, and returns the whole result as one batch.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

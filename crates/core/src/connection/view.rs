@@ -1,4 +1,5 @@
-//! The builder for queries of one view.
+//! The query builder for one view (a map/reduce index): key filters, order and limit, then a query, an aggregation or a
+//! deletion.
 
 mod streams;
 

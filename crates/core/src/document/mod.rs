@@ -1,4 +1,4 @@
-//! Documents: an id, a revision and contents.
+//! The public document types, serialized and deserialized. A document consists of an id, a revision and contents.
 
 mod collection;
 mod traits;

@@ -1,4 +1,4 @@
-//! Numbers that compare exactly across integers and floating point.
+//! The numeric type of document filter expressions, which compares integers and floats exactly.
 
 use std::cmp::Ordering;
 

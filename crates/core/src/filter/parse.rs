@@ -1,4 +1,5 @@
-//! The parser of filters: recursive descent with one token of lookahead, so it takes linear time.
+//! The parser of document filter expressions such as `total > 10 && paid`: recursive descent with one token of
+//! lookahead, so it takes linear time.
 
 use std::str::FromStr;
 

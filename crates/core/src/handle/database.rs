@@ -1,5 +1,5 @@
-//! Blanket implementations of the database connection traits, which turn each method call into a request value for a
-//! backend to execute.
+//! The one implementation of the public database API (documents, views, key-value store and pub/sub) that embedded and
+//! remote connections share. It turns each method call into a `Request` value for the connection to execute.
 
 use arc_bytes::serde::Bytes;
 #[cfg(feature = "async")]

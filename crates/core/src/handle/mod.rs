@@ -1,5 +1,5 @@
-//! The adapter from the public connection traits to request values, shared by embedded and remote handles. A
-//! [`Service`](crate::request::Service) executes the requests.
+//! The shared implementation of the public connection traits. It turns method calls into `Request` values, so an
+//! embedded or remote connection only has to execute those, as a [`Service`](crate::request::Service).
 //!
 //! A handle type implements the small traits of this module. The blanket implementations turn each method of the connection traits
 //! into a request.

@@ -1,5 +1,5 @@
-//! The blanket implementation of the trait that manages databases and users, which turns each method call into a
-//! request value.
+//! The one implementation of the public API for managing databases and users, which embedded and remote connections
+//! share. It turns each method call into a `StorageRequest` value for the connection to execute.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

@@ -1,4 +1,5 @@
-//! JSON text, parsed one level at a time. Numbers keep their digits, and objects their order.
+//! A lazy JSON parser for document input, which parses one nesting level at a time. Numbers keep their digits, and
+//! objects their field order.
 
 use std::borrow::Cow;
 use std::fmt;

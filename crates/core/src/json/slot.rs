@@ -1,5 +1,5 @@
-//! Trait objects that hide a document's Rust type from the JSON reader and writer, so that an application compiles only
-//! a few methods per type.
+//! Type erasure for converting documents to and from JSON. Trait objects hide a document's Rust type, so that the
+//! converter is compiled once, and not for each type of an application.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,4 +1,5 @@
-//! The `KeyEncoding` boilerplate shared by primitive key types, such as integers and strings.
+//! An internal macro that implements the order-preserving key encoding trait `KeyEncoding` for primitive types, such as
+//! integers and strings.
 
 /// Implements `KeyEncoding<$key>` for `$type`, given its kind, fixed length, error type and encoder.
 macro_rules! basic_encoding {

@@ -1,5 +1,4 @@
-//! `EnumKey`: an enum without fields as the number that `num_traits` gives it. The order of the
-//! bytes is the order of those numbers, which is the enum's order if they ascend.
+//! `EnumKey`: key encoding of a fieldless enum as its discriminant, by `num_traits`. Keys sort by that number.
 
 use std::borrow::Cow;
 use std::fmt::Debug;

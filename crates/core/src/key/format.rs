@@ -1,5 +1,5 @@
-//! `KeyFormat`: the order-preserving key encoding as a serialization format (`transmog`) for document contents and view
-//! values.
+//! `KeyFormat`: an adapter that serializes document contents and view values with the order-preserving key encoding, as
+//! an alternative to the default format.
 
 use std::io::{self, ErrorKind, Read, Write};
 

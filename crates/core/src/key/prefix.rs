@@ -1,5 +1,4 @@
-//! The range of all keys that start with a given prefix: from the prefix itself up to, but not
-//! including, the first key after all of them, if there is one.
+//! Prefix scans: the conversion of a string or byte prefix into the half-open range of all keys that start with it.
 
 use std::borrow::{Borrow, Cow};
 

@@ -1,5 +1,5 @@
-//! `ByteSource`: the input of key decoding. It is borrowed for the key's lifetime, borrowed for the call, or owned, so
-//! decoders can avoid copies.
+//! `ByteSource`: the byte buffer from which an index key is decoded. It states whether the bytes are owned or borrowed,
+//! and for how long, so that decoders can avoid copies.
 
 use std::borrow::Cow;
 use std::ops::Deref;

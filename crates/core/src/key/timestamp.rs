@@ -1,4 +1,5 @@
-//! The time at which a key-value entry expires, as seconds and nanoseconds since 1970.
+//! `Timestamp`: a point in time as seconds and nanoseconds since 1970, with its key encoding. It holds the expiration
+//! times of key-value entries.
 
 use std::borrow::Cow;
 use std::ops::{Add, Sub};

@@ -1,4 +1,4 @@
-//! Tuples of one to eight keys: composite keys in the order of the fields.
+//! Key encoding of tuples with one to eight fields, as composite keys that sort field by field.
 
 use std::borrow::Cow;
 

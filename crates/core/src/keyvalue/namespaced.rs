@@ -1,4 +1,4 @@
-//! A handle to one namespace of the key-value store.
+//! A wrapper around a key-value connection that confines all its operations to one namespace of keys.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

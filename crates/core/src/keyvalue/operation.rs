@@ -1,4 +1,4 @@
-//! Key-value commands and their outputs, as builders create them and backends execute them.
+//! The request and response types of the key-value store: get, set, increment, decrement and delete.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The state common to key-value builders: connection, namespace and key.
+//! The address of a key-value command (connection, namespace and key), which the builders for get, set and increment
+//! share.
 
 use bonsaidb_macros::twin;
 

@@ -1,4 +1,5 @@
-//! Typed view entries: a key and a value, with or without their source document.
+//! The typed entries of a view (a map/reduce index): a key and a value, with or without the header of the document that
+//! emitted them.
 
 use crate::record::{CollectionHeader, Header};
 

@@ -1,4 +1,4 @@
-//! Mappings: the entries that map functions emit and view queries return.
+//! Mappings: the index entries of map/reduce views, which map functions emit and queries return.
 
 mod emit;
 mod entry;

@@ -1,4 +1,5 @@
-//! Serialized view entries, as backends return them.
+//! The results of view queries in serialized form: index entries and aggregates as bytes, before they are decoded to
+//! the view's types.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The permissions that a request needs, and their check against a session. Without a session, a check costs nothing.
+//! Request authorization: a description of the permissions that a request requires, and its check against the caller's
+//! session. Unrestricted embedded callers have no session, and skip the check.
 
 use crate::Result;
 use crate::auth::Session;

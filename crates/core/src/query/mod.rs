@@ -1,4 +1,5 @@
-//! Untyped reads: query options, key filters, pages and result streams.
+//! The building blocks of list and view queries that do not depend on document types: options, key filters, result
+//! batches (pages) and streaming cursors.
 
 mod change_batch;
 mod options;

@@ -1,4 +1,4 @@
-//! Query options: sort order, and the staleness allowed for a lazy view.
+//! Query options: the sort order, and whether a query waits for a lazily updated index to catch up.
 
 use serde::{Deserialize, Serialize};
 

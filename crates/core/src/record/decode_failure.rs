@@ -1,5 +1,5 @@
-//! A per-thread record of the last document that failed to decode, by which the indexer tells such failures from a map
-//! function's own errors.
+//! A thread-local note of the last document that failed to deserialize. The indexer uses it to distinguish an
+//! unreadable document, which it skips, from an error in the application's map function.
 //!
 //! A `map` over bytes decodes documents itself, and 0.5's API reports a failure as [`Error::Other`], like the function's own errors. The indexer
 //! distinguishes the two by this record: an undecodable document is left out of the view, while any other error fails the update.

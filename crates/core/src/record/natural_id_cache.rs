@@ -1,5 +1,5 @@
-//! A per-thread cache of serialized documents whose natural id (a primary key derived from the contents) is already
-//! validated.
+//! A thread-local cache that saves deserializing a document during a write. It remembers just-serialized documents
+//! whose id is known to match the primary key field in their contents (the *natural id*).
 //!
 //! The planner would otherwise decode them again, which adds a quarter to the cost of an embedded write. A miss costs only that decode.
 

@@ -1,4 +1,5 @@
-//! References to a document in a collection with a unique name index: by name, encoded id or primary key.
+//! `NamedReference`: an argument type that identifies a document, such as a user or a role, by either its unique name
+//! or its id.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,5 @@
-//! The adapter from async request executors to blocking ones. It parks the calling thread, and needs no runtime.
+//! The bridge from the blocking API to async request execution: a minimal `block_on` that parks the calling thread, and
+//! needs no runtime.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The per-request options that accompany an operation: read level, bookmark and idempotency token.
+//! The options that accompany each database request: the read consistency level, the read-your-writes log position
+//! (*bookmark*), and the idempotency token.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,5 @@
-//! Operations as values: [`Request`], [`StorageRequest`], [`Response`], and the [`Service`] trait that executes them.
+//! The internal request model: each database operation is a [`Request`] or [`StorageRequest`] value with a
+//! [`Response`], and the [`Service`] trait executes it.
 //!
 //! Each request states, by exhaustive methods, the permissions that it needs, its [`Effect`] and its [`Scope`]. Authorization,
 //! sharding and routing are services that wrap another one. A type that is a service gets the connection traits for free.

@@ -1,4 +1,5 @@
-//! [`Response`]: the result of a request, and its conversions from and to the typed values.
+//! [`Response`]: the enum of the results of all database requests, such as documents, index entries and counts, with
+//! conversions to and from each type.
 
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};

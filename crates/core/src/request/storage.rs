@@ -1,4 +1,4 @@
-//! [`StorageRequest`]: the operations on databases as a whole, and on users.
+//! [`StorageRequest`]: the enum of administrative operations, which create, list and delete databases and manage users.
 
 // A new variant must be classified by each method.
 #![deny(clippy::wildcard_enum_match_arm)]

@@ -1,4 +1,5 @@
-//! Type-erased validation of a document's contents: that they decode, and which primary key (natural id) they hold.
+//! Write-time validation of documents: that the bytes deserialize as the collection's type, and that a primary key
+//! field in them (the *natural id*) matches the document's id.
 
 pub use crate::catalog::Decode;
 use crate::document::DocumentId;

@@ -1,4 +1,4 @@
-//! The builder that lists the documents of a collection as values.
+//! The query builder for id range scans of a collection, which return deserialized documents.
 
 use std::borrow::Borrow;
 

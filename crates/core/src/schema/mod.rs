@@ -1,4 +1,4 @@
-//! Schemas: the collections and views of a database.
+//! The public API for defining a schema in Rust: its collections of documents, and its views (map/reduce indexes).
 
 #[doc(hidden)]
 pub mod contents;

@@ -1,4 +1,4 @@
-//! Collections whose documents have unique names.
+//! `NamedCollection`: lookup, upsert and deletion of documents by a unique name, through an index on that name.
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;

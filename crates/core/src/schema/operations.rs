@@ -1,4 +1,5 @@
-//! The typed side of transactions: operations that serialize contents, and applying them to a connection.
+//! Convenience methods for transactions: they build insert, update and overwrite operations from Rust values, and
+//! commit a transaction on a connection.
 
 use bonsaidb_macros::twin;
 

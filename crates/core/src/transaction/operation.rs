@@ -1,4 +1,5 @@
-//! One operation of a transaction, and its result.
+//! One operation of a transaction (the insert, update, overwrite, deletion or revision check of a document), and its
+//! result.
 
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};

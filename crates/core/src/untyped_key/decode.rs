@@ -1,4 +1,5 @@
-//! Dynamic key decoding: from bytes to an untyped value, guided by a [`KeyLayout`].
+//! Schema-less key decoding for tools: from the stored bytes of a primary or index key to a dynamic value, guided by
+//! its stored type description ([`KeyLayout`]).
 //!
 //! Values follow serde's data model, except that times and UUIDs are strings.
 

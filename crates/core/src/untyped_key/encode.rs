@@ -1,4 +1,5 @@
-//! Dynamic key encoding: from an untyped value or user-entered text to bytes. The inverse of [`decode`](super::decode).
+//! Schema-less key encoding for the command line and HTTP: from a dynamic value or user-entered text to the stored
+//! bytes of a key. The inverse of [`decode`](super::decode).
 
 use std::borrow::Cow;
 use std::fmt::Display;

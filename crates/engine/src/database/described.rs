@@ -1,5 +1,5 @@
-//! Read-only schemas built from the collection and view metadata stored in a database, for programs that lack its Rust
-//! types.
+//! The reconstruction of a schema from the metadata stored in a database, so that tools without the application's Rust
+//! types can open it read-only.
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::BorrowedDocument;

@@ -1,4 +1,5 @@
-//! The engine of one open database, which assembles its indexes, key-value store, write path and housekeeping.
+//! `Engine`: the top-level object of one open database. It opens and owns the indexes, the key-value store, the write
+//! path and the background maintenance.
 //!
 //! An engine holds table ids. When replication changes the tables it is *outdated*, and its owner opens a successor, which
 //! [`Engine::newest`] finds.

@@ -1,4 +1,5 @@
-//! The apply hook of a follower: the updates of node-local state that a replicated log entry causes.
+//! The hook that runs when a Raft follower applies a log entry. It records the changed documents in unreplicated
+//! tables, so that this node's own indexes can catch up.
 //!
 //! Documents and eager views arrive as rows. Each node derives its own change logs, and the auxiliary rows of its
 //! indexes.

@@ -1,4 +1,4 @@
-//! An open database: the engine, the migration of its tables, and the registry of index kinds.
+//! The opening of a database: the setup of its tables for a schema, and the assembly of its engine.
 
 pub mod described;
 mod engine;

@@ -1,5 +1,5 @@
-//! The refusal of a database whose recovery was interrupted: its indexes do not match its documents. Every build checks this, also
-//! one without the feature `maintenance`.
+//! The marker of an interrupted offline repair, and the check that refuses to open a database that has it, since its
+//! indexes do not match its documents. Builds without the feature `maintenance` check it too.
 
 use bonsaidb_store::{Read, Scope, Snapshot};
 

@@ -1,4 +1,5 @@
-//! The schema name that is stored in each database.
+//! The metadata row in which each database file stores the name of its schema, so that a lost list of databases can be
+//! rebuilt from the files.
 
 use bonsaidb_core::schema::{Qualified, SchemaName};
 use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};

@@ -1,4 +1,5 @@
-//! The creation and removal of a database's tables at opening, to match its schema.
+//! Table setup when a database opens: it creates the storage tables that the schema's collections and indexes need, and
+//! drops obsolete ones.
 
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::{self as store, Scope};

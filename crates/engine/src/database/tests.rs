@@ -1,4 +1,5 @@
-//! Tests of the index traits with a second kind of index: a minimal inverted index of words.
+//! Tests of the pluggable index interface. They implement a minimal full-text index, and check that the engine builds,
+//! maintains and verifies it.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};

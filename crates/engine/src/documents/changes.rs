@@ -1,4 +1,5 @@
-//! The change log of a collection: the ids that each transaction changed, which lazy indexes follow.
+//! The change log of a collection: a table of the document ids that each transaction changed, from which lazily updated
+//! indexes catch up.
 //!
 //! Log index, 8 bytes big-endian ‖ piece number, 4 bytes big-endian -> for each document, id length (varint) ‖ id. A
 //! row for each id would double the write cost of small documents.

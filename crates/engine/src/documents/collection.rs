@@ -1,4 +1,5 @@
-//! An open collection, and the creation of its tables.
+//! The run-time state of one document collection (its table ids, id allocator and field name dictionary), and the
+//! creation of its tables.
 
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};

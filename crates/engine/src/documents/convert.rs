@@ -1,4 +1,4 @@
-//! The background format upgrade of old documents, which moves their inline field names to the collection's dictionary.
+//! A background job that upgrades documents of an older on-disk format, by dictionary-compressing their field names.
 //!
 //! Each batch updates a cursor in the meta table. Contents and revisions do not change, so the transaction log gets no
 //! record.

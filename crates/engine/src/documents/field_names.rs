@@ -1,4 +1,5 @@
-//! The dictionary of a collection's field names, and its cache.
+//! The stored dictionary of a collection's field names, and its in-memory cache. Documents refer to the names by
+//! number, which saves space.
 //!
 //! Invariants:
 //! 1. The transaction that first uses a name adds it. The dictionary is thus as durable, encrypted and replicated as

@@ -1,4 +1,4 @@
-//! The in-memory allocator of document ids.
+//! The in-memory allocator of auto-increment document ids, which reserves distinct ids for concurrent transactions.
 //!
 //! A row stores each collection's greatest id ever. Above that high-water mark, the allocator reserves ids for
 //! uncommitted transactions, so that concurrent pushes never conflict. Aborted transactions may leave gaps.

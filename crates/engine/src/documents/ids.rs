@@ -1,4 +1,5 @@
-//! The assignment of document ids within one transaction and collection.
+//! Auto-increment ids within a transaction: it assigns them to new documents, and updates the collection's stored
+//! high-water mark.
 //!
 //! A new id follows the high-water mark, or fills a [gap](super::free_ids) once no greater id exists.
 

@@ -1,4 +1,5 @@
-//! Overflow rows: long document contents and idempotency records, split into pieces.
+//! Overflow storage for large values: long documents and idempotency records are split into pieces, each in its own
+//! row.
 //!
 //! Id ‖ piece number, 4 bytes big-endian -> the piece. A B-tree leaf is read as a whole, so a large inline document
 //! would slow down the reads of its neighbours.

@@ -1,4 +1,4 @@
-//! The encoding of document contents: plain or compressed.
+//! The optional compression of stored document contents, and the flag bits that record it.
 //!
 //! Each [row](super::packed) and [overflow piece](super::overflow) stores its encoding bits, so decoding does not
 //! depend on the configuration.

@@ -1,4 +1,5 @@
-//! Batches of documents to index, bounded in count and in bytes.
+//! The input of an index build or catch-up: it reads the next batch of unindexed or changed documents, bounded in count
+//! and in bytes.
 
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};

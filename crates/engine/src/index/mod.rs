@@ -1,4 +1,5 @@
-//! The interface between the engine and its kinds of index, and the building blocks that the kinds share.
+//! The plug-in interface for types of secondary index, such as map/reduce views, and the helpers for incremental
+//! indexing that they share.
 //!
 //! A kind implements three traits: [`IndexKind`] creates and opens tables, [`Index`] is one open index, and [`StoredIndex`] is one as a
 //! snapshot shows it without the schema. The engine then builds, trims, replicates and verifies its indexes. Queries are specific to the

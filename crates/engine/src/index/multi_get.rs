@@ -1,4 +1,5 @@
-//! Multi-get of sorted keys: one scan while the keys are dense, and point reads otherwise.
+//! Batched lookup of sorted keys in a table, for indexing: one range scan while the keys are dense, and point reads
+//! otherwise.
 
 use std::ops::Bound;
 

@@ -1,4 +1,5 @@
-//! The cursor of an index: its progress through the documents and the change log of its collection.
+//! The persisted checkpoint of an index (its *cursor*): the document id that its initial build has reached, and its
+//! position in the collection's change log. Indexing resumes there.
 
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{LogIndex, Read, Scope, Snapshot};

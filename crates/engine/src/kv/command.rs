@@ -1,4 +1,5 @@
-//! The effects of key-value commands on an entry, and their outputs.
+//! The semantics of key-value commands (get, set, increment, decrement and delete): a pure function from the current
+//! entry to the new entry and the result.
 
 use bonsaidb_core as core;
 use bonsaidb_core::keyvalue::{

@@ -1,4 +1,5 @@
-//! The flush of the key-value cache, the replay of its journal, and the deletion of expired entries.
+//! The background work of the key-value store: it flushes dirty entries of the write-back cache to disk, and deletes
+//! expired entries. It also replays the redo journal at startup.
 
 use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};

@@ -1,4 +1,5 @@
-//! The journal of the key-value store, with which an acknowledged change survives the end of the process.
+//! The redo journal of the key-value store. Each change is appended before it is acknowledged, so that unflushed cache
+//! entries survive a process crash.
 //!
 //! With the default persistence, each change is appended to a [`store::Journal`] before it is made in memory, under the same latch. A batch
 //! commits the number of the last record with the entries. Opening replays the records after that number into memory.

@@ -1,4 +1,4 @@
-//! The key-value store of a database: a write-back cache over two tables.
+//! The Redis-like key-value store of a database: a write-back cache over a table of entries and an expiration index.
 //!
 //! Operations run in the [`cache`], singly or as a [`transaction`]. The [`journal`] records each change before it is
 //! acknowledged. A background thread [flushes](flush) dirty entries by the persistence policy, and deletes expired

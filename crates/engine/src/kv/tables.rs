@@ -1,5 +1,5 @@
-//! The stored entries of the key-value store and their expiration index, and the planning of key-value transactions and
-//! expiry for replicated databases.
+//! The on-disk tables of the key-value store: entries and their expiration index. Replicated databases bypass the
+//! cache, and run their key-value transactions and expiry directly on these tables.
 //!
 //! A replicated database has no cache, because other nodes write too. Its key-value transactions are planned here, with
 //! optimistic concurrency. Only the leader's clock counts, and expiry is a write, so no later leader revives a key.

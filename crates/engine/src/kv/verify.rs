@@ -1,4 +1,4 @@
-//! The verification of key-value entries and their expiration index.
+//! The integrity check of key-value entries and their expiration index.
 
 use std::ops::ControlFlow;
 

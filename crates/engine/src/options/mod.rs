@@ -1,4 +1,5 @@
-//! The settings and thread pools that an engine gets from its storage.
+//! The configuration with which each database's engine is opened, such as compression, log retention and shared thread
+//! pools.
 
 mod persistence;
 

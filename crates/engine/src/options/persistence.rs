@@ -1,4 +1,5 @@
-//! The persistence policy of the key-value store.
+//! The durability setting of the key-value store: journal each change at once, or flush lazily after a number of
+//! changes or a delay.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The epoch of a database: its creation time, from which its transaction ids count.
+//! The epoch of a database: its creation timestamp, at which its transaction ids start. It distinguishes a restored or
+//! recreated database from its predecessor.
 //!
 //! A restored or recreated database gets a new epoch, so it never repeats an id of its predecessor. A change feed
 //! position or page token of the predecessor is thus detected.

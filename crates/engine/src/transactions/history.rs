@@ -1,4 +1,5 @@
-//! The history: an undo log of before-images, with which incremental backups restore to any transaction.
+//! The undo log (*history*): the before-images of each transaction's writes, which incremental backups use for
+//! point-in-time restore.
 //!
 //! It is optional, and retained until a backup holds it. Each transaction has one [`changeset`], keyed
 //! and split like its [log record](super).

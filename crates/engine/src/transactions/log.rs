@@ -1,4 +1,5 @@
-//! The transaction log of a database, which serves the change feed.
+//! The reader of a database's transaction log: the table of committed transactions and their changed ids, which serves
+//! the change feed. It is separate from the WAL.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The initial build of a view, which scans all documents in id order.
+//! The initial build of a view (a map/reduce index), which scans all documents in id order and bulk-loads their
+//! entries.
 //!
 //! A large build sorts its rows in bounded chunks and [bulk-loads](bonsaidb_store::Database::import) them, bypassing
 //! the WAL and memtables.

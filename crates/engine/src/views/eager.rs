@@ -1,4 +1,5 @@
-//! Eager and unique views, which each transaction updates together with its documents.
+//! Synchronous index maintenance: the updates of eager and unique views that commit in the same transaction as their
+//! documents, with the uniqueness check.
 
 use std::collections::HashSet;
 use std::sync::Arc;

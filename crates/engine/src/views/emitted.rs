@@ -1,4 +1,5 @@
-//! The reverse index of a view: the keys that each document emitted, which its next update replaces.
+//! The reverse index of a map/reduce view: from each document id to the index keys that it emitted. An update uses it
+//! to find the document's old entries.
 //!
 //! One row per document with mappings: for each key its length (varint) and its bytes, ascending.
 //!

@@ -1,4 +1,4 @@
-//! The row format of view entries, and the key ranges of queries.
+//! The on-disk format of a view's index entries, and the translation of query keys into row ranges.
 //!
 //! Key: the view key with `00` escaped as `01 01` and `01` as `01 02`, then `00`, then the document id. A unique view
 //! omits the id.

@@ -1,4 +1,5 @@
-//! The serialized values of one index entry: one, or several if its document emitted the key several times.
+//! The value part of one entry of a map/reduce index. It is usually one serialized value, and a list if the map
+//! function emitted the same key several times for one document.
 
 use std::borrow::Cow;
 

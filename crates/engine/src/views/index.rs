@@ -1,4 +1,5 @@
-//! The in-memory state of an open view, and the ids of its tables.
+//! `ViewIndex`: the run-time state of one open map/reduce index, such as its table ids, its update lock and its pinned
+//! snapshot.
 
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 

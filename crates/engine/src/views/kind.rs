@@ -1,5 +1,5 @@
-//! The registration of map/reduce views as an index type: it migrates, opens and lists their tables, and on followers
-//! marks replicated entries for re-aggregation.
+//! The plug-in that registers map/reduce views as one of the engine's index types. It creates, opens and lists their
+//! tables, and on followers invalidates the stored aggregates of replicated entries.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

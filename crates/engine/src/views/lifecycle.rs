@@ -1,4 +1,5 @@
-//! The `Index` implementation of map/reduce views: background builds, change-log retention, statistics and closing.
+//! The maintenance hooks that the engine calls on an open map/reduce view (the trait `Index`): background builds,
+//! change log retention, statistics and closing.
 
 use std::any::Any;
 use std::sync::atomic::Ordering;

@@ -1,4 +1,5 @@
-//! Detection of a map function that changed without a new version.
+//! Detection of an index that is stale because the application changed its map function without raising the view's
+//! version.
 //!
 //! Code cannot be compared, but its results can. At the first use of a view after opening, a sample of the documents is
 //! mapped again. If the output for one differs from the index, the index is rebuilt. The sample has every document of a

@@ -1,4 +1,5 @@
-//! The map step: calls of a view's map function, in parallel for batches.
+//! The map step of indexing: it runs a view's map function on documents to produce index entries, in parallel for
+//! batches.
 
 use std::thread;
 

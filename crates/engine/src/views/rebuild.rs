@@ -1,4 +1,4 @@
-//! The online rebuild of a lazy view into shadow tables, which then replace the old index.
+//! The online rebuild of a lazily updated view into shadow tables, which then replace the old index.
 //!
 //! The new index is built in the next generation of tables, and one write set swaps them in. Until then, stale reads
 //! use the old index. An interrupted rebuild is dropped at the next opening, and starts again.

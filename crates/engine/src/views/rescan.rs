@@ -1,4 +1,5 @@
-//! The choice between following the change log and rescanning all documents, for a lazy view.
+//! The cost heuristic for a lazily updated view that has fallen behind: apply its backlog of changes incrementally, or
+//! rebuild it from all documents.
 //!
 //! A view rescans when that is cheaper, or when it is so far behind that the log is not retained for it. Stale reads
 //! use the old index until the [rebuild](super::rebuild) replaces it.

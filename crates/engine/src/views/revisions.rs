@@ -1,5 +1,5 @@
-//! The lookup of document revisions for query results. Entries of an `#[index]` store no revision, so that updates of
-//! other fields do not rewrite them.
+//! The lookup that adds each source document's current revision to the results of an index query. Field indexes
+//! (`#[index]`) store no revisions, so that updates of other fields do not rewrite their entries.
 
 use bonsaidb_core::document::Header;
 use bonsaidb_store::{Read, TableId};

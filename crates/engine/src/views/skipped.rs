@@ -1,4 +1,5 @@
-//! The table of documents that a view skips because they are unreadable.
+//! The table in which a view lists the documents that it could not index, because they are corrupt or do not
+//! deserialize, each with the reason.
 //!
 //! Document id -> its revision, or zeros if that is damaged, then the reason. A row is written together with the
 //! document's [emitted](super::emitted) row.

@@ -1,4 +1,5 @@
-//! The stored state of each view: version, policy, table generation and cursor.
+//! The persistent metadata row of each view: its version, update policy, current set of tables (*generation*) and
+//! indexing progress.
 //!
 //! Format `06` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ [cursor](IndexProgress::push). Numbers are little-endian. Other
 //! formats:

@@ -1,4 +1,5 @@
-//! Schema-less access to stored view indexes, for inspection and verification.
+//! Read access to a view's on-disk index without the application's Rust types, for inspection tools and the integrity
+//! check.
 
 use std::ops::{Bound, ControlFlow};
 

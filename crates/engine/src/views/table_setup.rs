@@ -1,4 +1,5 @@
-//! The names of view tables, and their migration to a schema.
+//! The storage tables of map/reduce views: their names, and their creation and removal when the schema adds, changes or
+//! drops a view.
 //!
 //! An eager view's entries and state are replicated. Lazy views and all reduce trees are node-local, and each node
 //! migrates its own.

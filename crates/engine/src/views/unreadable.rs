@@ -1,4 +1,5 @@
-//! The handling of unreadable documents: a view skips and lists them, and queries then report it as incomplete.
+//! The indexer's handling of corrupt or undeserializable documents: it skips, logs and later retries them, and queries
+//! report the index as incomplete.
 //!
 //! Such documents are damaged, or were written with other types or as raw bytes. A document leaves the
 //! [list](super::skipped) when it changes. The first update after opening retries them all, because this program may be

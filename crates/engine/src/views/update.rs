@@ -1,5 +1,5 @@
-//! The indexer of a view: it builds eager views (which transactions then maintain), and catches lazy (deferred) views
-//! up with their documents.
+//! The indexer of a map/reduce view. It runs the initial build, and brings a lazily updated view up to date with the
+//! changed documents.
 //!
 //! 1. Lazy entries and reduce trees are written only within a [flight](super::single_flight). Transactions also write
 //!    the entries of a built eager view.

@@ -1,4 +1,4 @@
-//! The verification of a view against its documents.
+//! The integrity check of a view, which compares its index entries with the documents.
 //!
 //! 1. The index has exactly the emitted entries, and lists unreadable documents as [skipped](super::skipped).
 //! 2. Entries have their document's revision, or an earlier one if the view is stale.

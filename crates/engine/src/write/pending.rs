@@ -1,4 +1,5 @@
-//! The result of a submitted write, to wait for or to await.
+//! The future of a submitted transaction, which yields its result once the commit is durable. Blocking callers can wait
+//! on it too.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};

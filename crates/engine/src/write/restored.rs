@@ -1,4 +1,5 @@
-//! The state that a restore writes beside documents: their revisions, and the id counters of their collections.
+//! The metadata that a restore from backup writes with the documents: their original revision numbers, and each
+//! collection's auto-increment counters.
 
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::{CollectionName, Schematic};

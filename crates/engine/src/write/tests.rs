@@ -1,4 +1,4 @@
-//! Tests of the write path: awaited commits, key-value conditions and recorded refusals.
+//! Tests of the write path: async commits, conditional key-value writes, and idempotent retries.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};

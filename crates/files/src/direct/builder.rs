@@ -1,4 +1,4 @@
-//! The builder that creates a file.
+//! The builder that creates a file in the database, with its path, metadata and initial contents.
 
 use std::fmt::{self, Debug};
 

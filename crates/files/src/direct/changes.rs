@@ -1,4 +1,5 @@
-//! The transactions that append to, truncate and delete files. Each leaves a consistent file.
+//! The database transactions that append to, truncate and delete stored files (large objects). Each leaves a consistent
+//! file.
 //!
 //! They use optimistic concurrency: each replaces the [extent](crate::extent) that it read, and retries on a conflict.
 

@@ -1,4 +1,5 @@
-//! The read cursor of a file: a state machine without I/O that decides which blocks to fetch.
+//! The position and buffer of a reader of a stored file: a state machine without I/O that decides which chunks (blocks)
+//! to fetch next.
 //!
 //! 1. The first loaded block has the byte at `position`, or none is loaded.
 //! 2. Loaded blocks follow each other without gaps.

@@ -1,4 +1,4 @@
-//! File handles: [`File`], its reader [`Contents`] and its writer [`BufferedAppend`].
+//! The handles for files stored in a database: [`File`], its reader [`Contents`] and its writer [`BufferedAppend`].
 
 mod appending;
 mod builder;

@@ -1,4 +1,4 @@
-//! The search for the block that contains a byte offset.
+//! Seeking in a stored file: an interpolation search for the variable-length chunk (block) that contains a byte offset.
 //!
 //! Most files have full blocks, so the first guess is right. Otherwise interpolation and bisection steps alternate,
 //! which takes at most 2 log₂ n probes for any block lengths.

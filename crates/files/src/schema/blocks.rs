@@ -1,5 +1,6 @@
-//! The collection of blocks, keyed by file id and number. Number 0 is the file's [extent](crate::extent::Extent); the
-//! others are its [blocks](crate::block::Block).
+//! The document collection that holds the contents of stored files in chunks (blocks), keyed by file id and number.
+//! Number 0 is the file's length record, its [extent](crate::extent::Extent); the others are its
+//! [blocks](crate::block::Block).
 
 use std::marker::PhantomData;
 

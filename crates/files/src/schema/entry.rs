@@ -1,4 +1,5 @@
-//! The collection of file entries: paths and metadata. Entries and [blocks](super::Blocks) change independently.
+//! The directory of stored files: a collection with the path and metadata of each, indexed by path. Entries and
+//! [blocks](super::Blocks) change independently.
 
 use std::marker::PhantomData;
 

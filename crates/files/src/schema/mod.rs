@@ -1,4 +1,4 @@
-//! The collections that files are stored in.
+//! The database schema of large object storage: one collection of directory entries, and one of content chunks.
 
 mod blocks;
 mod entry;

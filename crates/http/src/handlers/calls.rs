@@ -1,4 +1,4 @@
-//! The route that calls custom APIs.
+//! The HTTP route `/call/{api}`, which invokes an application-defined RPC (a custom API).
 
 use super::{Problem, Query, RequestContext, Response, Result};
 

@@ -1,4 +1,4 @@
-//! Lookup and storage of users, groups and roles by name.
+//! Helpers that the HTTP routes for users, groups and roles share: they look up and store those records by name.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,5 @@
-//! Permission statements as JSON: `{"resources": ["bonsaidb.shop"], "actions": ["Database.Document.Get"]}`.
+//! The JSON form of access control rules (permission statements) in the HTTP API: `{"resources": ["bonsaidb.shop"],
+//! "actions": ["Database.Document.Get"]}`.
 //!
 //! Names have the same form as in error messages. A custom resource without a text form uses its serde representation.
 

@@ -1,4 +1,4 @@
-//! The route for view queries: mappings, reductions and grouped reductions.
+//! The HTTP route that queries a view (a map/reduce index) for its entries, their aggregate, or one aggregate per key.
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;

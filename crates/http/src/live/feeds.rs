@@ -1,4 +1,5 @@
-//! Shared change feeds: one reader of each database's transactions, for all its live queries.
+//! The fan-out of change notifications to live queries: one task for each database reads its transaction log, and
+//! broadcasts the commits.
 
 use std::collections::HashMap;
 use std::pin::pin;

@@ -1,4 +1,5 @@
-//! The task that evaluates one live query for all its listeners, again after each change.
+//! The background task of a live query. It reruns the query after each relevant change, and shares the result among all
+//! clients that subscribe to it.
 //!
 //! 1. Each query has at most one group that new listeners can join.
 //! 2. A change after the start of an evaluation causes another evaluation.

@@ -1,4 +1,5 @@
-//! One client's subscription to a live query, as a streaming body.
+//! One HTTP client's subscription to a live query: the response body that streams each new result as a server-sent
+//! event.
 
 use std::sync::Arc;
 

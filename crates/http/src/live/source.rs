@@ -1,4 +1,5 @@
-//! The data on which a live query depends, and the detection of its changes.
+//! Dependency tracking for live queries: it derives from a query's URL the data that it reads, and waits until that
+//! changes.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Cluster metrics. Each node reports its view of all nodes.
+//! The Prometheus metrics of a cluster, such as leadership, node liveness and replication lag. Each node reports its
+//! view of all nodes.
 
 use bonsaidb_server::cluster::{NodeId, Status};
 

@@ -1,4 +1,4 @@
-//! The printed metrics, checked by a strict parser of the format.
+//! Tests of the Prometheus output: a strict parser checks its format, and the documentation must list every metric.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

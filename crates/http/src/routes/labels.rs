@@ -1,4 +1,5 @@
-//! The labels of a request for metrics and logs: never ids, keys or contents.
+//! The labels of an HTTP request in metrics and logs: its route, database and collection, but never ids, keys or
+//! contents.
 
 use crate::message::Method;
 

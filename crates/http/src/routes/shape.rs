@@ -1,4 +1,5 @@
-//! JSON shapes: a notation by example, such as `{"name": "ada", "password?": "secret"}`, that yields JSON Schemas.
+//! A compact notation for request and response bodies, such as `{"name": "ada", "password?": "secret"}`, from which the
+//! JSON Schemas and examples of the `OpenAPI` description are generated.
 //!
 //! A field whose name ends in `?` is optional. `{"|": [..]}` is a union, in which strings are literals. `{"..": ..}` is
 //! any value, with an example.

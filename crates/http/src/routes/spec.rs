@@ -1,4 +1,5 @@
-//! The parameters and response shapes of routes, for validation and [`openapi`](super::openapi).
+//! The declarations of each HTTP route's parameters, request body and response, for request validation and the
+//! [`openapi`](super::openapi) description.
 
 use serde_json::Value;
 

@@ -1,4 +1,5 @@
-//! Per-connection state of an HTTP peer: its address, and whether the application's backend accepted it.
+//! Per-connection state of an HTTP client: its address, whether the transport is secure, and whether the application's
+//! connect hook accepted it.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;

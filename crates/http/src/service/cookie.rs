@@ -1,4 +1,4 @@
-//! The session cookie.
+//! The HTTP session cookie of the admin console: its name, its security attributes and its parsing.
 
 use bonsaidb_server::internal::WEB_SESSION_LIFETIME;
 use hyper::header::{self, HeaderMap};

@@ -1,4 +1,4 @@
-//! The settings of the HTTP service.
+//! The settings of the HTTP service, such as allowed CORS origins, trusted proxies, and whether it serves the console.
 
 use std::sync::Arc;
 

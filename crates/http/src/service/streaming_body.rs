@@ -1,4 +1,5 @@
-//! The guard around a streaming response body: it charges the quota, and ends with the session or the server.
+//! A wrapper for long-lived HTTP response streams. It counts unsent bytes against the client's memory quota, and ends
+//! the stream on logout or server shutdown.
 
 use std::pin::pin;
 use std::sync::Arc;

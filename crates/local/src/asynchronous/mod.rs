@@ -1,4 +1,5 @@
-//! The async handles of a storage and a database.
+//! `AsyncStorage` and `AsyncDatabase`: the async (Tokio) API of the embedded database, for a data directory and for one
+//! database in it.
 
 mod traits;
 

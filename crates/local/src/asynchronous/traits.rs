@@ -1,5 +1,5 @@
-//! The request execution of the async storage and database handles: the trait implementations behind their public
-//! connection API.
+//! The implementations of the connection traits for the embedded async API (`AsyncStorage` and `AsyncDatabase`):
+//! executing requests, opening databases and logging in.
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;

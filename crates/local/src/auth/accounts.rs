@@ -1,4 +1,5 @@
-//! Account management: users, their groups and roles, and assumed identities.
+//! Account management: creating and deleting users, changing their groups and roles, and impersonating (*assuming*) a
+//! user or role.
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};

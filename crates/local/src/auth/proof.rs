@@ -1,4 +1,5 @@
-//! The record of the password or token that authenticated a session, by which its revocation or expiry is detected.
+//! The fingerprint of the password or token with which a session logged in. Comparing it with the stored account
+//! detects that the credential has changed, expired or been revoked.
 
 use std::time::{Duration, UNIX_EPOCH};
 

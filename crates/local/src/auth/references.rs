@@ -1,4 +1,4 @@
-//! The cascading deletion of a user, role or group.
+//! The cascading deletion of a user, role or group, which also removes the tokens and memberships that refer to it.
 //!
 //! A restore may reuse its id, and dangling references would then grant access to the new owner.
 

@@ -1,4 +1,5 @@
-//! The live sessions of a storage: the identity and current permissions behind each restricted handle.
+//! The in-memory table of login sessions, each with its user or role and its cached permissions, which are refreshed
+//! when accounts change.
 //!
 //! A session ends when its last handle is dropped. Its permissions follow changes of its user, groups and roles: each
 //! check compares the commit count of the admin database. It is revoked when its token is deleted or expires, or

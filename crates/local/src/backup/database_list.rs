@@ -1,4 +1,4 @@
-//! The database list of a full backup, which is also its commit record.
+//! The manifest of a full backup, which lists its databases. It is written last, and so marks the backup as complete.
 //!
 //! 1. A first backup stores an empty list first, and replaces it when everything else is durable.
 //! 2. A later backup first *stages* a complete copy in other containers, and points the list there. Then it overwrites

@@ -1,4 +1,4 @@
-//! The encoding of arbitrary object names as file names, for folders and other locations.
+//! The reversible escaping of backup object names, such as document ids and keys, into valid file names.
 //!
 //! 1. A valid file name encodes as itself.
 //! 2. All other encodings begin with [`MARK`], which starts no document id.

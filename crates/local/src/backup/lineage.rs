@@ -1,5 +1,5 @@
-//! The record of the backups that this storage has made or was restored from (the file `backup-lineage`), and the check
-//! that refuses to write over another storage's backup.
+//! Overwrite protection for backups. The file `backup-lineage` records the backups that this data directory made or was
+//! restored from, and a location with any other backup is refused.
 //!
 //! A storage writes to a backup location only if it descends from the last backup there. Otherwise a server on an empty volume would
 //! replace or prune the good backups of the real one. The file belongs to the folder and not to a database, so that it is copied and

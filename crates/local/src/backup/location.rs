@@ -1,4 +1,5 @@
-//! Backup locations: object stores addressed by schema, database, container and name.
+//! `BackupLocation`: the trait for backup destinations, such as a folder or an S3 bucket. It is an object store,
+//! addressed by schema, database, container (such as a collection) and name.
 
 use bonsaidb_core::AnyError;
 use bonsaidb_core::schema::SchemaName;

@@ -1,4 +1,5 @@
-//! The source of a backup: a snapshot of one database's documents and key-value entries.
+//! The read side of a backup: it takes a consistent snapshot of each database, and iterates over its documents and
+//! key-value entries.
 
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::request::Scope;

@@ -1,4 +1,5 @@
-//! The id counters and revision numbers in a full backup, which the layout of 0.5 lacks.
+//! The extra object in a full backup that preserves auto-increment counters and document revision numbers, which the
+//! backup format of BonsaiDb 0.5 lacks.
 //!
 //! Length of the JSON, varint ‖ the [counters](IdCounters) as JSON ‖ a [`changeset`] from collection and object name to
 //! the revision number, varint, for each document whose number is not 0.

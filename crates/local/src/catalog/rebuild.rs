@@ -1,4 +1,5 @@
-//! The rebuild of a lost catalog from the database files in the folder.
+//! Disaster recovery for the list of databases: it rebuilds a lost system catalog by scanning the database files in the
+//! data directory.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The catalog in a cluster. One transaction on `_admin` creates or deletes a database, and each node then creates or
-//! deletes its files. So no crash leaves a partial database.
+//! The creation and deletion of databases in a cluster. One transaction on the replicated system database `_admin`
+//! changes the list, and each node then creates or deletes its files. So no crash leaves a partial database.
 
 use std::collections::HashSet;
 

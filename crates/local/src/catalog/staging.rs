@@ -1,4 +1,5 @@
-//! Staged databases, which a restore fills and then publishes atomically.
+//! The staging of a restored database: it is created and filled while invisible, and then added to the catalog
+//! atomically.
 //!
 //! 1. A staged database is not in the catalog. Others can neither see it nor create one of its name.
 //! 2. Its file is marked as unfinished, so the next creation removes what a crash leaves.

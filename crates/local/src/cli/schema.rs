@@ -1,4 +1,4 @@
-//! A command that shows schemas.
+//! The `schema` command, which lists the registered schemas with their collections and views.
 
 use std::fmt::Display;
 use std::str::FromStr;

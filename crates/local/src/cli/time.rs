@@ -1,4 +1,4 @@
-//! Durations on the command line.
+//! The parser of duration arguments on the command line, such as `30m` or `90d`.
 
 use std::time::Duration;
 

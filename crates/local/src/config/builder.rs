@@ -1,4 +1,5 @@
-//! The builder methods that storage and server configurations share.
+//! The `Builder` trait: chainable setters, such as the path and the memory budget, for both embedded and server
+//! configurations.
 
 use std::path::Path;
 #[cfg(feature = "encryption")]

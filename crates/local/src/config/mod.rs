@@ -1,4 +1,5 @@
-//! The configuration of a storage.
+//! The configuration of the embedded database: its data directory, schemas, memory budget, encryption and log
+//! retention.
 
 #[cfg(feature = "password-hashing")]
 mod argon;

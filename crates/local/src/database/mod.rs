@@ -1,4 +1,4 @@
-//! [`Database`], the blocking handle to one database.
+//! [`Database`]: the blocking API of one embedded database, for its documents, views, key-value store and pub/sub.
 
 mod pubsub;
 mod routing;

@@ -1,5 +1,5 @@
-//! The request options of a database handle, such as read consistency and idempotency token, and its lookup of the
-//! cluster, local replica and shards that serve a request.
+//! The methods of `Database` that decide where a request runs: on the local engine, on shards, or through the cluster.
+//! Also the setters for a handle's read consistency level and idempotency token.
 
 use std::sync::Arc;
 

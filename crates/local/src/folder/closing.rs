@@ -1,4 +1,5 @@
-//! The background shutdown of a storage whose last handle is dropped on an async thread, which must not block.
+//! Non-blocking shutdown: when async code drops the last handle of the embedded database, a background thread flushes
+//! and closes its files.
 //!
 //! 1. Reopening the storage in this process waits for the shutdown, without a timeout.
 //! 2. The runtime does not end before the shutdown does.

@@ -1,4 +1,5 @@
-//! The data directory of a storage: its lock, id and encryption keys, which are opened before any database.
+//! The first step of opening a data directory: it takes the file lock, and reads the instance id and the encryption
+//! keys, before any database opens.
 
 #[cfg(feature = "async")]
 pub mod closing;

@@ -1,4 +1,5 @@
-//! The last transactions of a database as lines of JSON, for writes that a forced failover has left behind.
+//! The export of a database's last transactions as JSON lines, so that an operator can recover the writes that a forced
+//! failover discarded.
 
 use std::io::Write;
 

@@ -1,5 +1,5 @@
-//! Catalog queries for cluster nodes: the list of databases, those placed on other nodes, and read-your-writes
-//! bookmarks.
+//! The internal API that the replication crate `bonsaidb-cluster` needs from the embedded database. This file has its
+//! catalog queries: all databases, those without a local replica, and read-your-writes log positions.
 
 #[cfg(feature = "replication")]
 mod export;

@@ -1,4 +1,5 @@
-//! Replica upkeep that a cluster node runs on its storage: periodic maintenance, lazy view builds and reader wake-ups.
+//! The methods that a cluster node calls to maintain its local replicas: log trimming, key expiry, index builds, and
+//! waking change feed readers.
 
 use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};

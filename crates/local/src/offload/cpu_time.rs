@@ -1,4 +1,5 @@
-//! Processor time that async operations spend on blocking threads, for servers that share it among clients.
+//! The measurement of the CPU time that a request uses, including its work on blocking threads, for the server's
+//! per-client CPU quotas.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;

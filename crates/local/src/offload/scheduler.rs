@@ -1,4 +1,5 @@
-//! The per-database scheduling state of async requests: whether short work may run inline, and a limit on planning threads.
+//! The adaptive choice between running a short request directly in the async task, and offloading it to a blocking
+//! thread while the disk is slow. It also limits the blocking threads that one database's writes occupy.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};

@@ -1,4 +1,5 @@
-//! The limiter of password logins, for all transports: failures are counted for each account, each address, and each pair of both.
+//! Brute-force protection for password logins: it counts failures for each account, each client address and each pair
+//! of both, and delays or blocks further attempts.
 //!
 //! 1. Attempts queue only behind those of the same pair, so an attacker cannot lock out an owner at another address.
 //! 2. The failures of an account delay only the addresses that have failed on it. That slows distributed brute-force

@@ -1,4 +1,4 @@
-//! The shard layout of a database, read from the catalog.
+//! The shard set of a hash-partitioned database: it finds the shards in the system catalog, and opens each on demand.
 
 use std::sync::{Arc, Mutex, Weak};
 

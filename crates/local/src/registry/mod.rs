@@ -1,4 +1,5 @@
-//! The registry of a storage's open databases and schemas. It opens each engine once, and closes them all.
+//! The in-memory registry of open databases and registered schemas. It opens each database once for all its handles,
+//! and closes them all at shutdown.
 
 mod layout;
 mod open;

@@ -1,4 +1,5 @@
-//! The state that all handles of a database share: its engine, shard layout and pub/sub broker.
+//! `OpenDatabase`: one entry in the registry of open databases, with the engine, shards and pub/sub broker that all
+//! connections to that database share.
 
 use std::ops::Deref;
 use std::sync::Arc;

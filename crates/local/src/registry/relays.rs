@@ -1,4 +1,5 @@
-//! The in-process pub/sub broker (*relay*) of each open database. It outlives the reopening of a replicated database.
+//! The table of in-process pub/sub brokers (*relays*), one for each open database. Subscriptions thus survive when
+//! replication makes a database reopen.
 
 use std::collections::HashMap;
 use std::ops::Deref;

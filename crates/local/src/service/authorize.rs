@@ -1,4 +1,5 @@
-//! The authorization layer: it checks each request of a session, and the documents and errors in its response.
+//! The authorization middleware: it checks each request against the session's permissions, and keeps documents that the
+//! session may not read out of responses and errors.
 
 use std::slice;
 use std::time::{Duration, Instant};

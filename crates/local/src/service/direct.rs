@@ -1,4 +1,5 @@
-//! The blocking execution of authorized requests on the local database and its pub/sub broker, in the calling thread.
+//! The last step of a blocking request: after authorization, it calls the local database engine or pub/sub broker
+//! directly, in the caller's thread.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Pages, Selection};

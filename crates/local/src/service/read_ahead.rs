@@ -1,4 +1,5 @@
-//! The pages of a blocking scan, with read-ahead: in a long scan, another thread reads the next pages while the program decodes this one.
+//! Read-ahead for long scans in the blocking API: a background thread fetches the next batches of results while the
+//! application decodes the current one.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, sync_channel};

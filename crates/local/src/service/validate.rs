@@ -1,4 +1,5 @@
-//! The validation of documents that a session writes. One bad document would make lists and views fail for every user.
+//! The validation of documents that untrusted clients write: they must deserialize as the collection's type, and be
+//! indexable. One bad document would make lists and views fail for every user.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};

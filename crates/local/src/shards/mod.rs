@@ -1,4 +1,5 @@
-//! The names and the layout of shards. `bonsaidb-shard` executes the requests.
+//! The catalog side of hash-partitioned (sharded) databases: the naming of shards, and the restrictions on their
+//! schemas. `bonsaidb-shard` executes their requests.
 //!
 //! Each shard is an ordinary database. The catalog has a database and all of its shards, or none of them. Their [names](name) are all
 //! that is stored about shards. `tools/chaos/tests/models/shards` has the models.

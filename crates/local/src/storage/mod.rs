@@ -1,4 +1,5 @@
-//! [`Storage`], the handle to a folder of databases. It authorizes requests, and passes them to the catalog and the accounts.
+//! [`Storage`]: the entry point of the embedded database. It opens and closes a data directory, and manages the
+//! databases and user accounts in it.
 
 mod connection;
 mod session;

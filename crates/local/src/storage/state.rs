@@ -1,4 +1,5 @@
-//! The parts of a storage that all its handles share, their assembly, and their shutdown.
+//! The internal state behind `Storage` (an open data directory), such as the database catalog, accounts and encryption
+//! keys, with its startup and shutdown sequence.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, Weak};

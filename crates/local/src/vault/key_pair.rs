@@ -1,4 +1,5 @@
-//! The vault key: a P-256 key pair that wraps other keys with HPKE (RFC 9180).
+//! The key-encryption key of encryption at rest (the *vault key*): a P-256 key pair that wraps other keys with HPKE
+//! (RFC 9180).
 
 use std::fmt::{self, Debug};
 

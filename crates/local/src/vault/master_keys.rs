@@ -1,4 +1,5 @@
-//! The keyring of master keys, and its file `master-keys`.
+//! The master keys of encryption at rest, which wrap each database file's key, and the encrypted file `master-keys`
+//! that stores them.
 //!
 //! `BonsaiMK` ‖ format, 4 bytes ‖ for each vault key (several only during rotation): length, 4 bytes ‖ the encrypted
 //! keyring. Each key in the ring has a number, 4 bytes ‖ 32 bytes. Integers are little-endian.

@@ -1,5 +1,5 @@
-//! The lookup and rotation of a storage's key-encryption keys (*vault keys*), current and former, in their [key
-//! storage](super::VaultKeyStorage).
+//! The lookup and crash-safe rotation of the key-encryption key (the *vault key*) in an external [key
+//! store](super::VaultKeyStorage), which also retains its former versions.
 //!
 //! A key storage has one slot for each id, and a failed write may leave a slot empty. So a rotation first copies the current key to a
 //! slot of its own, under an id derived from the storage's. Those slots are never overwritten, and earlier backups stay readable.

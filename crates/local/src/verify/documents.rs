@@ -1,4 +1,4 @@
-//! Integrity checks of documents: revision hashes, chunks and id counters.
+//! Integrity checks of stored documents: content hashes, overflow rows and auto-increment counters.
 
 use std::ops::{Bound, ControlFlow};
 

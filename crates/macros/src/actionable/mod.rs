@@ -1,4 +1,5 @@
-//! `#[derive(Actionable)]`: dispatcher and handler traits for an enum of requests.
+//! `#[derive(Actionable)]`: for an application's enum of requests, it generates a dispatcher trait, and one
+//! permission-checking handler trait per variant.
 //!
 //! For an enum `Request` with a variant `Open` there are
 //!

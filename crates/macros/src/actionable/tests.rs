@@ -1,4 +1,5 @@
-//! Tests of `#[derive(Actionable)]`: generated handlers and refused input.
+//! Tests of `#[derive(Actionable)]`, which generates permission-checking request handlers: its output and its compile
+//! errors.
 
 use super::expand;
 use crate::testing::{contains, mistakes};

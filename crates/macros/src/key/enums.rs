@@ -1,5 +1,5 @@
-//! `#[derive(Key)]` for enums. Discriminants are constants of the representation's type, named by the variant's
-//! position.
+//! Code generation for `#[derive(Key)]` on enums: an order-preserving encoding of the discriminant, followed by the
+//! variant's fields.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};

@@ -1,4 +1,5 @@
-//! The skeleton of the derived `Key` and `KeyEncoding` implementations, and their lifetimes.
+//! The `impl Key` and `impl KeyEncoding` blocks that `#[derive(Key)]` emits around the encoder and decoder of a struct
+//! or enum, with their generics and lifetimes.
 
 use proc_macro2::{Span, TokenStream};
 use quote::quote;

@@ -1,4 +1,4 @@
-//! `#[derive(Key)]` for structs.
+//! Code generation for `#[derive(Key)]` on structs: an order-preserving encoding of the fields, in declaration order.
 
 use proc_macro2::TokenStream;
 use quote::quote;

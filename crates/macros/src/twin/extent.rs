@@ -1,5 +1,5 @@
-//! The token scanner that finds the end of an item, statement or field that `#[only(..)]` marks as async-only or
-//! blocking-only.
+//! A token scanner for `#[twin]`, the macro that generates blocking code from async code. It finds the end of an item,
+//! statement or field that is marked as async-only or blocking-only.
 //!
 //! | it begins with | it ends with |
 //! |---|---|

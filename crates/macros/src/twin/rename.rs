@@ -1,4 +1,5 @@
-//! The renaming rules of `#[twin]`: blocking identifiers and doc lines from async ones.
+//! The renaming rules of `#[twin]`, the macro that generates blocking code from async code: `AsyncFoo` becomes `Foo`,
+//! and `get_async` becomes `get`, in code and docs.
 
 use proc_macro2::Ident;
 

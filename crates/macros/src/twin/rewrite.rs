@@ -1,4 +1,5 @@
-//! The recursive token rewriter of `#[twin]`, which produces the async or the blocking flavor.
+//! The token rewriter of `#[twin]`, the macro that generates blocking code from async code. It strips `async` and
+//! `.await`, and selects the parts for each version (*flavor*).
 
 use proc_macro2::{Group, Literal, Punct, TokenStream, TokenTree};
 use syn::{Error, Lit, Result};

@@ -1,4 +1,4 @@
-//! Tests of each rewrite rule of `#[twin]`.
+//! Tests of each rewrite rule of `#[twin]`, the macro that generates blocking code from async code.
 
 use proc_macro2::TokenStream;
 

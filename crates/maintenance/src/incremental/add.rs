@@ -1,4 +1,5 @@
-//! The writer of one incremental backup.
+//! The creation of one incremental backup: for each database it chooses between a full copy and the changes since an
+//! earlier backup, and then commits the manifest.
 //!
 //! Each database gets a sorted run of its changes since an earlier run. Runs of similar size are replaced by one, as in
 //! size-tiered compaction. If the changes are unknown, or no run remains, the whole database is copied.

@@ -1,4 +1,5 @@
-//! The keys that changed since an earlier backup, read from the transaction log.
+//! Change detection for an incremental backup: the document ids and key-value keys written since an earlier backup,
+//! read from the transaction log.
 
 use std::collections::BTreeSet;
 

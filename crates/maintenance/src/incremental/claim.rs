@@ -1,5 +1,5 @@
-//! Writer fencing for a backup repository: only a storage that made the last backup, or was restored since, may add the
-//! next, and only one at a time.
+//! Writer fencing for a repository of incremental backups. Only the instance that made the last backup, or was restored
+//! from it, may add the next, and only one at a time.
 //!
 //! Locations have no atomic creation, so concurrent storages are fenced by what they list after writing:
 //!

@@ -1,4 +1,5 @@
-//! The copier of one database's documents and key-value entries into a sorted run.
+//! The copy step of an incremental backup: it writes all or only the changed documents and key-value entries of one
+//! database to the backup, in key order.
 //!
 //! A damaged value is replaced by its copy in the last backup, if there is one.
 

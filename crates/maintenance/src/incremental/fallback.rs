@@ -1,4 +1,5 @@
-//! The lookup of a value in the previous backup, for when the database's copy is damaged.
+//! The handling of corrupt values during an incremental backup: it looks up their last good version in the previous
+//! backup, to carry it forward.
 //!
 //! It reads those runs of the last backup that the new one replaces.
 

@@ -1,4 +1,4 @@
-//! The undo history in an incremental backup, for point-in-time restore.
+//! The copying of a database's undo log (before-images) into an incremental backup, for point-in-time restore.
 //!
 //! The database's before-images are sorted by key in memory-sized batches, and each batch becomes a run. A value is the
 //! transaction id (8 bytes, little-endian) and a tag: 0 for absent, 1 followed by the before-image, or 2 for damaged.

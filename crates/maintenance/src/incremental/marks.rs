@@ -1,4 +1,5 @@
-//! Continuity marks: random tokens that prove that a database descends from a backed-up state.
+//! Rollback detection for incremental backups. Each backup writes a random token (*mark*) into the database. If the
+//! next backup does not find it, the files were replaced, and it copies everything.
 //!
 //! Changes are found by transaction id. If the folder is replaced by an older copy, other transactions reuse these ids.
 //! Such a database lacks the mark, which is written after the snapshot.

@@ -1,4 +1,4 @@
-//! The no-op keyring of builds without the feature `encryption`.
+//! The stub that replaces backup encryption in builds without the feature `encryption`.
 
 use bonsaidb_local::internal::{self, ObjectStore};
 use bonsaidb_local::{Result, Storage};

@@ -1,4 +1,5 @@
-//! Sorted runs of changes in an incremental backup: writer, reader and merge.
+//! The data format of incremental backups: key-sorted lists of changes (*runs*, as in an LSM tree), with their writer,
+//! reader and k-way merge.
 //!
 //! Content-defined chunking cuts a run into objects, by the hash of the last key. An unchanged key range therefore
 //! yields the same objects, which are deduplicated.

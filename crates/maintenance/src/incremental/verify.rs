@@ -1,4 +1,4 @@
-//! Verification of incremental backups: reads every run, and reports the backups that cannot be restored.
+//! Verification of incremental backups: reads all their data, and reports the backups that cannot be restored.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,4 @@
-//! Schema-less inspection: reads collections, views, documents and mappings without the application's types.
+//! Schema-less inspection: reads collections, views, documents and index entries without the application's types.
 //!
 //! It writes nothing, so it also works on a read-only storage of another program.
 //!

@@ -1,4 +1,4 @@
-//! Offline recovery of a damaged database.
+//! Offline recovery of a corrupt database: it salvages the readable documents into a new file, and reports the losses.
 //!
 //! The store salvages all rows that match their checksums into a new file. [`repair`] then restores the invariants of a
 //! database: it removes incomplete documents, and drops the indexes so that they are rebuilt.

@@ -1,4 +1,5 @@
-//! The repair of rows salvaged from a damaged database, with a report of the lost documents.
+//! The second step of recovering a corrupt database: it makes the salvaged rows logically consistent again, and reports
+//! the lost documents.
 //!
 //! It restores these invariants:
 //!

@@ -1,4 +1,5 @@
-//! serde's access traits for lists, maps, structs and variants. Each adds its step to the path of an error.
+//! Deserialization of lists, maps, structs and enums in the binary document format Pot (serde's access traits). Each
+//! adds its step to the field path of an error.
 
 use serde::de::{
     DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor,

@@ -1,5 +1,5 @@
-//! `deserialize_any`: self-describing reads for dynamic values, and for serde's buffer of tagged, untagged and
-//! flattened parts.
+//! Deserialization of the binary document format Pot when the target type gives no hint (serde's `deserialize_any`):
+//! for dynamic values, and for tagged, untagged and flattened types.
 
 use std::any::type_name;
 

@@ -1,4 +1,5 @@
-//! The name of a field or a variant as a serde `Deserializer`.
+//! A small serde `Deserializer` that passes one field or variant name of a binary document to the type being
+//! deserialized.
 
 use serde::de::value::BorrowedStrDeserializer;
 use serde::de::{Deserializer, Visitor};

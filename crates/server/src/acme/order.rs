@@ -1,4 +1,4 @@
-//! An ACME order: account, authorization and finalization.
+//! The ACME flow that obtains one TLS certificate: account creation, domain validation and issuance.
 
 use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncConnection;

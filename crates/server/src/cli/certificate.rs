@@ -1,4 +1,4 @@
-//! Commands for the certificate of a server.
+//! The `certificate` commands, which install, generate and remove the server's TLS certificate.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,5 @@
-//! The cluster administration RPC of the control socket.
+//! The RPC by which the `cluster` commands, such as status, node removal and failover, reach the running server over
+//! its local Unix socket.
 //!
 //! It bypasses sessions, backend hooks and request quotas, which all stall without a leader. Bodies are JSON, because during an
 //! upgrade the command line is newer than the running server.

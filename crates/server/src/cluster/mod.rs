@@ -1,4 +1,5 @@
-//! Cluster membership of a server. Every node serves clients, and forwards writes to the leader.
+//! The integration of the server with replication: it starts and stops the server's cluster node. Every node serves
+//! clients, and forwards writes to the leader.
 //!
 //! The commands `cluster init`, `add` and `join` make a cluster. A program without them calls [`init_cluster`](crate::CustomServer::init_cluster) and
 //! [`Node::invite`] on the first server, and on each other machine [`Node::join`] and [`Node::stop`] with a new storage, before it opens its

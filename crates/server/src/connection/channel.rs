@@ -1,4 +1,5 @@
-//! Flow control and buffer accounting of a connection: responses, pushed messages and large requests.
+//! The send path and flow control of one client connection. It sends responses and pushed messages, reserves memory for
+//! large requests, and counts buffers against the client's quota.
 
 use std::collections::HashMap;
 use std::pin::{Pin, pin};

@@ -1,4 +1,5 @@
-//! The tunnel for JSON API requests over the wire protocol, which the command line uses.
+//! The serving of HTTP/JSON API requests that arrive tunneled in the binary RPC protocol, as the command line sends
+//! them.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The quota of one connection: that of its address at first, and that of its identity after a login.
+//! The choice of the resource quota (CPU, memory and workers) that a client connection is charged to: that of its IP
+//! address at first, and that of its user or role after a login.
 //!
 //! A connection is *unproven* until it has a permission: from the default permissions, a login, or a successful custom
 //! API call. Until then all its work is charged to its address, its buffers are small, and it can be evicted.

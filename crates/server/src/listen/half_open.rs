@@ -1,4 +1,5 @@
-//! A bounded set of half-open connections: accepted, but idle or still in a handshake.
+//! Protection against connection floods: a bounded set of accepted connections that are idle or still in a handshake,
+//! which evicts the oldest.
 
 use std::collections::VecDeque;
 use std::future::Future;

@@ -1,4 +1,5 @@
-//! The TCP listener, with optional TLS. It offers each connection to the application's service, then tries a WebSocket.
+//! The TCP listener, with optional TLS. It offers each connection to the application's own protocol handler, such as
+//! HTTP, and serves a declined one as a WebSocket client.
 
 use std::io;
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Server methods that create a cluster and return the local node.
+//! The public server methods that turn it into a one-node cluster, and return its cluster node for administration.
 
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::permissions::Permissions;

@@ -1,4 +1,4 @@
-//! The bulk loader, which builds a tree from left to right out of rows and unchanged subtrees.
+//! The bulk loader, which builds a B+ tree from left to right out of rows and unchanged subtrees.
 //!
 //! Invariants:
 //! 1. The pending keys of a level sort after those of all higher levels.

@@ -1,4 +1,5 @@
-//! The name, path and state (open, closed or deleted) of a database file, which label its errors and reject reads after closing.
+//! `FileInfo`: the database name and path of an open B+ tree file, from which its I/O and corruption errors are built,
+//! and the flag that fails reads once the file is closed.
 
 use std::io;
 use std::path::PathBuf;

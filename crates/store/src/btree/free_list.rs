@@ -1,4 +1,4 @@
-//! The free blocks of a file, and the page in which each commit records them.
+//! The free-space allocator of a B+ tree file, and the on-disk free list that each commit writes.
 //!
 //! The page also has a copy of its commit, so that salvage does not need the header. It lists its own blocks as free.
 

@@ -1,4 +1,5 @@
-//! The file header: two commit slots, a bit that selects the current one, and the dirty flag.
+//! The header of a database file: two slots for B+ tree roots, a bit that switches between them to commit atomically,
+//! and the flag for an unclean shutdown.
 //!
 //! A commit is written to the spare slot, and takes effect once one bit is flipped. Up to format 3 the files were
 //! redb's, whose header has the same layout. Its slots are read as well, so such a file is converted by its first

@@ -1,4 +1,5 @@
-//! Multi-get: batched point lookups with group prefetching.
+//! Batched point lookups in the B+ tree. They descend for several keys in lockstep, so that CPU cache misses overlap
+//! (group prefetching).
 
 use std::ops::Range;
 

@@ -1,4 +1,5 @@
-//! Packed leaves: short rows, each stored as its difference from the one before (front coding).
+//! Prefix-compressed (*packed*) B+ tree leaf pages, which store each short row as its difference from the previous one
+//! (front coding).
 //!
 //! A row has five numbers: the bytes that its key shares at the front, its other bytes, and for the value the bytes shared at the front,
 //! its own, and those shared at the back. A flag byte says which numbers differ from the row before. The first row of each *group* is

@@ -1,4 +1,5 @@
-//! An open file, read in pages through the cache. Each page that comes from the disk is checked against the checksum in its parent.
+//! The pager: it reads B+ tree pages through the page cache, and verifies each page from disk against the checksum in
+//! its parent.
 
 use std::io::{self, ErrorKind};
 use std::ops::Range;

@@ -1,4 +1,5 @@
-//! Pinned branches: the upper levels of a tree, which lookups pass without the cache and its locks.
+//! The upper B+ tree levels, pinned in memory in a search-optimized form, so that lookups traverse them without the
+//! page cache and its locks.
 
 use std::sync::OnceLock;
 

@@ -1,4 +1,5 @@
-//! An arena of decoded key-value rows: those of a prefix-compressed leaf, or those that wait to be written.
+//! A scratch buffer that holds B+ tree rows contiguously, for decoding a prefix-compressed leaf and for collecting the
+//! rows of a new leaf.
 
 /// Keys and values, one after the other.
 #[derive(Debug, Default)]

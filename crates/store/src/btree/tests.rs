@@ -1,4 +1,5 @@
-//! The tree against a model: random batches of edits and cleared ranges, with rows of all sizes, while earlier trees are held.
+//! Model-based tests of the B+ tree: random batches of edits and range deletions, with rows of all sizes, while older
+//! snapshots stay open.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -1,4 +1,4 @@
-//! A batch update of a tree, by copy on write: one pass merges sorted edits into the leaves that they touch.
+//! A batch update of the B+ tree, by copy on write: one pass merges sorted edits into the leaves that they touch.
 
 use std::iter::Peekable;
 use std::ops::Range;

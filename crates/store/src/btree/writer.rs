@@ -1,4 +1,5 @@
-//! The commit protocol of a file, and the reuse of its pages.
+//! The atomic commit protocol of the copy-on-write B+ tree file (shadow paging), and the reuse of pages that no
+//! snapshot needs.
 //!
 //! A commit writes its pages to free blocks and itself to the spare slot of the header, and syncs. Then it flips the header, and syncs again.
 //!

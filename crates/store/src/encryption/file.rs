@@ -1,4 +1,5 @@
-//! An encrypted file: a [header](super::header) with its key, and everything else after that, encrypted by blocks of 16 bytes.
+//! Transparent file encryption: a wrapper that encrypts writes and decrypts reads with AES-XTS, after a
+//! [header](super::header) that holds the file's wrapped key.
 
 use std::fmt::{self, Debug};
 use std::io;

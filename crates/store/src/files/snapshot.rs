@@ -1,4 +1,4 @@
-//! The temporary file of an incoming Raft snapshot.
+//! The temporary database file into which a follower receives a Raft snapshot, and its atomic swap with the live file.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The `Folder` implementation for the operating system's file system.
+//! The implementation of the storage engine's virtual file system on the operating system's real files.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;

@@ -1,4 +1,4 @@
-//! The in-memory `Folder` implementation, for tests and temporary databases.
+//! The in-memory implementation of the storage engine's virtual file system, for tests and temporary databases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

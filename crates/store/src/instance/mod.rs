@@ -1,4 +1,5 @@
-//! An open database instance: assembles its components, and runs transactions through them.
+//! The internal object behind all handles of one open database. It wires together the commit pipeline, the checkpointer
+//! and the files, and closes them in order.
 
 mod pending;
 mod transact;

@@ -1,4 +1,4 @@
-//! The pending commit: a submitted transaction's result, available once the commit is durable.
+//! `Pending`: the future of a submitted transaction, which yields its result once the commit is durable.
 
 use std::pin::Pin;
 use std::sync::Arc;

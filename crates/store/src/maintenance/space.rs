@@ -1,4 +1,5 @@
-//! Space reclamation after deletions: tombstones in the memtable, free pages in the file, and old WAL segments.
+//! The heuristics for reclaiming space after deletions: they checkpoint a memtable with many tombstones, detect a file
+//! that is worth compacting, and truncate a large WAL.
 
 use crate::error::Result;
 use crate::instance::Instance;

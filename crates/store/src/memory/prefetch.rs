@@ -1,4 +1,5 @@
-//! Software prefetching in safe Rust: loads whose values nothing waits for.
+//! CPU cache prefetching for B+ tree pages. Safe Rust has no prefetch instruction, so it issues loads and discards
+//! their values.
 
 /// The batch size of a multi-get. Its rows fit the processor's L1 cache.
 pub(crate) const PREFETCH_KEYS: usize = 32;

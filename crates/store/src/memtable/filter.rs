@@ -1,4 +1,4 @@
-//! A blocked Bloom filter of the rows in a memtable. Most rows that are read were not written lately.
+//! A blocked Bloom filter over the keys of a memtable, which lets most point reads skip it.
 //!
 //! Invariants:
 //! 1. There are no false negatives.

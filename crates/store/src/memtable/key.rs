@@ -1,4 +1,5 @@
-//! The key of a memtable row. Most are inline, so that a search follows no pointers and allocates nothing.
+//! The key type of the memtable. Short keys are stored inline, so that a search follows no pointers and allocates
+//! nothing.
 
 use std::cmp::Ordering;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The memtable: committed rows that are not yet in the file of their database, in order.
+//! The memtable: a sorted, multi-version in-memory buffer of committed writes that no checkpoint has written to the B+
+//! tree file yet.
 //!
 //! Rows are multi-versioned (MVCC). A version is the write set's position in the commit queue. Snapshots see it once it
 //! is published; until then a rollback may remove it.

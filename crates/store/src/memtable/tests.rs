@@ -1,4 +1,4 @@
-//! Versions, bounds and withdrawals of a memtable.
+//! Tests of the memtable: MVCC visibility, range scans, rollback and the Bloom filter.
 
 use std::ops::Bound;
 

@@ -1,4 +1,4 @@
-//! The versions of one memtable row.
+//! The MVCC version chain of one memtable key: its values and tombstones in commit order.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! A range scan of the database file, which can report damaged pages and continue.
+//! The on-disk input of the merging iterator: a range scan of the B+ tree file, which can report damaged pages and
+//! continue.
 
 use std::ops::Bound;
 

@@ -1,4 +1,5 @@
-//! The merging iterator over write sets, memtables and the file.
+//! The merging iterator for range scans. It combines uncommitted write sets, memtables and the B+ tree file in key
+//! order, and the newest value of a key wins.
 //!
 //! Invariants:
 //! 1. Every layer is at its first key that was not yet returned or hidden; the rows of the file are

@@ -1,4 +1,5 @@
-//! Raft log entries and the rows that they write.
+//! The types and encoding of Raft log entries (write sets, membership changes and no-ops), and the row writes that
+//! applying each one causes.
 //!
 //! Every entry writes rows: one without a write set at least records its term. So the applied state needs no separate
 //! storage.

@@ -1,4 +1,5 @@
-//! The conversion of a database into a replicated one, and the opening of its replica.
+//! The methods that enable Raft replication for a database, by giving it a Raft log, and that open it as a replica for
+//! the consensus layer.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The draft: a transaction that has executed but not yet committed, with its conflict validation and numbering.
+//! `Draft`: the read set and write set of an optimistic transaction between its execution and its commit, with the
+//! conflict check against concurrent commits.
 
 use std::sync::Arc;
 

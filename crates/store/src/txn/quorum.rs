@@ -1,4 +1,5 @@
-//! The quorum tracker of a replicated database: leadership, the commit index, and the waiters for it.
+//! The commit wait of a Raft-replicated database: it tracks leadership and the commit index, and wakes each transaction
+//! once a quorum has committed it.
 //!
 //! It takes the WAL's role in the commit pipeline.
 //!

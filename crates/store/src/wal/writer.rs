@@ -1,4 +1,5 @@
-//! The segment writer: appends groups as frames, syncs them, and rotates full segments.
+//! The writer of WAL segment files: it appends each group commit as checksummed frames, syncs it, and rotates full
+//! segments.
 //!
 //! ```text
 //! 0        96                          end       filled   extent          segment_bytes

@@ -1,4 +1,5 @@
-//! The protocol as a state machine without I/O: bytes and times in, bytes and events out.
+//! One RPC connection as a sans-I/O state machine: it takes received bytes and the time, and yields bytes to send and
+//! events. It multiplexes requests with flow control.
 //!
 //! Long bodies are multiplexed round-robin, one frame each, so that a large response does not delay small ones. Flow
 //! control is by *credit*:

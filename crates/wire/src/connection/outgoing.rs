@@ -1,4 +1,5 @@
-//! Outgoing frames: the round-robin multiplexing of requests, responses and pushes.
+//! The send path of an RPC connection: it splits requests, responses and server pushes into frames, and interleaves
+//! them round-robin.
 
 use std::collections::VecDeque;
 

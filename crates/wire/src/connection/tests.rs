@@ -1,4 +1,5 @@
-//! Two sides that are driven by hand, in virtual time.
+//! Tests of the RPC state machine: multiplexing, flow control, cancellation and keep-alive, between an in-memory client
+//! and server with a simulated clock.
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! The async runtime behind one set of names: Tokio, or a browser's event loop.
+//! The portability layer for spawning tasks and for timers: Tokio on native targets, and the JavaScript event loop in
+//! browsers.
 
 #[cfg(target_family = "wasm")]
 mod browser;

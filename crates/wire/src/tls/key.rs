@@ -1,4 +1,4 @@
-//! Private keys.
+//! The private key type for TLS certificates.
 
 use std::fmt::{self, Debug};
 

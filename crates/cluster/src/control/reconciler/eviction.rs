@@ -1,4 +1,4 @@
-//! The eviction of a replica that has moved to other nodes.
+//! The safe deletion of this node's replica of a database, after the database has moved to other nodes.
 //!
 //! Invariants:
 //! 1. The data is deleted only after a confirmed leader reports that this node is no member. The group has stopped here

@@ -1,4 +1,5 @@
-//! The actions allowed on one resource: a sorted, prefix-free set of action names.
+//! The set of actions (privileges) that permission statements allow on one resource, stored as a sorted, prefix-free
+//! list of action names.
 //!
 //! Both invariants hold after [`AllowedActions::compile`]. A lookup narrows the candidates segment by segment: either
 //! the first candidate ends at this depth and is the only one, or all of them are longer.

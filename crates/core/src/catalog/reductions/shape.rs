@@ -1,5 +1,5 @@
-//! Descriptions of an aggregate's serialized state, such as a sum and a count, from which tools compute its result
-//! without its Rust type.
+//! Type descriptors for the stored state of built-in view aggregates. With them, tools that lack the application's Rust
+//! types can compute a result, such as an average from a stored sum and count.
 
 use serde::{Deserialize, Serialize};
 

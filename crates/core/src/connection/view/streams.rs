@@ -1,4 +1,4 @@
-//! Streaming and paging of view queries.
+//! The methods of the view query builder that stream results, and that resume from a pagination token.
 
 use std::borrow::Borrow;
 

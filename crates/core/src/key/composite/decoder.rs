@@ -1,4 +1,4 @@
-//! The decoder of composite keys.
+//! The decoder that splits a composite (multi-field) index key into its fields.
 
 use std::io::{self, ErrorKind};
 use std::ops::Range;

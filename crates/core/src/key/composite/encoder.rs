@@ -1,4 +1,4 @@
-//! The encoder of composite keys.
+//! The order-preserving encoder of composite (multi-field) index keys.
 
 use std::borrow::Cow;
 

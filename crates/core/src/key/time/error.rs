@@ -1,4 +1,4 @@
-//! The errors of time conversions.
+//! The errors of converting and parsing the duration and timestamp key types.
 
 use std::io;
 

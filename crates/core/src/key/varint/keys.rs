@@ -1,5 +1,5 @@
-//! Keys that are variable-length integers without a wrapper: `usize` and `isize`, whose width is
-//! that of the machine and so must not show in the bytes, and the integers of `ordered_varint`.
+//! Key encoding of `usize`, `isize` and the integers of `ordered_varint` as order-preserving varints, so that the bytes
+//! do not depend on the machine's word size.
 
 use std::io;
 

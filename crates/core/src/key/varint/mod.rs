@@ -1,5 +1,5 @@
-//! Variable-length integers. The bytes are those of [`ordered_varint`]; this folder adds keys for
-//! them, and a decoder which accepts exactly the bytes that encoding produces.
+//! Order-preserving variable-length integers as keys. The format is that of [`ordered_varint`], with a strict decoder
+//! that accepts only canonical encodings.
 
 mod codec;
 mod keys;

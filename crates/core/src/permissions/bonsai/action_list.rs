@@ -1,4 +1,5 @@
-//! The list of all built-in actions, for tools that parse their names. The compiler checks that it is complete.
+//! The list of all built-in permission actions (privileges), for tools that parse or display their names. The compiler
+//! checks that it is complete.
 
 use super::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction, ServerAction,

@@ -1,4 +1,5 @@
-//! Client-side filtering of a stream, which keeps its page token available.
+//! A client-side predicate filter on a stream of query results. Unlike `Iterator::filter`, it keeps the pagination
+//! token accessible.
 
 use std::fmt::{self, Debug};
 #[cfg(feature = "async")]

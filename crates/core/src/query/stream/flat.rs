@@ -1,4 +1,5 @@
-//! A page of documents in one buffer, which saves an embedded stream one allocation per document.
+//! A batch of scanned documents packed into one contiguous buffer, which saves an embedded scan one allocation per
+//! document.
 
 use std::collections::VecDeque;
 

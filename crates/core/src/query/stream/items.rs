@@ -1,5 +1,5 @@
-//! The cursor over the items of a stream's pages. Items are decoded lazily, so an unreadable or damaged one is a single
-//! error, and the stream continues.
+//! The iterator over one fetched batch of a streaming query's results, which tracks the position for the pagination
+//! token. Items are decoded lazily, so an unreadable or damaged one is a single error, and the stream continues.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;

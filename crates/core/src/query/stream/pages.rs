@@ -1,5 +1,5 @@
-//! The backend interface of paged scans: the description of what to read, a page of results, and the cursor trait that
-//! yields pages.
+//! The interface between streaming queries and the database that executes them: the description of a scan, one batch
+//! (*page*) of its results, and the cursor trait that yields the batches.
 
 use std::collections::BTreeMap;
 use std::mem;

@@ -1,4 +1,5 @@
-//! The async-only part of a result cursor ([`AsyncStream`]): cancel-safe polling for the next item.
+//! The `futures` `Stream` implementation for query results ([`AsyncStream`]), which fetches the next batch in a
+//! cancel-safe way.
 
 use std::future::poll_fn;
 use std::pin::Pin;

@@ -1,4 +1,5 @@
-//! The adapter from a typed view to the type-erased interface, and its registration in a [`Schematic`].
+//! The registration of an application's view (a map/reduce index) in the schema catalog ([`Schematic`]), with the
+//! adapter that lets the engine call its typed functions on bytes.
 
 use std::any::TypeId;
 

@@ -1,4 +1,5 @@
-//! Approximate equality of serialized values, for comparing reductions of different groupings.
+//! Approximate equality of serialized aggregates, which ignores float rounding and the order of sets. The checks of
+//! reduce functions use it to compare results that were computed in different groupings.
 //!
 //! Different bytes may mean the same value: float sums round differently, and sets and maps serialize in any order.
 //! Unknown formats are compared by heuristics that err toward equality.

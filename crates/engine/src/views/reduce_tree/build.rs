@@ -1,4 +1,4 @@
-//! The bottom-up build of a reduce tree, in one pass over the entries.
+//! The bottom-up bulk build of a reduce tree (a view's stored partial aggregates), in one pass over the index entries.
 //!
 //! Each level has one open node. Its first finished node is held back until a second exists, because a lone node is the
 //! root and gets no row (S7). Memory is proportional to the height.

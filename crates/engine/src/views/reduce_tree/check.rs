@@ -1,4 +1,4 @@
-//! The invariants of a reduce tree, and their check in debug builds.
+//! The structural invariants of a reduce tree (a view's stored partial aggregates), and their check in debug builds.
 //!
 //! 1. **S1** Level 1 partitions the view's keys. Each segment is the sentinel or starts at a key with entries, and ends
 //!    where the next starts.

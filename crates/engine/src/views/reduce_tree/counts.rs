@@ -1,5 +1,5 @@
-//! Reduce trees for lazy indexes that only count. Counts are updated by deltas, so changing a key with many entries
-//! reads none of them.
+//! A fast path for the stored aggregates of lazily updated count-only indexes. It adds deltas to the counts instead of
+//! recomputing them, so a change to a key with many entries reads none of them.
 //!
 //! Invariants:
 //! 1. A heavy key has no inner tree. Its record has the exact count, because it is written together with the entries.

@@ -1,4 +1,5 @@
-//! The dirty log: the keys of view entries that changed since the last update of the reduce tree.
+//! The dirty log: a table of the index entries that changed since a view's stored partial aggregates (its reduce tree)
+//! were last updated. It determines which ones to recompute.
 //!
 //! Each row is written with its entry and numbered, so that readers seek past applied rows and their tombstones. The
 //! tree's meta row holds the last applied number. A lazy view uses that number + 1, and deletes rows as it applies

@@ -1,4 +1,5 @@
-//! The node boundaries of a reduce tree, chosen by keyed SipHash-1-3 (Aumasson and Bernstein, 2012).
+//! Content-defined chunking for a reduce tree (a view's stored partial aggregates): a hash of each key decides where
+//! nodes split. The hash is keyed SipHash-1-3 (Aumasson and Bernstein, 2012).
 //!
 //! The hash is implemented here because it is part of the file format.
 

@@ -1,4 +1,5 @@
-//! The reduce tree of a view: stored partial reductions, which make a reduce over any key range O(log n).
+//! The reduce tree of a map/reduce view: a stored tree of partial aggregates over its index entries, which makes
+//! aggregating any key range O(log n).
 //!
 //! ```text
 //! meta     [                          whole                            ]

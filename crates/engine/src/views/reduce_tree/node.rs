@@ -1,4 +1,5 @@
-//! The accumulator of a reduce tree node, and the diff of recomputed nodes against stored ones.
+//! The computation of one node of a reduce tree (a view's stored partial aggregates) from its children, and the diff of
+//! recomputed nodes against stored ones.
 
 use crate::Result;
 use crate::views::entry_values::EntryValues;

@@ -1,4 +1,5 @@
-//! The propagation of changes in a reduce tree, level by level up to the root.
+//! The upward pass of an update of a reduce tree (a view's stored partial aggregates): it recomputes the ancestors of
+//! changed nodes, level by level up to the root.
 
 use crate::Result;
 use crate::views::entry_values::EntryValues;

@@ -1,4 +1,5 @@
-//! Range queries on a reduce tree, which read a few nodes at both edges of the range on each level.
+//! Range aggregation on a reduce tree (a view's stored partial aggregates), which reads a few nodes at both edges of
+//! the range on each level.
 //!
 //! Bounds lie between view keys, so they never split a heavy key. A node with an oversized value is computed from its
 //! children.

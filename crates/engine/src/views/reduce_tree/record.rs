@@ -1,4 +1,4 @@
-//! The row format of a reduce tree.
+//! The on-disk row format of a reduce tree (a view's stored partial aggregates): its nodes and its metadata.
 //!
 //! | row | key | value |
 //! |---|---|---|

@@ -1,5 +1,5 @@
-//! The check that a reduce function obeys the [rereduce law](bonsaidb_core::schema::MapReduce), so that a bug shows
-//! while views are still small.
+//! A run-time check that an application's reduce function is associative (the [rereduce
+//! law](bonsaidb_core::schema::MapReduce)), so that a bug shows while views are still small.
 //!
 //! A sample of mappings is reduced at once, and in two parts that are then rereduced. If the results differ, reduce
 //! queries fail. Errors of the function are ignored here.

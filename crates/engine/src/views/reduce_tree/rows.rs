@@ -1,4 +1,5 @@
-//! Typed reads of a view's index entries and stored partial aggregates, from a snapshot or an uncommitted transaction.
+//! The table access layer of a reduce tree (a view's stored partial aggregates): it scans and decodes tree nodes and
+//! index entries, in a snapshot or an uncommitted transaction.
 
 use std::ops::ControlFlow;
 

@@ -1,4 +1,5 @@
-//! The argument buffers of a reduce function, and the wrapper that calls it.
+//! The invocation of an application's reduce function: the buffers that collect its input values or partial aggregates,
+//! and the wrapper that calls it.
 //!
 //! The contract (S10): a reduce gets one or more values of *one* key, in order. A rereduce gets two or more results in
 //! order, or none for an empty query. A single result is returned unchanged. Each result carries the smallest view key

@@ -1,4 +1,5 @@
-//! The verification of a reduce tree against its entries, with one node of each level in memory.
+//! The integrity check of a reduce tree (a view's stored partial aggregates), which recomputes it from the index
+//! entries with one node of each level in memory.
 
 use bonsaidb_store::Read;
 

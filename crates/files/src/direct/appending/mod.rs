@@ -1,4 +1,4 @@
-//! Buffered writers that append to a file.
+//! Buffered writers that append to a file stored in the database, with one transaction for each full buffer.
 
 #[cfg(feature = "async")]
 mod asynchronous;

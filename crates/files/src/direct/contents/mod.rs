@@ -1,4 +1,4 @@
-//! The file reader, which fetches the blocks that its [`Cursor`] needs.
+//! The seekable reader of a file stored in the database, which fetches its chunks (blocks) on demand.
 
 #[cfg(feature = "async")]
 mod asynchronous;

@@ -1,4 +1,4 @@
-//! The `admin role` commands.
+//! The `admin role` commands, which list, create and delete access control roles, and assign their permission groups.
 
 use bonsaidb_core::admin::{PermissionGroup, Role};
 use bonsaidb_core::connection::{

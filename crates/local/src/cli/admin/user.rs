@@ -1,4 +1,4 @@
-//! The `admin user` commands.
+//! The `admin user` commands, which list, create and delete users, and set their passwords, groups and roles.
 
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};

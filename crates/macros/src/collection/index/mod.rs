@@ -1,4 +1,5 @@
-//! `#[index(..)]`: a view over fields of a collection, and the functions that query it.
+//! Code generation for `#[index(..)]`, which declares a secondary index on a document's fields: the view that
+//! implements it, and its query functions.
 
 mod arguments;
 

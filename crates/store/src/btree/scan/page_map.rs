@@ -1,4 +1,5 @@
-//! A map of a file's pages, for tests that damage them.
+//! A test helper that lists the offset and kind of each page in a B+ tree file, so that corruption tests can target
+//! them.
 
 use super::Scan;
 use crate::btree::page::{BLOCK_BYTES, BRANCH, Branch, FREE_LIST, PACKED};

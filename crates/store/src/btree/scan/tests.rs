@@ -1,4 +1,4 @@
-//! A test of the salvage scan on a crafted file whose pages have valid checksums.
+//! A test that the scan for salvaging a corrupt B+ tree terminates on a crafted file whose pages share their children.
 
 use super::*;
 use crate::btree::page::{checksum, offset_of};

@@ -1,4 +1,5 @@
-//! The locked state of the commit pipeline: the ends of the commit queue, the published version and memtable rotation.
+//! The mutex-protected state of the commit pipeline: the queue of pending commits, the MVCC version that readers see,
+//! and the switch to a new memtable.
 //!
 //! The [parent module](super) lists the invariants.
 

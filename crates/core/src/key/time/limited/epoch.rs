@@ -1,4 +1,5 @@
-//! Timestamp epochs, and the trait common to all timestamps.
+//! The reference dates from which compact timestamp keys count, such as the Unix epoch, and the trait common to all
+//! timestamp types.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

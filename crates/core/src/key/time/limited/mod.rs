@@ -1,4 +1,5 @@
-//! Durations and timestamps of limited resolution. Conversions round toward the past, which preserves order.
+//! Compact key types for durations and timestamps, which count whole units such as seconds or days. Conversions round
+//! toward the past, which preserves order.
 
 mod duration;
 mod epoch;

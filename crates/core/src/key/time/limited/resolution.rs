@@ -1,4 +1,4 @@
-//! Time resolutions, from nanoseconds to weeks.
+//! The units in which compact duration and timestamp keys count, from nanoseconds to weeks.
 
 use std::fmt::{Debug, Display};
 use std::hash::Hash;

@@ -1,4 +1,4 @@
-//! Durations that may be negative.
+//! `SignedDuration`: a duration that may be negative, through which the duration and timestamp key types convert.
 
 use std::iter::Sum;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! `LimitedResolutionTimestamp`: a moment as the number of whole units since an epoch.
+//! `LimitedResolutionTimestamp`: a compact key type for timestamps, as the number of whole units, such as seconds,
+//! since an epoch.
 
 use std::borrow::Cow;
 use std::fmt::{Debug, Display, Formatter};

@@ -1,4 +1,4 @@
-//! Mappings: the view entries that map functions emit and queries return.
+//! The public types of a view's index entries (*mappings*), which map functions emit and queries return.
 
 mod decode;
 

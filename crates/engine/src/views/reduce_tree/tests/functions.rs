@@ -1,4 +1,4 @@
-//! Reduce functions for the tests of the reduce tree.
+//! Test fixtures: sample reduce (aggregate) functions, and a view that counts their calls and fails on demand.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 

@@ -1,5 +1,5 @@
-//! Randomized tests of the reduce tree: after each batch it equals a fresh build (S9), keeps all invariants, and agrees
-//! with a plain recomputation.
+//! Randomized tests of the reduce tree (a view's stored partial aggregates): after each batch of changes it equals a
+//! fresh build, keeps all invariants, and agrees with a plain recomputation.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;

@@ -1,4 +1,5 @@
-//! Tests of reduce tree maintenance under transactions, node-local writes and power loss.
+//! Tests that a reduce tree (a view's stored partial aggregates) stays correct under writes, failing reduce functions
+//! and power loss.
 
 use std::ops::Bound;
 use std::ops::ControlFlow;

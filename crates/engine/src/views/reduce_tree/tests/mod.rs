@@ -1,4 +1,4 @@
-//! Tests of the reduce tree against a plain recomputation and fresh builds.
+//! Tests of the reduce tree (a view's stored partial aggregates) against a plain recomputation and fresh builds.
 
 mod functions;
 mod histories;

@@ -1,4 +1,5 @@
-//! The reference model of a tree, and a store for testing one.
+//! The test oracle for reduce trees (a view's stored partial aggregates): an in-memory model of the index entries, and
+//! the setup of test tables.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
