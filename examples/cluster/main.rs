@@ -180,17 +180,17 @@ async fn make_cluster(folder: &Path) -> Result<Vec<Server>, Failure> {
 }
 
 /// Kills or pauses the leader repeatedly.
-async fn disturb(
+async fn inject_faults(
     servers: &mut [Server],
     begin: Instant,
     time: Duration,
-    [read, heard]: [&AtomicU64; 2],
+    [read, received]: [&AtomicU64; 2],
 ) -> Result<(), Failure> {
-    let say = |server: usize, event: &str| {
-        let [read, heard] = [read, heard].map(|count| count.load(Ordering::Relaxed));
+    let report = |server: usize, event: &str| {
+        let [read, received] = [read, received].map(|count| count.load(Ordering::Relaxed));
         let seconds = begin.elapsed().as_secs_f32();
         println!(
-            "[{seconds:>4.1} s] server {} {event:<13} {read:>6} read, {heard:>6} heard",
+            "[{seconds:>4.1} s] server {} {event:<13} {read:>6} read, {received:>6} heard",
             server + 1
         );
     };
@@ -200,19 +200,19 @@ async fn disturb(
         let Some(leader) = servers.iter().position(Server::leads) else {
             continue;
         };
-        say(leader, "leads");
+        report(leader, "leads");
         if is_killed {
             servers[leader].kill()?;
-            say(leader, "was killed");
+            report(leader, "was killed");
             sleep(Duration::from_secs(3)).await;
             servers[leader].start()?;
         } else {
             servers[leader].signal("-STOP")?;
-            say(leader, "stands still");
+            report(leader, "stands still");
             sleep(Duration::from_secs(3)).await;
             servers[leader].signal("-CONT")?;
         }
-        say(leader, "is back");
+        report(leader, "is back");
         is_killed = !is_killed;
     }
     Ok(())
@@ -237,16 +237,16 @@ async fn show(folder: &Path, time: Duration) -> Result<(), Failure> {
     subscriber.subscribe_to(&"written").await?;
 
     let mut acknowledged = BTreeSet::new();
-    let (longest, read, heard) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
+    let (longest, read, received) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
     let begin = Instant::now();
     let write = async {
         let mut number = 0;
         while begin.elapsed() < time {
-            let asked = Instant::now();
+            let sent_at = Instant::now();
             Measurement { number }.push_into_async(&database).await?;
             acknowledged.insert(number);
             database.publish(&"written", &number).await?;
-            let took = u64::try_from(asked.elapsed().as_millis())?;
+            let took = u64::try_from(sent_at.elapsed().as_millis())?;
             longest.fetch_max(took, Ordering::Relaxed);
             number += 1;
             sleep(Duration::from_millis(20)).await; // until the next measurement
@@ -265,7 +265,7 @@ async fn show(folder: &Path, time: Duration) -> Result<(), Failure> {
         let left = || time.saturating_sub(begin.elapsed());
         while let Ok(message) = timeout(left(), subscriber.receiver().receive_async()).await {
             message?;
-            heard.fetch_add(1, Ordering::Relaxed);
+            received.fetch_add(1, Ordering::Relaxed);
         }
         Ok::<_, Failure>(())
     };
@@ -273,7 +273,7 @@ async fn show(folder: &Path, time: Duration) -> Result<(), Failure> {
         write,
         count,
         listen,
-        disturb(&mut servers, begin, time, [&read, &heard])
+        inject_faults(&mut servers, begin, time, [&read, &received])
     )?;
 
     let there = Measurement::all_async(&database).await?;
@@ -285,7 +285,7 @@ async fn show(folder: &Path, time: Duration) -> Result<(), Failure> {
         "{} acknowledged, {lost} lost, {} twice; {} messages; the longest write took {} ms",
         acknowledged.len(),
         there_count - there.len(),
-        heard.load(Ordering::Relaxed),
+        received.load(Ordering::Relaxed),
         longest.load(Ordering::Relaxed)
     );
     Ok(())

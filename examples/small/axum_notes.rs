@@ -23,7 +23,7 @@ struct Note {
 }
 
 /// Streams all notes in constant memory. An error before the first note becomes an error response.
-async fn all(State(db): State<AsyncDatabase>) -> Result<Body, Wrong> {
+async fn all(State(db): State<AsyncDatabase>) -> Result<Body, HttpError> {
     let notes = Note::all_async(&db).stream().await?;
     let lines = notes.map_ok(|note| note.contents.text + "\n");
     Ok(Body::from_stream(lines))
@@ -31,7 +31,7 @@ async fn all(State(db): State<AsyncDatabase>) -> Result<Body, Wrong> {
 
 /// The last ten notes, or those before a page that was looked at. Notes that come or go meanwhile move none of them to
 /// another page.
-async fn page(State(db): State<AsyncDatabase>, uri: Uri) -> Result<String, Wrong> {
+async fn page(State(db): State<AsyncDatabase>, uri: Uri) -> Result<String, HttpError> {
     let token = uri.query().and_then(|query| query.strip_prefix("after="));
     let notes = Note::all_async(&db).descending().limit(10);
     let notes = notes.after(token.unwrap_or_default());
@@ -45,15 +45,15 @@ async fn page(State(db): State<AsyncDatabase>, uri: Uri) -> Result<String, Wrong
 }
 
 /// An error as an HTTP response.
-struct Wrong(Error);
+struct HttpError(Error);
 
-impl From<Error> for Wrong {
+impl From<Error> for HttpError {
     fn from(error: Error) -> Self {
         Self(error)
     }
 }
 
-impl IntoResponse for Wrong {
+impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
         (StatusCode::INTERNAL_SERVER_ERROR, self.0.to_string()).into_response()
     }
@@ -98,9 +98,9 @@ fn fetch(
 ) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
     let mut connection = TcpStream::connect(address)?;
     write!(connection, "GET {path} HTTP/1.0\r\n\r\n")?;
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer)?;
-    let (_, body) = answer.split_once("\r\n\r\n").ok_or("no body")?;
+    let mut reply = String::new();
+    connection.read_to_string(&mut reply)?;
+    let (_, body) = reply.split_once("\r\n\r\n").ok_or("no body")?;
     Ok(body.to_owned())
 }
 

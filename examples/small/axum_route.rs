@@ -35,9 +35,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut connection = TcpStream::connect(address).await?;
     let request = "GET /db/api/db HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
     connection.write_all(request.as_bytes()).await?;
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer).await?;
-    let json = answer.lines().last().unwrap_or_default();
+    let mut response = String::new();
+    connection.read_to_string(&mut response).await?;
+    let json = response.lines().last().unwrap_or_default();
     println!("http://{address}/db/api/db lists them as {json}.");
     assert!(json.contains(r#""name":"_admin""#));
     Ok(())

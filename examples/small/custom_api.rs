@@ -102,7 +102,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .await
     {
         Err(ApiError::Client(error)) => println!("Before a login it may not count: {error}"),
-        answer => return Err(format!("without a login, and yet: {answer:?}").into()),
+        reply => return Err(format!("without a login, and yet: {reply:?}").into()),
     }
 
     let ada = client.authenticate_with_password("ada", password).await?;

@@ -31,11 +31,11 @@ fn open(data: &Path, keys: &Path) -> Result<Storage, Box<dyn Error>> {
 }
 
 /// Whether some file below a folder has a text in it.
-fn can_be_found(text: &str, folder: &Path) -> Result<bool, Box<dyn Error>> {
+fn contains_plaintext(text: &str, folder: &Path) -> Result<bool, Box<dyn Error>> {
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
         let is_found = if path.is_dir() {
-            can_be_found(text, &path)?
+            contains_plaintext(text, &path)?
         } else {
             let bytes = fs::read(&path)?;
             bytes
@@ -57,7 +57,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let diary = storage.create_database::<Entry>("diary", true)?;
     let text = "I have hidden the cake behind the encyclopedia.".to_owned();
     let entry = Entry { text }.push_into(&diary)?;
-    let is_found = can_be_found(&entry.contents.text, &data)?;
+    let is_found = contains_plaintext(&entry.contents.text, &data)?;
     println!("In the files: {}", if is_found { "yes" } else { "no" });
 
     // Suppose that the keys were leaked.

@@ -20,7 +20,7 @@ struct Setting {
 }
 
 /// Whatever the connection leads to: this machine, a server, a cluster.
-fn say<C: Connection>(contents: &str, db: &C) -> Result<u64, bonsaidb::core::Error> {
+fn post_message<C: Connection>(contents: &str, db: &C) -> Result<u64, bonsaidb::core::Error> {
     let contents = contents.to_owned();
     Ok(Message { contents }.push_into(db)?.header.id)
 }
@@ -36,8 +36,8 @@ fn main() -> Result<(), bonsaidb::local::Error> {
     let settings = storage.create_database::<Setting>("settings", true)?;
 
     // Each database has documents, and ids, of its own.
-    assert_eq!(say("hello, home", &home)?, 1);
-    assert_eq!(say("hello, work", &work)?, 1);
+    assert_eq!(post_message("hello, home", &home)?, 1);
+    assert_eq!(post_message("hello, work", &work)?, 1);
     let (name, value) = (String::from("colour"), String::from("green"));
     Setting { name, value }.push_into(&settings)?;
     let message = Message::get(&1, &work)?.expect("just stored");

@@ -24,16 +24,16 @@ use tokio::net::TcpListener;
 type Outcome<T = ()> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 type Reader = Contents<Async<AsyncDatabase>, BonsaiFiles>;
 
-async fn serve(State(db): State<AsyncDatabase>, uri: Uri, asked: HeaderMap) -> Response {
-    let answer = answer(&db, uri.path(), &asked).await;
-    answer.unwrap_or_else(|error| {
+async fn serve(State(db): State<AsyncDatabase>, uri: Uri, requested: HeaderMap) -> Response {
+    let reply = reply(&db, uri.path(), &requested).await;
+    reply.unwrap_or_else(|error| {
         eprintln!("{uri}: {error}");
         StatusCode::INTERNAL_SERVER_ERROR.into_response()
     })
 }
 
-async fn answer(db: &AsyncDatabase, asked_path: &str, asked: &HeaderMap) -> Outcome<Response> {
-    let path = percent_encoding::percent_decode_str(asked_path).decode_utf8_lossy();
+async fn reply(db: &AsyncDatabase, request_path: &str, requested: &HeaderMap) -> Outcome<Response> {
+    let path = percent_encoding::percent_decode_str(request_path).decode_utf8_lossy();
     let index = if path.ends_with('/') {
         "index.html"
     } else {
@@ -44,7 +44,7 @@ async fn answer(db: &AsyncDatabase, asked_path: &str, asked: &HeaderMap) -> Outc
         let index = format!("{path}/index.html");
         return Ok(match BonsaiFiles::load_async(&index, db).await? {
             // With the slash, links on the page lead to its neighbours.
-            Some(_) => Redirect::permanent(&format!("{asked_path}/")).into_response(),
+            Some(_) => Redirect::permanent(&format!("{request_path}/")).into_response(),
             None => (StatusCode::NOT_FOUND, "There is no such page.\n").into_response(),
         });
     };
@@ -57,7 +57,7 @@ async fn answer(db: &AsyncDatabase, asked_path: &str, asked: &HeaderMap) -> Outc
         file.id(),
         appended_at.unwrap_or(0)
     );
-    let text = |name: HeaderName| asked.get(name).and_then(|value| value.to_str().ok());
+    let text = |name: HeaderName| requested.get(name).and_then(|value| value.to_str().ok());
 
     let known = text(header::IF_NONE_MATCH).unwrap_or_default();
     let mut known = known
@@ -219,9 +219,9 @@ fn visit(address: SocketAddr) -> Outcome {
 fn fetch(address: SocketAddr, path: &str, headers: &str) -> Outcome<String> {
     let mut connection = TcpStream::connect(address)?;
     write!(connection, "GET {path} HTTP/1.0\r\n{headers}\r\n")?;
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer)?;
-    Ok(answer)
+    let mut reply = String::new();
+    connection.read_to_string(&mut reply)?;
+    Ok(reply)
 }
 
 fn main() -> Outcome {

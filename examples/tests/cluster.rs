@@ -8,9 +8,9 @@ fn no_acknowledged_write_is_lost_when_servers_are_killed_or_paused() {
         .arg("16")
         .output()
         .unwrap();
-    let [said, complained] =
+    let [printed, complained] =
         [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
-    assert!(output.status.success(), "{said}{complained}");
-    assert!(said.contains("was killed"), "{said}");
-    assert!(said.contains(" 0 lost, 0 twice"), "{said}");
+    assert!(output.status.success(), "{printed}{complained}");
+    assert!(printed.contains("was killed"), "{printed}");
+    assert!(printed.contains(" 0 lost, 0 twice"), "{printed}");
 }

@@ -32,9 +32,9 @@ impl Server {
         let errors = process.stderr.take().context("it has none")?;
         let server = Self(process);
         let mut lines = BufReader::new(errors).lines().map_while(Result::ok);
-        let told = lines.find(|line| line.contains("first administrator"));
+        let announcement = lines.find(|line| line.contains("first administrator"));
         std::thread::spawn(move || lines.for_each(drop));
-        told.context("the server has made no link")?;
+        announcement.context("the server has made no link")?;
         let link = std::fs::read_to_string(folder.join("notes.bonsaidb/first_administrator.txt"))?;
         Ok((server, link.trim().to_owned()))
     }

@@ -72,7 +72,7 @@ fn script(steps: &[Step]) -> String {
 }
 
 /// Whether a line is what was expected.
-fn is_like(printed: &str, expected: &str) -> bool {
+fn matches_pattern(printed: &str, expected: &str) -> bool {
     let Some((first, rest)) = expected.split_once("..") else {
         return printed == expected;
     };
@@ -125,7 +125,7 @@ fn check(name: &str, page: &str) {
             && printed
                 .iter()
                 .zip(&expected)
-                .all(|(printed, expected)| is_like(printed, expected));
+                .all(|(printed, expected)| matches_pattern(printed, expected));
         assert!(is_right, "{name}: `{}` prints\n{output}", step.command);
     }
 }

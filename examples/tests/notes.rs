@@ -114,7 +114,7 @@ impl Server {
 }
 
 /// Sends an HTTP request, and returns the raw response.
-fn ask(address: &str, head: &str, body: &str) -> String {
+fn request(address: &str, head: &str, body: &str) -> String {
     let mut connection = TcpStream::connect(address).unwrap();
     let length = body.len();
     write!(
@@ -122,9 +122,9 @@ fn ask(address: &str, head: &str, body: &str) -> String {
         "{head} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
     )
     .unwrap();
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer).unwrap();
-    answer
+    let mut response = String::new();
+    connection.read_to_string(&mut response).unwrap();
+    response
 }
 
 #[test]
@@ -144,12 +144,12 @@ fn a_link_makes_the_first_administrator_once() {
     };
     let mut lines = errors.lines().map(Result::unwrap);
     // Standard error is a log here, so the link is in a file that others cannot read.
-    let told = lines
+    let announcement = lines
         .find(|line| line.contains("first administrator"))
         .unwrap();
     assert!(
-        told.contains("first_administrator.txt") && !told.contains("#first="),
-        "{told}"
+        announcement.contains("first_administrator.txt") && !announcement.contains("#first="),
+        "{announcement}"
     );
     let file = folder
         .0
@@ -169,7 +169,7 @@ fn a_link_makes_the_first_administrator_once() {
         std::thread::yield_now();
     }
     let body = json!({"secret": secret, "username": "ada", "password": "secret"}).to_string();
-    let first = || ask(&port, "POST /api/login/first", &body);
+    let first = || request(&port, "POST /api/login/first", &body);
     let (made, again) = (first(), first());
     assert!(
         made.starts_with("HTTP/1.1 200") && made.contains("HttpOnly"),
@@ -289,15 +289,15 @@ fn commands_go_to_the_server_that_has_the_folder_open() {
     let mut messages = BufReader::new(subscriber.stdout.take().unwrap());
     // It may take a moment until it has subscribed.
     let publishing = std::thread::scope(|scope| {
-        let heard = scope.spawn(move || {
+        let received = scope.spawn(move || {
             let mut line = String::new();
             messages.read_line(&mut line).unwrap();
             line
         });
-        while !heard.is_finished() {
+        while !received.is_finished() {
             folder.text(&["publish", "weather", r#"{"degrees": 20}"#]);
         }
-        heard.join().unwrap()
+        received.join().unwrap()
     });
     assert_eq!(
         publishing,
@@ -651,10 +651,10 @@ fn usage_is_explained() {
 fn an_import_reads_arrays_and_byte_order_marks_and_keeps_ids() {
     let folder = Folder::new();
     let array = "\u{feff}[\n  {\"id\": 3,\n   \"text\": \"a\"},\n  {\"id\": 7, \"text\": \"b\", \"colour\": \"red\"}\n]\n";
-    let said = String::from_utf8(folder.run(&["import", "notes"], array).stderr).unwrap();
+    let message = String::from_utf8(folder.run(&["import", "notes"], array).stderr).unwrap();
     assert!(
-        said.starts_with("2 documents are stored") && said.contains("colour"),
-        "{said}"
+        message.starts_with("2 documents are stored") && message.contains("colour"),
+        "{message}"
     );
     assert_eq!(folder.json(&["get", "notes", "7"])[0]["text"], "b");
 
@@ -673,10 +673,11 @@ fn an_import_reads_arrays_and_byte_order_marks_and_keeps_ids() {
 fn an_import_does_not_skip_or_replace_its_own_lines() {
     let lines = "{\"text\": \"a\"}\n".repeat(1_000) + r#"{"id": 3, "text": "b"}"#;
     for existing in ["skip", "replace"] {
-        let (_, said) = Folder::new().error(&["import", "notes", "--existing", existing], &lines);
+        let (_, message) =
+            Folder::new().error(&["import", "notes", "--existing", existing], &lines);
         assert!(
-            said.contains("line 1001") && said.contains("ids first"),
-            "{said}"
+            message.contains("line 1001") && message.contains("ids first"),
+            "{message}"
         );
     }
 }

@@ -43,14 +43,17 @@ fn examples() -> Vec<Example> {
 }
 
 /// Whether an answer is as the page has it: with these fields at least, and texts that begin like those that end in `..`.
-fn is_like(expected: &Value, found: &Value) -> bool {
+fn matches_pattern(expected: &Value, found: &Value) -> bool {
     match (expected, found) {
-        (Value::Object(expected), Value::Object(found)) => expected
-            .iter()
-            .all(|(name, value)| found.get(name).is_some_and(|found| is_like(value, found))),
+        (Value::Object(expected), Value::Object(found)) => expected.iter().all(|(name, value)| {
+            found
+                .get(name)
+                .is_some_and(|found| matches_pattern(value, found))
+        }),
         (Value::Array(expected), Value::Array(found)) => {
             let mut pairs = expected.iter().zip(found);
-            expected.len() == found.len() && pairs.all(|(expected, found)| is_like(expected, found))
+            expected.len() == found.len()
+                && pairs.all(|(expected, found)| matches_pattern(expected, found))
         }
         (Value::String(expected), Value::String(found)) => match expected.strip_suffix("..") {
             Some(beginning) => found.starts_with(beginning),
@@ -153,7 +156,7 @@ fn responses_match_the_guide() {
         let is_right = match &**language {
             "json" => {
                 let (expected, found) = (values(expected), values(found));
-                is_like(&Value::Array(expected), &Value::Array(found))
+                matches_pattern(&Value::Array(expected), &Value::Array(found))
             }
             _ => expected
                 .lines()

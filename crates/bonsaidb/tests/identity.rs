@@ -29,7 +29,7 @@ fn repository(storage: &Storage, folder: &TempDir) -> IncrementalBackups<PathBuf
 }
 
 /// Returns a storage whose last note and last user were deleted, and whose first note was updated.
-fn used(folder: &TempDir) -> Storage {
+fn populated_storage(folder: &TempDir) -> Storage {
     let storage = open(folder, "used");
     let db = notes(&storage);
     let mut stored = Note::push_all([1, 2, 3].map(Note), &db).unwrap();
@@ -44,7 +44,7 @@ fn used(folder: &TempDir) -> Storage {
 #[test]
 fn restores_keep_counters_and_revisions_and_start_a_new_epoch() {
     let folder = tempdir().unwrap();
-    let (original, plain) = (used(&folder), folder.path().join("plain"));
+    let (original, plain) = (populated_storage(&folder), folder.path().join("plain"));
     let db = notes(&original);
     let header = Note::get(&1, &db).unwrap().unwrap().header;
     let last = db.last_transaction_id().unwrap().unwrap();
@@ -79,7 +79,7 @@ fn restores_keep_counters_and_revisions_and_start_a_new_epoch() {
 #[test]
 fn a_recreated_database_rejects_old_cursors() {
     let folder = tempdir().unwrap();
-    let storage = used(&folder);
+    let storage = populated_storage(&folder);
     let last = notes(&storage).last_transaction_id().unwrap().unwrap();
     storage.delete_database("notes").unwrap();
     let db = notes(&storage);
@@ -95,7 +95,7 @@ fn a_recreated_database_rejects_old_cursors() {
 #[test]
 fn only_a_descendant_continues_or_prunes_a_repository() {
     let folder = tempdir().unwrap();
-    let original = used(&folder);
+    let original = populated_storage(&folder);
     for _ in 0..2 {
         repository(&original, &folder).add().unwrap();
     }
@@ -117,32 +117,32 @@ fn only_a_descendant_continues_or_prunes_a_repository() {
 #[test]
 fn a_full_backup_does_not_replace_that_of_another_storage() {
     let folder = tempdir().unwrap();
-    let (original, place) = (used(&folder), folder.path().join("plain"));
-    original.backup(&place).unwrap();
-    assert!(open(&folder, "empty").backup(&place).is_err());
-    original.backup(&place).unwrap();
+    let (original, location) = (populated_storage(&folder), folder.path().join("plain"));
+    original.backup(&location).unwrap();
+    assert!(open(&folder, "empty").backup(&location).is_err());
+    original.backup(&location).unwrap();
 
     let heir = open(&folder, "heir");
-    heir.restore(&place).unwrap();
+    heir.restore(&location).unwrap();
     assert_eq!(Note::all(&notes(&heir)).count().unwrap(), 2);
-    heir.backup(&place).unwrap();
+    heir.backup(&location).unwrap();
 }
 
 #[test]
 fn a_full_backup_does_not_replace_a_later_one_or_one_of_v05() {
     let folder = tempdir().unwrap();
-    let (original, place) = (used(&folder), folder.path().join("plain"));
-    original.backup(&place).unwrap();
+    let (original, location) = (populated_storage(&folder), folder.path().join("plain"));
+    original.backup(&location).unwrap();
     let stale = open(&folder, "stale");
-    stale.restore(&place).unwrap();
+    stale.restore(&location).unwrap();
     Note(4).push_into(&notes(&original)).unwrap();
-    original.backup(&place).unwrap();
-    assert!(stale.backup(&place).is_err());
+    original.backup(&location).unwrap();
+    assert!(stale.backup(&location).is_err());
 
     // BonsaiDb 0.5 writes no list.
-    std::fs::remove_dir_all(place.join("khonsulabs.bonsaidb-admin/_admin/_backup")).unwrap();
+    std::fs::remove_dir_all(location.join("khonsulabs.bonsaidb-admin/_admin/_backup")).unwrap();
     let migrated = open(&folder, "migrated");
-    assert!(migrated.backup(&place).is_err());
-    migrated.restore(&place).unwrap();
-    migrated.backup(&place).unwrap();
+    assert!(migrated.backup(&location).is_err());
+    migrated.restore(&location).unwrap();
+    migrated.backup(&location).unwrap();
 }

@@ -26,17 +26,17 @@ struct Cart {
 struct Script(Mutex<VecDeque<Output>>);
 
 impl Script {
-    fn new(answers: impl IntoIterator<Item = Output>) -> Self {
-        Self(Mutex::new(answers.into_iter().collect()))
+    fn new(responses: impl IntoIterator<Item = Output>) -> Self {
+        Self(Mutex::new(responses.into_iter().collect()))
     }
 
-    fn answer(&self, op: KeyOperation) -> Result<Output, Error> {
+    fn respond(&self, op: KeyOperation) -> Result<Output, Error> {
         let KeyOperation { key, command, .. } = op;
         if let Command::Set(SetCommand { value, .. }) = command {
             value.validate()?;
         }
-        let answer = self.0.lock().unwrap().pop_front();
-        answer.ok_or_else(|| Error::other("script", format!("no answer for {key}")))
+        let respond = self.0.lock().unwrap().pop_front();
+        respond.ok_or_else(|| Error::other("script", format!("no answer for {key}")))
     }
 }
 
@@ -72,7 +72,7 @@ mod blocking {
 
     impl KeyValue for Blocking {
         fn execute_key_operation(&self, op: KeyOperation) -> Result<Output, Error> {
-            self.0.answer(op)
+            self.0.respond(op)
         }
     }
 
@@ -182,7 +182,7 @@ mod asynchronous {
     impl AsyncKeyValue for Async {
         async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output, Error> {
             tokio::task::yield_now().await;
-            self.0.answer(op)
+            self.0.respond(op)
         }
     }
 

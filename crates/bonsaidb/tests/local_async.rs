@@ -6,7 +6,7 @@ use bonsaidb::core::schema::Schema;
 use bonsaidb::local::argon2::ParamsBuilder;
 use bonsaidb::local::config::{ArgonParams, Builder, StorageConfiguration};
 use bonsaidb::local::{AsyncDatabase, AsyncStorage};
-use bonsaidb_testkit::suite::{AsyncWorld, Registry, Schemas};
+use bonsaidb_testkit::suite::{AsyncFixture, Registry, Schemas};
 use tempfile::TempDir;
 
 struct Local {
@@ -31,7 +31,7 @@ impl Local {
 }
 
 #[async_trait]
-impl AsyncWorld for Local {
+impl AsyncFixture for Local {
     type Storage = AsyncStorage;
     type Database = AsyncDatabase;
 

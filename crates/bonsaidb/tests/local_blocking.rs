@@ -5,7 +5,7 @@ use bonsaidb::core::schema::Schema;
 use bonsaidb::local::argon2::ParamsBuilder;
 use bonsaidb::local::config::{ArgonParams, Builder, StorageConfiguration};
 use bonsaidb::local::{Database, Storage};
-use bonsaidb_testkit::suite::{Registry, Schemas, World};
+use bonsaidb_testkit::suite::{Fixture, Registry, Schemas};
 use tempfile::TempDir;
 
 use self::cluster::{Cluster, Role};
@@ -55,7 +55,7 @@ impl Local {
     }
 }
 
-impl World for Local {
+impl Fixture for Local {
     type Storage = Storage;
     type Database = Database;
 

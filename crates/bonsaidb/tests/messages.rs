@@ -138,7 +138,7 @@ impl Page {
         .unwrap();
     }
 
-    fn say(&mut self, what: &str, error: &(dyn StdError + 'static)) {
+    fn add_error(&mut self, what: &str, error: &(dyn StdError + 'static)) {
         let core = error.downcast_ref::<Error>();
         self.codes.extend(core.map(Error::code));
         let mut message = error.to_string();
@@ -155,7 +155,7 @@ impl Page {
     /// Notes an error that `result` should have.
     fn record<T>(&mut self, what: &str, result: Result<T, impl Into<Error>>) {
         let error = result.err().unwrap_or_else(|| panic!("no error: {what}"));
-        self.say(what, &error.into());
+        self.add_error(what, &error.into());
     }
 }
 
@@ -181,7 +181,7 @@ fn the_error_reference_matches_the_messages() {
     stored_files(&mut page, &folder.path().join("album"));
     backups(&mut page, &folder.path().join("backups"));
     networks(&mut page);
-    rare(&mut page);
+    rare_errors(&mut page);
     clusters(&mut page);
     let all = (1..=42).collect::<BTreeSet<_>>();
     assert_eq!(
@@ -491,7 +491,7 @@ fn stored_files(page: &mut Page, path: &Path) {
     let contents = file.contents().unwrap();
     file.delete().unwrap();
     let error = contents.into_vec().unwrap_err();
-    page.say("A file is deleted while it is read.", &error);
+    page.add_error("A file is deleted while it is read.", &error);
 }
 
 fn backups(page: &mut Page, folder: &Path) {
@@ -565,10 +565,10 @@ fn networks(page: &mut Page) {
             networking::Error::UnexpectedResponse("a number".to_owned()),
         ),
     ] {
-        page.say(what, &Error::Networking(error));
+        page.add_error(what, &Error::Networking(error));
     }
     let name = bonsaidb::core::api::ApiName::private("water");
-    page.say(
+    page.add_error(
         "A custom API is called that the server does not have.",
         &Error::ApiNotFound(name),
     );
@@ -576,7 +576,7 @@ fn networks(page: &mut Page) {
 
 /// Errors that a test cannot provoke.
 #[allow(clippy::too_many_lines)] // a table
-fn rare(page: &mut Page) {
+fn rare_errors(page: &mut Page) {
     use bonsaidb::local::Error as Local;
     page.section("Seldom");
     let collection = Plant::collection_name();
@@ -719,7 +719,7 @@ fn rare(page: &mut Page) {
             .into(),
         ),
     ] {
-        page.say(what, &error);
+        page.add_error(what, &error);
     }
 }
 
@@ -727,12 +727,12 @@ fn clusters(page: &mut Page) {
     use bonsaidb::server::cluster::NodeError;
 
     page.section("Clusters");
-    page.say(
+    page.add_error(
         "A cluster is changed while it has no leader.",
         &NodeError::NoLeader,
     );
-    page.say("A removed node is started.", &NodeError::Removed);
-    page.say(
+    page.add_error("A removed node is started.", &NodeError::Removed);
+    page.add_error(
         "A failover is forced without need.",
         &NodeError::LeaderReachable,
     );

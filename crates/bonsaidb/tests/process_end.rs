@@ -64,13 +64,13 @@ fn a_forked_child_gets_errors_and_does_not_hang() {
                 db.set_key("child", &1).execute().map(drop),
                 db.storage().close().map_err(Into::into),
             ];
-            let says_why = |outcome: &Result<(), bonsaidb::core::Error>| {
+            let names_cause = |outcome: &Result<(), bonsaidb::core::Error>| {
                 outcome
                     .as_ref()
                     .is_err_and(|error| error.to_string().contains("fork"))
             };
             drop(db);
-            process::exit(i32::from(!(has_ended && outcomes.iter().all(says_why))));
+            process::exit(i32::from(!(has_ended && outcomes.iter().all(names_cause))));
         };
         assert_eq!(fork::waitpid(child).unwrap(), 0);
         db.set_key("parent", &2).execute().unwrap();

@@ -119,7 +119,7 @@ impl<Db: AsyncConnection> Teller for Db {
 
 const OWNERS: [&str; 3] = ["ada", "bo", "cy"];
 
-async fn move_around(db: AsyncDatabase, first: usize) -> Result<(), Error> {
+async fn make_transfers(db: AsyncDatabase, first: usize) -> Result<(), Error> {
     for turn in first..first + 20 {
         db.transfer(OWNERS[turn % 3], OWNERS[(turn + 1) % 3], 5)
             .await?;
@@ -127,7 +127,7 @@ async fn move_around(db: AsyncDatabase, first: usize) -> Result<(), Error> {
     Ok(())
 }
 
-async fn watch(db: AsyncDatabase) -> Result<(), Error> {
+async fn check_totals(db: AsyncDatabase) -> Result<(), Error> {
     for _ in 0..40 {
         let accounts = Account::all_async(&db).await?;
         let total: i64 = accounts
@@ -155,8 +155,8 @@ async fn transfers_preserve_the_total_balance() -> Result<(), Box<dyn std::error
         account.push_into_async(&db).await?;
     }
 
-    let tellers = (0..3).map(|first| tokio::spawn(move_around(db.clone(), first)));
-    let watchers = (0..2).map(|_| tokio::spawn(watch(db.clone())));
+    let tellers = (0..3).map(|first| tokio::spawn(make_transfers(db.clone(), first)));
+    let watchers = (0..2).map(|_| tokio::spawn(check_totals(db.clone())));
     for task in tellers.chain(watchers).collect::<Vec<_>>() {
         task.await??;
     }

@@ -40,13 +40,13 @@ impl Handler<Count> for Count {
     }
 }
 
-struct Machine {
+struct TestNode {
     server: Option<Server>,
     address: String,
     folder: TempDir,
 }
 
-async fn until(mut is_so: impl AsyncFnMut() -> bool) {
+async fn wait_until(mut is_so: impl AsyncFnMut() -> bool) {
     for _ in 0..1_200 {
         if is_so().await {
             return;
@@ -63,7 +63,7 @@ fn free_udp_address() -> SocketAddr {
         .unwrap()
 }
 
-impl Machine {
+impl TestNode {
     async fn new(host: Option<&Self>) -> Self {
         let free = || free_udp_address().to_string();
         let folder = tempfile::tempdir().unwrap();
@@ -88,7 +88,7 @@ impl Machine {
         if host.is_none() {
             machine.server().init_cluster(&free()).await.unwrap();
         }
-        until(async || machine.node().status().await.unwrap().problem().is_none()).await;
+        wait_until(async || machine.node().status().await.unwrap().problem().is_none()).await;
         machine
     }
 
@@ -104,7 +104,7 @@ impl Machine {
         server.create_database::<()>("test", true).await.unwrap();
         let (listener, address) = (server.clone(), self.address.clone());
         tokio::spawn(async move { listener.listen_for_tcp_on(address, listener.http()).await });
-        until(async || TcpStream::connect(&self.address).await.is_ok()).await;
+        wait_until(async || TcpStream::connect(&self.address).await.is_ok()).await;
         self.server = Some(server);
     }
 
@@ -137,10 +137,10 @@ impl Machine {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_keeps_its_session_and_subscriber_after_failover() {
-    let mut first = Machine::new(None).await;
+    let mut first = TestNode::new(None).await;
     let (second, third) = (
-        Machine::new(Some(&first)).await,
-        Machine::new(Some(&first)).await,
+        TestNode::new(Some(&first)).await,
+        TestNode::new(Some(&first)).await,
     );
     let client = AsyncClient::build(first.url())
         .with_url(second.url())
@@ -165,7 +165,7 @@ async fn a_client_keeps_its_session_and_subscriber_after_failover() {
     tokio::join!(count, first.stop());
     assert!(ada.session().is_some());
     let elsewhere = third.server().database::<()>("test").await.unwrap();
-    until(async || {
+    wait_until(async || {
         elsewhere.publish(&"topic", &()).await.unwrap();
         subscriber.receiver().try_receive().is_ok()
     })
@@ -174,8 +174,8 @@ async fn a_client_keeps_its_session_and_subscriber_after_failover() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_serves_apis_json_and_metrics() {
-    let mut leader = Machine::new(None).await;
-    let replica = Machine::new(Some(&leader)).await;
+    let mut leader = TestNode::new(None).await;
+    let replica = TestNode::new(Some(&leader)).await;
     let (sender, mut told) = tokio::sync::mpsc::unbounded_channel();
     let callback =
         ApiCallback::<Count>::new(move |count| std::future::ready(_ = sender.send(count)));
@@ -213,7 +213,7 @@ async fn a_replica_serves_apis_json_and_metrics() {
     assert_eq!(names.filter(documented).count(), 10, "{metrics}");
 
     leader.stop().await;
-    until(async || replica.get("/readyz").await.starts_with("HTTP/1.1 503")).await;
+    wait_until(async || replica.get("/readyz").await.starts_with("HTTP/1.1 503")).await;
     let database = client.database::<()>("test").await.unwrap();
     assert_eq!(database.get_key("count").into_u64().await.unwrap(), Some(1));
     let current = database.with_read_level(ReadLevel::Current);
@@ -222,8 +222,8 @@ async fn a_replica_serves_apis_json_and_metrics() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_of_the_new_epoch_does_not_write_to_the_old_leader() {
-    let mut old = Machine::new(None).await;
-    let mut new = Machine::new(Some(&old)).await;
+    let mut old = TestNode::new(None).await;
+    let mut new = TestNode::new(Some(&old)).await;
     let client = AsyncClient::build(old.url())
         .with_url(new.url())
         .build()
@@ -241,10 +241,10 @@ async fn a_client_of_the_new_epoch_does_not_write_to_the_old_leader() {
 /// It read its certificate, and ended with the error of that read.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_begins_to_listen_without_a_leader_waits_for_one() {
-    let first = Machine::new(None).await;
+    let first = TestNode::new(None).await;
     let mut others = [
-        Machine::new(Some(&first)).await,
-        Machine::new(Some(&first)).await,
+        TestNode::new(Some(&first)).await,
+        TestNode::new(Some(&first)).await,
     ];
     let server = first.server();
     first.node().set_mode(Mode::Quorum).await.unwrap();
@@ -253,7 +253,7 @@ async fn a_server_that_begins_to_listen_without_a_leader_waits_for_one() {
     for other in &mut others {
         other.stop().await;
     }
-    until(async || server.certificate_chain().await.is_err()).await;
+    wait_until(async || server.certificate_chain().await.is_err()).await;
 
     let port = free_udp_address().port();
     let listener = server.clone();
@@ -267,7 +267,7 @@ async fn a_server_that_begins_to_listen_without_a_leader_waits_for_one() {
     let url = format!("bonsaidb://localhost:{port}").parse().unwrap();
     let client = AsyncClient::build(url).with_certificate(chain.end_entity_certificate().clone());
     let client = client.build().unwrap();
-    until(async || client.list_databases().await.is_ok()).await;
+    wait_until(async || client.list_databases().await.is_ok()).await;
 
     first.node().stop().await;
     let error = server.listen_on(0).await.unwrap_err().to_string();

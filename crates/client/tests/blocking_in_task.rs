@@ -9,15 +9,16 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_server::Server;
 use tokio::runtime::{Builder, Runtime};
 
-use crate::remote::{TestTransport, open_to_all, reach};
+use crate::remote::{TestTransport, permissive_configuration, start_listener};
 
 #[test]
 fn many_blocking_requests_in_one_task_complete() {
     let (runtime, folder) = (Runtime::new().unwrap(), tempfile::tempdir().unwrap());
     let server = runtime
-        .block_on(Server::open(open_to_all(&folder)))
+        .block_on(Server::open(permissive_configuration(&folder)))
         .unwrap();
-    let client = runtime.block_on(async { reach(&server, TestTransport::Quic).await.build() });
+    let client =
+        runtime.block_on(async { start_listener(&server, TestTransport::Quic).await.build() });
     let client = BlockingClient::from(client.unwrap());
     let (done, finished) = mpsc::channel();
     std::thread::spawn(move || {

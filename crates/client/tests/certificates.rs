@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use crate::remote::{TestTransport, open_to_all, reach};
+use crate::remote::{TestTransport, permissive_configuration, start_listener};
 use bonsaidb_client::fabruic::KeyPair;
 use bonsaidb_client::url::Url;
 use bonsaidb_client::{AsyncClient, Error};
@@ -14,7 +14,7 @@ use data_encoding::BASE64;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-fn is_of_quic(error: &core::Error) -> bool {
+fn is_quic_error(error: &core::Error) -> bool {
     matches!(error, core::Error::Other { origin, .. } if origin == "quic")
 }
 
@@ -22,7 +22,9 @@ fn is_of_quic(error: &core::Error) -> bool {
 #[tokio::test]
 async fn a_missing_file_of_a_self_signed_certificate_is_written_at_opening() {
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::open(open_to_all(&folder)).await.unwrap();
+    let server = Server::open(permissive_configuration(&folder))
+        .await
+        .unwrap();
     server.install_self_signed_certificate(false).await.unwrap();
     let path = server.pinned_certificate_path();
     let pinned = std::fs::read(&path).unwrap();
@@ -30,14 +32,18 @@ async fn a_missing_file_of_a_self_signed_certificate_is_written_at_opening() {
     drop(server);
     std::fs::remove_file(&path).unwrap();
 
-    let _server = Server::open(open_to_all(&folder)).await.unwrap();
+    let _server = Server::open(permissive_configuration(&folder))
+        .await
+        .unwrap();
     assert_eq!(std::fs::read(&path).unwrap(), pinned);
 }
 
 #[tokio::test]
 async fn only_the_pinned_certificate_is_trusted() {
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::open(open_to_all(&folder)).await.unwrap();
+    let server = Server::open(permissive_configuration(&folder))
+        .await
+        .unwrap();
     let missing = server.certificate_chain().await.unwrap_err();
     assert!(
         missing
@@ -48,7 +54,7 @@ async fn only_the_pinned_certificate_is_trusted() {
     let refused = server.listen_on(1).await.unwrap_err();
     assert!(refused.to_string().contains("certificate"), "{refused}");
 
-    let client = reach(&server, TestTransport::Quic).await;
+    let client = start_listener(&server, TestTransport::Quic).await;
     let client = client.build().unwrap();
     client.list_databases().await.unwrap();
     let again = server.install_self_signed_certificate(false).await;
@@ -66,17 +72,17 @@ async fn only_the_pinned_certificate_is_trusted() {
     let other = KeyPair::new_self_signed("other")
         .end_entity_certificate()
         .clone();
-    let client = reach(&server, TestTransport::Quic)
+    let client = start_listener(&server, TestTransport::Quic)
         .await
         .with_certificate(other);
     let error = client.build().unwrap().list_databases().await.unwrap_err();
-    assert!(is_of_quic(&error), "{error:?}");
+    assert!(is_quic_error(&error), "{error:?}");
     assert!(error.to_string().contains("not the pinned one"), "{error}");
 
     // New handshakes use the new certificate at once.
     server.install_self_signed_certificate(true).await.unwrap();
-    let client = reach(&server, TestTransport::Quic).await;
-    let outdated = reach(&server, TestTransport::Quic)
+    let client = start_listener(&server, TestTransport::Quic).await;
+    let outdated = start_listener(&server, TestTransport::Quic)
         .await
         .with_certificate(first);
     client.build().unwrap().list_databases().await.unwrap();
@@ -91,7 +97,9 @@ async fn only_the_pinned_certificate_is_trusted() {
 #[tokio::test]
 async fn a_certificate_needs_its_key() {
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::open(open_to_all(&folder)).await.unwrap();
+    let server = Server::open(permissive_configuration(&folder))
+        .await
+        .unwrap();
     let (mine, other) = (KeyPair::new_self_signed("a"), KeyPair::new_self_signed("a"));
     let (chain, key) = mine.parts();
     let refused = server.install_certificate(chain, other.private_key()).await;
@@ -107,8 +115,10 @@ async fn a_certificate_needs_its_key() {
 #[tokio::test]
 async fn a_protocol_version_mismatch_is_reported() {
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::open(open_to_all(&folder)).await.unwrap();
-    let client = reach(&server, TestTransport::WebSocket).await;
+    let server = Server::open(permissive_configuration(&folder))
+        .await
+        .unwrap();
+    let client = start_listener(&server, TestTransport::WebSocket).await;
     let address = format!("{client:?}");
     let address = address
         .split("ws://")
@@ -122,9 +132,9 @@ async fn a_protocol_version_mismatch_is_reported() {
                    Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\
                    Sec-WebSocket-Protocol: bonsaidb.0\r\n\r\n";
     stream.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = vec![0; 12];
-    stream.read_exact(&mut answer).await.unwrap();
-    assert_eq!(answer, b"HTTP/1.1 406");
+    let mut response = vec![0; 12];
+    stream.read_exact(&mut response).await.unwrap();
+    assert_eq!(response, b"HTTP/1.1 406");
 }
 
 #[tokio::test]
@@ -158,7 +168,7 @@ async fn system_roots_are_trusted_without_a_pinned_certificate() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();
-    let configuration = open_to_all(&folder).server_name("localhost");
+    let configuration = permissive_configuration(&folder).server_name("localhost");
     let server = Server::open(configuration).await.unwrap();
     server.install_self_signed_certificate(true).await.unwrap();
     let chain = server.certificate_chain().await.unwrap();

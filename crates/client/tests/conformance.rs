@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use crate::remote::{Remote, TestTransport};
 use bonsaidb_client::{BlockingClient, BlockingRemoteDatabase};
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_testkit::suite::{AsyncWorld, Schemas, World};
+use bonsaidb_testkit::suite::{AsyncFixture, Fixture, Schemas};
 use tokio::runtime::Runtime;
 
 mod pipe {
@@ -34,12 +34,14 @@ struct Blocking(Remote);
 
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().unwrap());
 
-impl World for Blocking {
+impl Fixture for Blocking {
     type Storage = BlockingClient;
     type Database = BlockingRemoteDatabase;
 
     fn open(&self, schemas: Schemas) -> BlockingClient {
-        RUNTIME.block_on(AsyncWorld::open(&self.0, schemas)).into()
+        RUNTIME
+            .block_on(AsyncFixture::open(&self.0, schemas))
+            .into()
     }
 
     fn is_remote(&self) -> bool {
@@ -47,7 +49,7 @@ impl World for Blocking {
     }
 
     fn restricted(&self, storage: &BlockingClient, permissions: Permissions) -> BlockingClient {
-        let client = AsyncWorld::restricted(&self.0, storage.as_async(), permissions);
+        let client = AsyncFixture::restricted(&self.0, storage.as_async(), permissions);
         RUNTIME.block_on(client).into()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::remote::{TestTransport, open_to_all, reach};
+use crate::remote::{TestTransport, permissive_configuration, start_listener};
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection, ChangesError};
 use bonsaidb_core::networking;
@@ -21,14 +21,14 @@ struct Note {
 #[tokio::test]
 async fn the_change_feed_outlasts_the_request_timeout() {
     let folder = tempfile::tempdir().unwrap();
-    let configuration = open_to_all(&folder).memory_only();
+    let configuration = permissive_configuration(&folder).memory_only();
     let configuration = configuration.with_schema::<Note>().unwrap();
     let server = Server::open(configuration).await.unwrap();
     server
         .create_database::<Note>("notes", false)
         .await
         .unwrap();
-    let client = reach(&server, TestTransport::WebSocket).await;
+    let client = start_listener(&server, TestTransport::WebSocket).await;
     let client = client.with_request_timeout(Duration::from_millis(50));
     let client = client.build().unwrap();
     let notes = client.database::<Note>("notes").await.unwrap();

@@ -1,6 +1,6 @@
 //! Tests of large requests and responses between client and server.
 
-use crate::remote::{TestTransport, open_to_all, reach};
+use crate::remote::{TestTransport, permissive_configuration, start_listener};
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
 use bonsaidb_core::document::{CollectionDocument, Emit};
 use bonsaidb_core::schema::{
@@ -29,7 +29,9 @@ impl CollectionMapReduce for ByLength {
 }
 
 async fn notes(folder: &tempfile::TempDir) -> (Server, ServerDatabase) {
-    let configuration = open_to_all(folder).with_schema::<Note>().unwrap();
+    let configuration = permissive_configuration(folder)
+        .with_schema::<Note>()
+        .unwrap();
     let server = Server::open(configuration).await.unwrap();
     let notes = server.create_database::<Note>("notes", true).await.unwrap();
     (server, notes)
@@ -56,7 +58,7 @@ async fn multi_page_results_are_complete() {
         TestTransport::Quic,
         TestTransport::WebSocket,
     ] {
-        let client = reach(&server, transport).await.build().unwrap();
+        let client = start_listener(&server, transport).await.build().unwrap();
         let there = client.database::<Note>("notes").await.unwrap();
         let list = Note::all_async(&there)
             .descending()
@@ -97,7 +99,7 @@ async fn multi_page_results_are_complete() {
 async fn long_documents_pass_and_too_long_ones_are_refused_with_the_limit() {
     let folder = tempfile::tempdir().unwrap();
     let (server, _here) = notes(&folder).await;
-    let client = reach(&server, TestTransport::WebSocket)
+    let client = start_listener(&server, TestTransport::WebSocket)
         .await
         .build()
         .unwrap();

@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::timeout;
 
-use crate::remote::{TestTransport, open_to_all, reach};
+use crate::remote::{TestTransport, permissive_configuration, start_listener};
 
 fn free_port() -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
@@ -22,7 +22,7 @@ fn free_port() -> SocketAddr {
 }
 
 /// Listens with and without encryption, and by QUIC.
-async fn everywhere(server: &Server) -> [SocketAddr; 3] {
+async fn listen_on_all_transports(server: &Server) -> [SocketAddr; 3] {
     server.install_self_signed_certificate(true).await.unwrap();
     let [plain, secure, quic] = [free_port(), free_port(), free_port()];
     for (address, with_tls) in [(plain, false), (secure, true)] {
@@ -40,8 +40,10 @@ async fn everywhere(server: &Server) -> [SocketAddr; 3] {
 #[tokio::test]
 async fn garbage_on_any_port_does_not_affect_other_clients() {
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::open(open_to_all(&folder)).await.unwrap();
-    let [plain, secure, quic] = everywhere(&server).await;
+    let server = Server::open(permissive_configuration(&folder))
+        .await
+        .unwrap();
+    let [plain, secure, quic] = listen_on_all_transports(&server).await;
     let client_hello = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
     let http = b"GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n";
     for garbage in [
@@ -70,7 +72,7 @@ async fn garbage_on_any_port_does_not_affect_other_clients() {
     let end = timeout(Duration::from_secs(30), browser.read_to_end(&mut page));
     let _ = end.await.expect("the server ends the connection");
     for transport in [TestTransport::Quic, TestTransport::WebSocket] {
-        let client = reach(&server, transport).await.build().unwrap();
+        let client = start_listener(&server, transport).await.build().unwrap();
         client.list_databases().await.unwrap();
     }
 }
@@ -85,8 +87,10 @@ fn idle_connections_do_not_lock_out_other_clients() {
     #[tokio::main(flavor = "current_thread")]
     async fn test() {
         let folder = tempfile::tempdir().unwrap();
-        let server = Server::open(open_to_all(&folder)).await.unwrap();
-        let [plain, ..] = everywhere(&server).await;
+        let server = Server::open(permissive_configuration(&folder))
+            .await
+            .unwrap();
+        let [plain, ..] = listen_on_all_transports(&server).await;
         let url = Url::parse(&format!("ws://{plain}")).unwrap();
         let before = open_files();
         let mut silent = Vec::new();
@@ -113,7 +117,7 @@ fn idle_connections_do_not_lock_out_other_clients() {
 #[tokio::test]
 async fn a_login_flood_does_not_delay_authenticated_clients() {
     let folder = tempfile::tempdir().unwrap();
-    let mut configuration = open_to_all(&folder);
+    let mut configuration = permissive_configuration(&folder);
     let mut slow = ParamsBuilder::new();
     slow.m_cost(4_096).t_cost(2).p_cost(1);
     configuration.storage.argon.params = ArgonParams::Params(slow);
@@ -125,7 +129,10 @@ async fn a_login_flood_does_not_delay_authenticated_clients() {
         .set_user_password("user0", "right".into())
         .await
         .unwrap();
-    let client = reach(&server, TestTransport::Pipe).await.build().unwrap();
+    let client = start_listener(&server, TestTransport::Pipe)
+        .await
+        .build()
+        .unwrap();
     let flood = (0..200).map(|number| {
         let client = client.clone();
         tokio::spawn(async move {
@@ -137,7 +144,10 @@ async fn a_login_flood_does_not_delay_authenticated_clients() {
     });
     let flood = flood.collect::<Vec<_>>();
     tokio::task::yield_now().await;
-    let other = reach(&server, TestTransport::Pipe).await.build().unwrap();
+    let other = start_listener(&server, TestTransport::Pipe)
+        .await
+        .build()
+        .unwrap();
     for _ in 0..10 {
         other.list_databases().await.unwrap();
     }
@@ -150,8 +160,10 @@ async fn a_login_flood_does_not_delay_authenticated_clients() {
 #[tokio::test]
 async fn the_client_falls_back_to_the_next_address() {
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::open(open_to_all(&folder)).await.unwrap();
-    let [plain, ..] = everywhere(&server).await;
+    let server = Server::open(permissive_configuration(&folder))
+        .await
+        .unwrap();
+    let [plain, ..] = listen_on_all_transports(&server).await;
     let refusing = Url::parse(&format!("ws://{}", free_port())).unwrap();
     // It takes connections, and says nothing.
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
@@ -192,11 +204,16 @@ async fn a_timeout_while_connecting_is_reported_as_such() {
 #[tokio::test]
 async fn many_clients_connect_concurrently() {
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::open(open_to_all(&folder)).await.unwrap();
+    let server = Server::open(permissive_configuration(&folder))
+        .await
+        .unwrap();
     let clients = (0..2_500).map(|_| {
         let server = server.clone();
         tokio::spawn(async move {
-            let client = reach(&server, TestTransport::Pipe).await.build().unwrap();
+            let client = start_listener(&server, TestTransport::Pipe)
+                .await
+                .build()
+                .unwrap();
             client.list_databases().await.map(|_| client)
         })
     });

@@ -40,11 +40,11 @@ async fn messages_are_not_held_back() {
     let database = client.database::<()>("talk").await.unwrap();
     let subscriber = database.create_subscriber().await.unwrap();
     subscriber.subscribe_to(&"t").await.unwrap();
-    let begun = Instant::now();
+    let started = Instant::now();
     for number in 0..200 {
         database.publish(&"t", &number).await.unwrap();
         subscriber.receiver().receive_async().await.unwrap();
     }
-    let time = begun.elapsed();
+    let time = started.elapsed();
     assert!(time < Duration::from_secs(3), "{time:?} for 200 messages");
 }

@@ -31,15 +31,15 @@ struct Note {
 
 /// A network that breaks a connection after a number of bytes, in either direction, as often as it is told to.
 #[derive(Clone, Debug)]
-struct Cutting {
+struct FlakyTransport {
     server: Arc<Mutex<Option<Server>>>,
     /// How many bytes may pass before the next cut. Below zero: as many as like.
     left: Arc<AtomicI64>,
 }
 
-struct CutStream(DuplexStream, Arc<AtomicI64>);
+struct FlakyStream(DuplexStream, Arc<AtomicI64>);
 
-impl CutStream {
+impl FlakyStream {
     /// Takes so many bytes off what may pass. Returns false when the connection is cut, which happens once.
     fn pass(&self, bytes: usize) -> bool {
         let bytes = i64::try_from(bytes).unwrap();
@@ -57,7 +57,7 @@ fn cut() -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionReset, "the network is cut")
 }
 
-impl AsyncRead for CutStream {
+impl AsyncRead for FlakyStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -77,7 +77,7 @@ impl AsyncRead for CutStream {
     }
 }
 
-impl AsyncWrite for CutStream {
+impl AsyncWrite for FlakyStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -100,7 +100,7 @@ impl AsyncWrite for CutStream {
 }
 
 #[async_trait]
-impl Connect for Cutting {
+impl Connect for FlakyTransport {
     async fn connect(&self) -> Result<Box<dyn Stream>, Error> {
         let server = self.server.lock().unwrap().clone();
         let down = || core::Error::other("test", "the server is down");
@@ -108,20 +108,20 @@ impl Connect for Cutting {
         let (near, far) = tokio::io::duplex(1_000);
         let address = (Ipv4Addr::LOCALHOST, 0).into();
         tokio::spawn(async move { server.serve(far, address, Transport::Bonsai).await });
-        Ok(Box::new(CutStream(near, Arc::clone(&self.left))))
+        Ok(Box::new(FlakyStream(near, Arc::clone(&self.left))))
     }
 }
 
-struct Net {
+struct FlakyNetwork {
     folder: tempfile::TempDir,
-    transport: Cutting,
+    transport: FlakyTransport,
 }
 
-impl Net {
+impl FlakyNetwork {
     async fn new() -> (Self, AsyncClient) {
         let net = Self {
             folder: tempfile::tempdir().unwrap(),
-            transport: Cutting {
+            transport: FlakyTransport {
                 server: Arc::default(),
                 left: Arc::new(AtomicI64::new(-1)),
             },
@@ -135,7 +135,7 @@ impl Net {
     }
 
     async fn start(&self) -> Server {
-        let configuration = crate::remote::open_to_all(&self.folder)
+        let configuration = crate::remote::permissive_configuration(&self.folder)
             .with_schema::<Note>()
             .unwrap();
         let server = Server::open(configuration).await.unwrap();
@@ -161,7 +161,7 @@ impl Net {
 /// The connection is cut at each byte that a push, a count and a read take, hello included.
 #[tokio::test]
 async fn a_write_applies_once_after_a_disconnect_at_any_byte() {
-    let (net, client) = Net::new().await;
+    let (net, client) = FlakyNetwork::new().await;
     let db = client.database::<Note>("notes").await.unwrap();
     let mut done = 0;
     for bytes in 0.. {
@@ -188,7 +188,7 @@ async fn a_write_applies_once_after_a_disconnect_at_any_byte() {
 
 #[tokio::test]
 async fn a_session_resumes_on_a_new_connection() {
-    let (net, client) = Net::new().await;
+    let (net, client) = FlakyNetwork::new().await;
     client.create_user("ada").await.unwrap();
     client
         .set_user_password("ada", "secret".into())
@@ -226,7 +226,7 @@ async fn a_session_resumes_on_a_new_connection() {
 
 #[tokio::test]
 async fn without_resumption_a_lost_session_becomes_anonymous() {
-    let (net, _) = Net::new().await;
+    let (net, _) = FlakyNetwork::new().await;
     let client = Builder::<Async>::over(Arc::new(net.transport.clone()));
     let client = client.resume_sessions(false).build().unwrap();
     client.create_user("ada").await.unwrap();
@@ -244,7 +244,7 @@ async fn without_resumption_a_lost_session_becomes_anonymous() {
 /// Another connection cannot go on in the state of the moment when the stream began, so the program decides.
 #[tokio::test]
 async fn a_disconnected_stream_fails_and_has_a_continuation_token() {
-    let (net, client) = Net::new().await;
+    let (net, client) = FlakyNetwork::new().await;
     let db = client.database::<Note>("notes").await.unwrap();
     let notes = (0..1_000).map(|_| Note {
         text: "n".repeat(1_000),
@@ -277,7 +277,7 @@ async fn a_disconnected_stream_fails_and_has_a_continuation_token() {
 
 #[tokio::test]
 async fn subscribers_are_notified_of_a_disconnect() {
-    let (net, client) = Net::new().await;
+    let (net, client) = FlakyNetwork::new().await;
     let db = client.database::<Note>("notes").await.unwrap();
     let subscriber = db.create_subscriber().await.unwrap();
     subscriber.subscribe_to(&"topic").await.unwrap();
@@ -298,7 +298,7 @@ async fn subscribers_are_notified_of_a_disconnect() {
 /// Over each byte again, but the server is started anew before the client can ask again.
 #[tokio::test]
 async fn a_transaction_applies_once_across_a_server_restart() {
-    let (net, client) = Net::new().await;
+    let (net, client) = FlakyNetwork::new().await;
     let db = client.database::<Note>("notes").await.unwrap();
     let mut done = 0;
     for bytes in (0..).step_by(7) {
@@ -337,7 +337,7 @@ fn a_client_detects_the_restart_of_a_killed_server_at_once() {
     let start = || {
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let chain = runtime.block_on(async {
-            let server = Server::open(crate::remote::open_to_all(&folder))
+            let server = Server::open(crate::remote::permissive_configuration(&folder))
                 .await
                 .unwrap();
             if server.certificate_chain().await.is_err() {
@@ -363,7 +363,7 @@ fn a_client_detects_the_restart_of_a_killed_server_at_once() {
 
 #[tokio::test]
 async fn a_session_survives_a_server_restart() {
-    let (net, client) = Net::new().await;
+    let (net, client) = FlakyNetwork::new().await;
     client.create_user("ada").await.unwrap();
     let ada = core::admin::User::assume_identity_async("ada", &client)
         .await
@@ -390,10 +390,10 @@ fn a_client_that_outlives_its_runtime_has_errors() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let folder = tempfile::tempdir().unwrap();
     let client = runtime.block_on(async {
-        let server = Server::open(crate::remote::open_to_all(&folder))
+        let server = Server::open(crate::remote::permissive_configuration(&folder))
             .await
             .unwrap();
-        let client = crate::remote::reach(&server, crate::remote::TestTransport::Pipe)
+        let client = crate::remote::start_listener(&server, crate::remote::TestTransport::Pipe)
             .await
             .build()
             .unwrap();
@@ -411,7 +411,7 @@ fn a_client_that_outlives_its_runtime_has_errors() {
 #[tokio::test]
 async fn dropping_the_last_server_handle_disconnects_clients() {
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::open(crate::remote::open_to_all(&folder))
+    let server = Server::open(crate::remote::permissive_configuration(&folder))
         .await
         .unwrap();
     let (near, far) = tokio::io::duplex(1_000);
@@ -422,7 +422,7 @@ async fn dropping_the_last_server_handle_disconnects_clients() {
     drop(server);
     serving.abort();
     let _ = serving.await;
-    let _again = Server::open(crate::remote::open_to_all(&folder))
+    let _again = Server::open(crate::remote::permissive_configuration(&folder))
         .await
         .unwrap();
     drop(near);
@@ -431,7 +431,7 @@ async fn dropping_the_last_server_handle_disconnects_clients() {
 /// A session outlived its token and its password, on its connection and on the next one.
 #[tokio::test]
 async fn a_session_with_a_revoked_token_or_password_does_not_resume() {
-    let (net, client) = Net::new().await;
+    let (net, client) = FlakyNetwork::new().await;
     let server = net.transport.server.lock().unwrap().clone().unwrap();
     let created = server.create_first_administrator("ada", "secret".into());
     created.await.unwrap();

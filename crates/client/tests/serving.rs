@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::remote::{TestTransport, open_to_all, reach};
+use crate::remote::{TestTransport, permissive_configuration, start_listener};
 use bonsaidb_client::{ApiCallback, ApiError, Error};
 use bonsaidb_core as core;
 use bonsaidb_core::api::Api;
@@ -28,10 +28,10 @@ struct Sleep {
 #[api(name = "news", response = u32)]
 struct News;
 
-struct Desk;
+struct TestHandler;
 
 #[async_trait]
-impl Handler<Sum> for Desk {
+impl Handler<Sum> for TestHandler {
     async fn handle(_: HandlerSession<'_>, Sum(numbers): Sum) -> HandlerResult<Sum> {
         assert_ne!(numbers, [13], "on purpose");
         if numbers.is_empty() {
@@ -42,7 +42,7 @@ impl Handler<Sum> for Desk {
 }
 
 #[async_trait]
-impl Handler<Sleep> for Desk {
+impl Handler<Sleep> for TestHandler {
     async fn handle(_: HandlerSession<'_>, request: Sleep) -> HandlerResult<Sleep> {
         sleep(Duration::from_millis(request.milliseconds)).await;
         Ok(())
@@ -50,7 +50,7 @@ impl Handler<Sleep> for Desk {
 }
 
 #[async_trait]
-impl Handler<News> for Desk {
+impl Handler<News> for TestHandler {
     async fn handle(session: HandlerSession<'_>, _: News) -> HandlerResult<News> {
         for number in 0..1_000 {
             session.client.send::<News>(None, &number)?;
@@ -59,18 +59,18 @@ impl Handler<News> for Desk {
     }
 }
 
-async fn desk(folder: &tempfile::TempDir) -> Server {
-    let configuration = open_to_all(folder)
-        .with_api::<Desk, Sum>()
-        .and_then(ServerConfiguration::with_api::<Desk, Sleep>)
-        .and_then(ServerConfiguration::with_api::<Desk, News>);
+async fn start_server(folder: &tempfile::TempDir) -> Server {
+    let configuration = permissive_configuration(folder)
+        .with_api::<TestHandler, Sum>()
+        .and_then(ServerConfiguration::with_api::<TestHandler, Sleep>)
+        .and_then(ServerConfiguration::with_api::<TestHandler, News>);
     Server::open(configuration.unwrap()).await.unwrap()
 }
 
 #[tokio::test]
 async fn an_api_returns_its_response_or_its_error() {
     let folder = tempfile::tempdir().unwrap();
-    let client = reach(&desk(&folder).await, TestTransport::Pipe)
+    let client = start_listener(&start_server(&folder).await, TestTransport::Pipe)
         .await
         .build()
         .unwrap();
@@ -85,27 +85,27 @@ async fn an_api_returns_its_response_or_its_error() {
 #[tokio::test]
 async fn server_pushes_arrive_in_order() {
     let folder = tempfile::tempdir().unwrap();
-    let heard = Arc::new(Mutex::new(Vec::new()));
-    let hear = |number: u32, heard: Arc<Mutex<Vec<u32>>>| async move {
+    let received = Arc::new(Mutex::new(Vec::new()));
+    let sink = |number: u32, received: Arc<Mutex<Vec<u32>>>| async move {
         tokio::task::yield_now().await;
-        heard.lock().unwrap().push(number);
+        received.lock().unwrap().push(number);
     };
-    let callback = ApiCallback::<News>::new_with_context(Arc::clone(&heard), hear);
-    let server = desk(&folder).await;
-    let client = reach(&server, TestTransport::Pipe).await;
+    let callback = ApiCallback::<News>::new_with_context(Arc::clone(&received), sink);
+    let server = start_server(&folder).await;
+    let client = start_listener(&server, TestTransport::Pipe).await;
     let client = client.with_api_callback(callback).build().unwrap();
     assert_eq!(client.send_api_request(&News).await.unwrap(), 1_000);
     server.broadcast::<News>(&1_000);
-    while heard.lock().unwrap().len() < 1_001 {
+    while received.lock().unwrap().len() < 1_001 {
         sleep(Duration::from_millis(1)).await;
     }
-    assert!(heard.lock().unwrap().iter().copied().eq(0..=1_000));
+    assert!(received.lock().unwrap().iter().copied().eq(0..=1_000));
 }
 
 #[tokio::test]
 async fn a_request_timeout_does_not_affect_other_requests() {
     let folder = tempfile::tempdir().unwrap();
-    let mut client = reach(&desk(&folder).await, TestTransport::WebSocket)
+    let mut client = start_listener(&start_server(&folder).await, TestTransport::WebSocket)
         .await
         .build()
         .unwrap();
@@ -133,27 +133,27 @@ async fn a_graceful_shutdown_completes_requests_in_flight() {
         TestTransport::Socket,
     ] {
         let folder = tempfile::tempdir().unwrap();
-        let server = desk(&folder).await;
-        let client = reach(&server, transport).await.build().unwrap();
+        let server = start_server(&folder).await;
+        let client = start_listener(&server, transport).await.build().unwrap();
         client.list_databases().await.unwrap();
-        let asked = client.clone();
+        let caller = client.clone();
         let milliseconds = 200;
-        let asked =
-            tokio::spawn(async move { asked.send_api_request(&Sleep { milliseconds }).await });
+        let caller =
+            tokio::spawn(async move { caller.send_api_request(&Sleep { milliseconds }).await });
         sleep(Duration::from_millis(50)).await;
-        let begun = Instant::now();
+        let started = Instant::now();
         server
             .shutdown(Some(Duration::from_secs(60)))
             .await
             .unwrap();
-        assert!(begun.elapsed() < Duration::from_secs(30), "{transport:?}");
-        asked.await.unwrap().unwrap();
+        assert!(started.elapsed() < Duration::from_secs(30), "{transport:?}");
+        caller.await.unwrap().unwrap();
         assert!(server.connected_clients().is_empty());
         let refused = server.listen_on(5_645).await.unwrap_err();
         assert!(refused.to_string().contains("shut down"), "{refused}");
         // The folder can be opened again as soon as the last handle of the server is dropped.
         drop((client, server));
-        let again = timeout(Duration::from_secs(30), desk(&folder))
+        let again = timeout(Duration::from_secs(30), start_server(&folder))
             .await
             .unwrap();
         assert_eq!(again.list_databases().await.unwrap().len(), 2);

@@ -80,7 +80,7 @@ const AHEAD: usize = (256 + 3 * 64) << 10;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_slow_reader_causes_back_pressure() {
     let folder = tempfile::tempdir().unwrap();
-    let configuration = crate::remote::open_to_all(&folder)
+    let configuration = crate::remote::permissive_configuration(&folder)
         .with_schema::<Note>()
         .unwrap();
     let server = Server::open(configuration).await.unwrap();
@@ -130,7 +130,7 @@ async fn a_slow_reader_causes_back_pressure() {
 async fn a_stream_continues_after_a_damaged_document() {
     let folder = tempfile::tempdir().unwrap();
     let open = async || {
-        let configuration = crate::remote::open_to_all(&folder)
+        let configuration = crate::remote::permissive_configuration(&folder)
             .with_schema::<Note>()
             .unwrap();
         Server::open(configuration).await.unwrap()
@@ -157,7 +157,7 @@ async fn a_stream_continues_after_a_damaged_document() {
     std::fs::write(&file, bytes).unwrap();
 
     let server = open().await;
-    let client = crate::remote::reach(&server, crate::remote::TestTransport::Pipe).await;
+    let client = crate::remote::start_listener(&server, crate::remote::TestTransport::Pipe).await;
     let client = client.build().unwrap();
     let there = client.database::<Note>("notes").await.unwrap();
     let mut notes = Note::all_async(&there).stream().await.unwrap();

@@ -59,7 +59,7 @@ fn null_bytes_can_be_denied() {
 
 #[test]
 fn null_escaping_round_trips() {
-    fn assert_reverts(handler: &impl CompositeKeyNullHandler, field: &[u8], expected: &[u8]) {
+    fn assert_round_trips(handler: &impl CompositeKeyNullHandler, field: &[u8], expected: &[u8]) {
         let mut encoded = Cow::Borrowed(field);
         handler.handle_nulls(&mut encoded).unwrap();
         assert_eq!(&encoded[..], expected);
@@ -73,9 +73,9 @@ fn null_escaping_round_trips() {
         }
     }
 
-    assert_reverts(&EscapeNullBytes, &[0, 1, 2, 0], &[1, 1, 1, 2, 2, 1, 1]);
-    assert_reverts(&AllowNullBytes, &[0, 1, 2, 0], &[1, 1, 1, 2, 2, 1, 1]);
-    assert_reverts(&DenyNullBytes, &[1, 2], &[1, 2, 2]);
+    assert_round_trips(&EscapeNullBytes, &[0, 1, 2, 0], &[1, 1, 1, 2, 2, 1, 1]);
+    assert_round_trips(&AllowNullBytes, &[0, 1, 2, 0], &[1, 1, 1, 2, 2, 1, 1]);
+    assert_round_trips(&DenyNullBytes, &[1, 2], &[1, 2, 2]);
     let mut field = Cow::Borrowed(&[0_u8][..]);
     assert!(DenyNullBytes.handle_nulls(&mut field).is_err());
     assert!(
@@ -87,9 +87,9 @@ fn null_escaping_round_trips() {
 
 /// A key that claims to have another length than it has.
 #[derive(Clone, PartialEq, Debug)]
-struct Liar;
+struct WrongLength;
 
-impl<'k> Key<'k> for Liar {
+impl<'k> Key<'k> for WrongLength {
     const CAN_OWN_BYTES: bool = false;
 
     fn from_ord_bytes<'e>(_: ByteSource<'k, 'e>) -> Result<Self, Self::Error> {
@@ -97,7 +97,7 @@ impl<'k> Key<'k> for Liar {
     }
 }
 
-impl KeyEncoding for Liar {
+impl KeyEncoding for WrongLength {
     type Error = IncorrectByteLength;
 
     const LENGTH: Option<usize> = Some(2);
@@ -115,7 +115,7 @@ impl KeyEncoding for Liar {
 
 #[test]
 fn a_wrong_length_is_an_error_rather_than_a_damaged_key() {
-    let error = (Liar, 1_u8).as_ord_bytes().unwrap_err();
+    let error = (WrongLength, 1_u8).as_ord_bytes().unwrap_err();
     assert!(source::<IncorrectByteLength>(&error).is_some());
 }
 

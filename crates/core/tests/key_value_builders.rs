@@ -18,30 +18,30 @@ use bonsaidb_macros::twin;
 #[twin]
 #[derive(Default)]
 struct AsyncFake {
-    asked: Mutex<Vec<KeyOperation>>,
-    answers: Mutex<VecDeque<Output>>,
+    requests: Mutex<Vec<KeyOperation>>,
+    responses: Mutex<VecDeque<Output>>,
     namespace: Option<&'static str>,
 }
 
 #[twin]
 impl AsyncFake {
-    fn answering(answers: impl IntoIterator<Item = Output>) -> Self {
+    fn responding(responses: impl IntoIterator<Item = Output>) -> Self {
         Self {
-            asked: Mutex::default(),
-            answers: Mutex::new(answers.into_iter().collect()),
+            requests: Mutex::default(),
+            responses: Mutex::new(responses.into_iter().collect()),
             namespace: None,
         }
     }
 
     fn take(&self) -> Vec<KeyOperation> {
-        std::mem::take(&mut self.asked.lock().unwrap())
+        std::mem::take(&mut self.requests.lock().unwrap())
     }
 
     /// The one operation that was asked for.
     fn taken(&self) -> (Option<String>, String, Command) {
-        let mut asked = self.take();
-        assert_eq!(asked.len(), 1, "{asked:?}");
-        let operation = asked.remove(0);
+        let mut requests = self.take();
+        assert_eq!(requests.len(), 1, "{requests:?}");
+        let operation = requests.remove(0);
         (operation.namespace, operation.key, operation.command)
     }
 }
@@ -53,9 +53,9 @@ impl AsyncKeyValue for AsyncFake {
         // Not ready at once, as a connection is not.
         #[only(async)]
         Later(false).await;
-        self.asked.lock().unwrap().push(op);
-        let answer = self.answers.lock().unwrap().pop_front();
-        answer.ok_or_else(|| Error::other("fake", "no answer"))
+        self.requests.lock().unwrap().push(op);
+        let response = self.responses.lock().unwrap().pop_front();
+        response.ok_or_else(|| Error::other("fake", "no answer"))
     }
 
     fn key_namespace(&self) -> Option<&str> {
@@ -142,7 +142,7 @@ macro_rules! both_worlds {
 }
 both_worlds! {
     set_says_all_that_was_given: set set_async;
-    set_answers_a_status_or_the_value_before: set_answers set_answers_async;
+    set_answers_a_status_or_the_value_before: set_results set_results_async;
     get_converts_what_it_gets: get get_async;
     numbers_grow_and_shrink: change change_async;
     deletion_answers_a_status: delete delete_async;
@@ -153,7 +153,7 @@ both_worlds! {
 
 #[twin]
 async fn set_async() {
-    let fake = AsyncFake::answering((0..4).map(|_| status(KeyStatus::Inserted)));
+    let fake = AsyncFake::responding((0..4).map(|_| status(KeyStatus::Inserted)));
     fake.set_key("a", &("text", 1_u8)).execute().await.unwrap();
     let (namespace, key, command) = fake.taken();
     assert_eq!((namespace, key.as_str()), (None, "a"));
@@ -205,14 +205,14 @@ async fn set_async() {
 }
 
 #[twin]
-async fn set_answers_async() {
+async fn set_results_async() {
     let pot = set_command({
-        let fake = AsyncFake::answering([status(KeyStatus::Updated)]);
+        let fake = AsyncFake::responding([status(KeyStatus::Updated)]);
         let set = fake.set_key("a", &vec![1_u8]).execute().await.unwrap();
         assert_eq!(set, KeyStatus::Updated);
         fake.taken().2
     });
-    let fake = AsyncFake::answering([
+    let fake = AsyncFake::responding([
         status(KeyStatus::NotChanged),
         number(7_u64),
         Output::Value(None),
@@ -250,7 +250,7 @@ async fn set_answers_async() {
 
 #[twin]
 async fn get_async() {
-    let fake = AsyncFake::answering([
+    let fake = AsyncFake::responding([
         bytes(b"raw"),
         Output::Value(None),
         number(-1_i64),
@@ -298,7 +298,7 @@ async fn get_async() {
     assert_conversion(get().into::<u64>().await);
     assert_protocol_error(get().query().await);
 
-    let fake = AsyncFake::answering([number(-1_i64), number(-1_i64), number(u64::MAX)]);
+    let fake = AsyncFake::responding([number(-1_i64), number(-1_i64), number(u64::MAX)]);
     let get = || fake.get_key("a");
     assert_eq!(get().into_u64_lossy(true).await.unwrap(), Some(0));
     let wrapped = get().into_u64_lossy(false).await;
@@ -309,7 +309,7 @@ async fn get_async() {
 
 #[twin]
 async fn change_async() {
-    let fake = AsyncFake::answering([
+    let fake = AsyncFake::responding([
         number(3_u64),
         number(-3_i64),
         number(0.5),
@@ -343,7 +343,7 @@ async fn change_async() {
 
 #[twin]
 async fn delete_async() {
-    let fake = AsyncFake::answering([
+    let fake = AsyncFake::responding([
         status(KeyStatus::Deleted),
         status(KeyStatus::NotChanged),
         Output::Value(None),
@@ -360,8 +360,8 @@ async fn delete_async() {
 
 #[twin]
 async fn namespaces_async() {
-    let answers = std::iter::repeat_n(Output::Value(None), 7);
-    let fake = AsyncFake::answering(answers);
+    let responses = std::iter::repeat_n(Output::Value(None), 7);
+    let fake = AsyncFake::responding(responses);
     assert_eq!(fake.key_namespace(), None);
     let outer = fake.with_key_namespace("a");
     assert_eq!(outer.key_namespace(), Some("a"));
@@ -377,9 +377,9 @@ async fn namespaces_async() {
     assert_protocol_error(inner.increment_key_by("k", 1_u64).execute().await);
     assert_protocol_error(inner.decrement_key_by("k", 1_u64).execute().await);
     assert_protocol_error(inner.delete_key("k").await);
-    let asked = fake.take();
-    assert_eq!(asked.len(), 7);
-    for operation in asked {
+    let requests = fake.take();
+    assert_eq!(requests.len(), 7);
+    for operation in requests {
         assert_eq!(operation.namespace.as_deref(), Some("a\0b"));
         assert_eq!(operation.key, "k");
     }
@@ -423,7 +423,7 @@ async fn failures_async() {
 
 #[twin]
 async fn laziness_async() {
-    let fake = AsyncFake::answering([Output::Value(None)]);
+    let fake = AsyncFake::responding([Output::Value(None)]);
     let get = fake.get_key("a").and_delete();
     drop(fake.set_key("a", &1).only_if_vacant());
     drop(fake.increment_key_by("a", 1_u64).allow_overflow());
@@ -434,7 +434,7 @@ async fn laziness_async() {
 
 #[test]
 fn async_builders_are_futures() {
-    let fake = AsyncFake::answering([
+    let fake = AsyncFake::responding([
         status(KeyStatus::Inserted),
         bytes(b"b"),
         number(4_u64),

@@ -85,9 +85,10 @@ fn appended_data_survives_a_process_kill() {
         .spawn()
         .unwrap();
     let output = BufReader::new(process.stdout.take().unwrap());
-    let told = output.lines().map(Result::unwrap);
-    let mut told = told.filter_map(|line| line.strip_prefix("appended ")?.parse::<usize>().ok());
-    let appended = told.nth(20).unwrap();
+    let acknowledged = output.lines().map(Result::unwrap);
+    let mut acknowledged =
+        acknowledged.filter_map(|line| line.strip_prefix("appended ")?.parse::<usize>().ok());
+    let appended = acknowledged.nth(20).unwrap();
     process.kill().unwrap();
     process.wait().unwrap();
 

@@ -9,12 +9,12 @@ use bonsaidb_local::config::{ArgonParams, Builder, StorageConfiguration};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-struct World {
+struct Fixture {
     _folder: TempDir,
     storage: AsyncStorage,
 }
 
-async fn ask(storage: &AsyncStorage, method: Method, target: &str, body: Value) -> (u16, Value) {
+async fn send(storage: &AsyncStorage, method: Method, target: &str, body: Value) -> (u16, Value) {
     let mut request = Request::new(method, []);
     target.clone_into(&mut request.target);
     let request = request.with_body(body.to_string());
@@ -26,7 +26,7 @@ async fn ask(storage: &AsyncStorage, method: Method, target: &str, body: Value) 
     (response.status, body)
 }
 
-impl World {
+impl Fixture {
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut configuration = StorageConfiguration::new(folder.path());
@@ -42,18 +42,18 @@ impl World {
         }
     }
 
-    async fn done(&self, method: Method, target: &str, body: Value) -> Value {
-        let (status, answer) = ask(&self.storage, method, target, body).await;
-        assert!(status < 300, "{target}: {status} {answer}");
-        answer
+    async fn succeeds(&self, method: Method, target: &str, body: Value) -> Value {
+        let (status, reply) = send(&self.storage, method, target, body).await;
+        assert!(status < 300, "{target}: {status} {reply}");
+        reply
     }
 
     async fn get(&self, target: &str) -> Value {
-        self.done(Method::Get, target, Value::Null).await
+        self.succeeds(Method::Get, target, Value::Null).await
     }
 
     async fn fails(&self, method: Method, target: &str, body: Value) -> (u16, String, String) {
-        let (status, problem) = ask(&self.storage, method, target, body).await;
+        let (status, problem) = send(&self.storage, method, target, body).await;
         let text = |name: &str| problem[name].as_str().unwrap_or_default().to_owned();
         (
             status,
@@ -64,53 +64,59 @@ impl World {
 
     /// Has ada, a clerk, in the group `readers`.
     async fn with_ada() -> Self {
-        let world = Self::new().await;
+        let fixture = Self::new().await;
         let readers = json!({"statements": [
             {"resources": ["bonsaidb.shop"], "actions": ["Database.Document.Get", "Shop.Refund"]},
         ]});
-        world.done(Method::Put, "/groups/readers", readers).await;
+        fixture
+            .succeeds(Method::Put, "/groups/readers", readers)
+            .await;
         let clerk = json!({"groups": ["readers"]});
-        world.done(Method::Put, "/roles/clerk", clerk).await;
+        fixture.succeeds(Method::Put, "/roles/clerk", clerk).await;
         let ada = json!({"name": "ada", "password": "secret", "roles": ["clerk"]});
-        world.done(Method::Post, "/users", ada).await;
-        world
+        fixture.succeeds(Method::Post, "/users", ada).await;
+        fixture
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn user_updates_are_stored() {
-    let world = World::with_ada().await;
+    let fixture = Fixture::with_ada().await;
     let ada = json!({"name": "ada", "groups": [], "roles": ["clerk"], "password": true});
-    assert_eq!(world.get("/users").await, json!([ada]));
+    assert_eq!(fixture.get("/users").await, json!([ada]));
 
     let moved = json!({"groups": ["readers"], "roles": []});
-    world.done(Method::Patch, "/users/ada", moved).await;
+    fixture.succeeds(Method::Patch, "/users/ada", moved).await;
     let renamed = json!({"name": "ada l."});
-    world.done(Method::Patch, "/users/ada", renamed).await;
+    fixture.succeeds(Method::Patch, "/users/ada", renamed).await;
     let ada = json!({"name": "ada l.", "groups": ["readers"], "roles": [], "password": true});
-    assert_eq!(world.get("/users").await, json!([ada]));
+    assert_eq!(fixture.get("/users").await, json!([ada]));
 
     let other = json!({"name": "ben"});
-    world.done(Method::Post, "/users", other.clone()).await;
-    let (status, kind, detail) = world.fails(Method::Patch, "/users/ada%20l.", other).await;
+    fixture
+        .succeeds(Method::Post, "/users", other.clone())
+        .await;
+    let (status, kind, detail) = fixture.fails(Method::Patch, "/users/ada%20l.", other).await;
     assert_eq!((status, &*kind), (409, "unique-key-violation"));
     assert_eq!(detail, "there is a user `ben` already");
-    world.done(Method::Delete, "/users/ben", Value::Null).await;
-    world
-        .done(Method::Delete, "/users/ada%20l.", Value::Null)
+    fixture
+        .succeeds(Method::Delete, "/users/ben", Value::Null)
         .await;
-    assert_eq!(world.get("/users").await, json!([]));
+    fixture
+        .succeeds(Method::Delete, "/users/ada%20l.", Value::Null)
+        .await;
+    assert_eq!(fixture.get("/users").await, json!([]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_404_lists_the_existing_names() {
-    let world = World::with_ada().await;
+    let fixture = Fixture::with_ada().await;
     let ben = json!({"name": "ben", "groups": ["writers"]});
-    let missing = world.fails(Method::Post, "/users", ben).await;
+    let missing = fixture.fails(Method::Post, "/users", ben).await;
     let detail = "there is no group `writers`: there are `readers`".to_owned();
     assert_eq!(missing, (404, "group-not-found".to_owned(), detail));
     // Nothing of it was done.
-    assert_eq!(world.get("/users").await.as_array().unwrap().len(), 1);
+    assert_eq!(fixture.get("/users").await.as_array().unwrap().len(), 1);
 
     for (method, target, body, kind) in [
         (Method::Delete, "/users/ben", json!(null), "user-not-found"),
@@ -148,16 +154,16 @@ async fn a_404_lists_the_existing_names() {
         (Method::Delete, "/tokens/1", json!(null), "token-not-found"),
         (Method::Delete, "/tokens/a", json!(null), "token-not-found"),
     ] {
-        let (status, found, detail) = world.fails(method, target, body).await;
+        let (status, found, detail) = fixture.fails(method, target, body).await;
         assert_eq!((status, &*found), (404, kind), "{target}: {detail}");
     }
 
     let wrong = json!({"statements": [{"resources": ["*"], "actions": ["Database.View.Gt"]}]});
-    let (status, _, detail) = world.fails(Method::Put, "/groups/readers", wrong).await;
+    let (status, _, detail) = fixture.fails(Method::Put, "/groups/readers", wrong).await;
     let expected =
         "statements[0].actions: `Database.View.Gt` is no action: there are Database.View.Query";
     assert!(status == 422 && detail.starts_with(expected), "{detail}");
-    let (status, _, detail) = world
+    let (status, _, detail) = fixture
         .fails(Method::Patch, "/users/ada", json!({"groups": null}))
         .await;
     assert!(status == 422 && detail.starts_with("groups: "), "{detail}");
@@ -165,36 +171,40 @@ async fn a_404_lists_the_existing_names() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_are_listed_as_they_are_put() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let group = json!({"statements": [
         {"resources": ["*"], "actions": "all"},
         {"resources": ["bonsaidb.shop", r"bonsaidb.my\.shop"], "actions": ["Database.Document", "Shop.Refund"]},
     ]});
-    world.done(Method::Put, "/groups/all", group.clone()).await;
-    let mut listed = world.get("/groups").await;
+    fixture
+        .succeeds(Method::Put, "/groups/all", group.clone())
+        .await;
+    let mut listed = fixture.get("/groups").await;
     assert_eq!(listed[0]["name"].take(), "all");
     assert_eq!(listed[0]["statements"], group["statements"]);
-    world
-        .done(Method::Put, "/groups/all", json!({"statements": []}))
+    fixture
+        .succeeds(Method::Put, "/groups/all", json!({"statements": []}))
         .await;
     assert_eq!(
-        world.get("/groups").await,
+        fixture.get("/groups").await,
         json!([{"name": "all", "statements": []}])
     );
-    world.done(Method::Delete, "/groups/all", Value::Null).await;
-    assert_eq!(world.get("/groups").await, json!([]));
+    fixture
+        .succeeds(Method::Delete, "/groups/all", Value::Null)
+        .await;
+    assert_eq!(fixture.get("/groups").await, json!([]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_are_for_users_and_roles() {
-    let world = World::with_ada().await;
-    let created = world
-        .done(Method::Post, "/tokens", json!({"user": "ada"}))
+    let fixture = Fixture::with_ada().await;
+    let created = fixture
+        .succeeds(Method::Post, "/tokens", json!({"user": "ada"}))
         .await;
     let id = created["id"].as_str().unwrap();
     let text = created["token"].as_str().unwrap();
     assert!(text.starts_with(&format!("bdb_{id}_")), "{text}");
-    let listed = world.get("/tokens").await;
+    let listed = fixture.get("/tokens").await;
     assert_eq!(
         (&listed[0]["id"], &listed[0]["user"]),
         (&created["id"], &json!("ada"))
@@ -205,27 +215,27 @@ async fn tokens_are_for_users_and_roles() {
         "{time}"
     );
     assert!(!listed.to_string().contains(text));
-    world
-        .done(Method::Delete, &format!("/tokens/{id}"), Value::Null)
+    fixture
+        .succeeds(Method::Delete, &format!("/tokens/{id}"), Value::Null)
         .await;
-    assert_eq!(world.get("/tokens").await, json!([]));
+    assert_eq!(fixture.get("/tokens").await, json!([]));
     let both = json!({"user": "ada", "role": "clerk"});
-    assert_eq!(world.fails(Method::Post, "/tokens", both).await.0, 400);
+    assert_eq!(fixture.fails(Method::Post, "/tokens", both).await.0, 400);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_permission_check_lists_its_grants() {
-    let world = World::with_ada().await;
+    let fixture = Fixture::with_ada().await;
     let can = |action: &str| format!("/can?user=ada&action={action}&resource=bonsaidb.shop.orders");
-    let readers = world.get("/groups").await[0]["statements"][0].clone();
+    let readers = fixture.get("/groups").await[0]["statements"][0].clone();
     let why = json!({"group": "readers", "role": "clerk", "statement": readers});
     for action in ["Database.Document.Get", "Shop.Refund"] {
         let expected = json!({"allowed": true, "by": [why]});
-        assert_eq!(world.get(&can(action)).await, expected);
+        assert_eq!(fixture.get(&can(action)).await, expected);
     }
     let refused = json!({"allowed": false, "by": []});
-    assert_eq!(world.get(&can("Database.Document.Delete")).await, refused);
-    let wrong = world
+    assert_eq!(fixture.get(&can("Database.Document.Delete")).await, refused);
+    let wrong = fixture
         .fails(Method::Get, &can("Database.Document.Gt"), Value::Null)
         .await;
     assert!(
@@ -233,7 +243,7 @@ async fn a_permission_check_lists_its_grants() {
         "{}",
         wrong.2
     );
-    let actions = world.get("/actions").await;
+    let actions = fixture.get("/actions").await;
     let names = actions.as_array().unwrap();
     for name in ["Server", "Database.Document", "Database.Document.Get"] {
         assert!(names.contains(&json!(name)), "{name}");
@@ -243,27 +253,27 @@ async fn a_permission_check_lists_its_grants() {
 /// Setting a password needs no permission to read users.
 #[tokio::test(flavor = "multi_thread")]
 async fn setting_a_password_needs_only_its_own_permission() {
-    let world = World::with_ada().await;
+    let fixture = Fixture::with_ada().await;
     let setting = BonsaiAction::Server(ServerAction::SetPassword);
     let permissions = Permissions::from(Statement::for_any().allowing(&setting));
-    let limited = world
+    let limited = fixture
         .storage
         .with_effective_permissions(permissions)
         .unwrap();
     let mut fields = json!({"password": "other"});
-    let change = ask(&limited, Method::Patch, "/users/ada", fields.clone());
+    let change = send(&limited, Method::Patch, "/users/ada", fields.clone());
     assert_eq!(change.await.0, 204);
     fields["groups"] = json!([]);
     assert_eq!(
-        ask(&limited, Method::Patch, "/users/ada", fields).await.0,
+        send(&limited, Method::Patch, "/users/ada", fields).await.0,
         403
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_oversized_password_is_a_client_error() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let fields = json!({"name": "ben", "password": "p".repeat(4_097)});
-    let (status, problem) = ask(&world.storage, Method::Post, "/users", fields).await;
+    let (status, problem) = send(&fixture.storage, Method::Post, "/users", fields).await;
     assert_eq!(status, 422, "{problem}");
 }

@@ -6,15 +6,15 @@ use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_http::gateway::Method;
 use serde_json::{Value, json};
 
-use crate::streams::{CARTS, ORDERS, World, request, stream};
+use crate::streams::{CARTS, Fixture, ORDERS, request, stream};
 
 const CHANGES: &str = "/db/shop/events?changes=orders";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn changes_have_event_ids_and_messages_have_none() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let both = "/db/shop/events?changes=orders&changes=carts&topics=chat";
-    let mut events = world.stream(both).await;
+    let mut events = fixture.stream(both).await;
     // The position comes first, in case the connection ends before any change.
     let begin = events.next().await.unwrap();
     assert_eq!(
@@ -22,7 +22,7 @@ async fn changes_have_event_ids_and_messages_have_none() {
         (true, Value::Null)
     );
 
-    world
+    fixture
         .write(Method::Post, "/db/shop/topics/chat", &json!("hello"))
         .await;
     let message = events.next().await.unwrap();
@@ -30,7 +30,7 @@ async fn changes_have_event_ids_and_messages_have_none() {
     assert_eq!((&*message.id, message.data), ("", expected));
     for (target, collection) in [(ORDERS, "orders"), (CARTS, "carts")] {
         let document = json!({"status": "open", "total": 1, "items": 1});
-        world.write(Method::Post, target, &document).await;
+        fixture.write(Method::Post, target, &document).await;
         let change = events.next().await.unwrap();
         assert_eq!(change.id, change.data["transaction"].to_string());
         assert_eq!(
@@ -44,10 +44,10 @@ async fn changes_have_event_ids_and_messages_have_none() {
 async fn a_resumed_stream_has_no_gaps_or_duplicates() {
     const WRITERS: u64 = 4;
     const ORDERS_EACH: u64 = 100;
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let write = async || {
         for _ in 0..ORDERS_EACH {
-            world.add_order(1).await;
+            fixture.add_order(1).await;
         }
     };
     let read = async || {
@@ -55,7 +55,7 @@ async fn a_resumed_stream_has_no_gaps_or_duplicates() {
         // The connection ends now and then, also before anything has changed.
         for turn in 0.. {
             let again = stream(CHANGES).with_header("Last-Event-ID", last.clone());
-            let mut events = world.stream_as(&world.storage, again).await;
+            let mut events = fixture.stream_as(&fixture.storage, again).await;
             for _ in 0..=turn % 4 {
                 let event = events.next().await.unwrap();
                 last = event.id;
@@ -76,11 +76,11 @@ async fn a_resumed_stream_has_no_gaps_or_duplicates() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn resuming_after_trimmed_changes_fails() {
-    let world = World::keeping(3).await;
+    let fixture = Fixture::with_retention(3).await;
     for _ in 0..10 {
-        world.add_order(1).await;
+        fixture.add_order(1).await;
     }
-    let shop = world.storage.database_by_name("shop").await.unwrap();
+    let shop = fixture.storage.database_by_name("shop").await.unwrap();
     AsyncConnection::compact(&shop).await.unwrap();
     let newest = shop.last_transaction_id().await.unwrap().unwrap();
     for (last, status) in [
@@ -92,7 +92,7 @@ async fn resuming_after_trimmed_changes_fails() {
         let events = stream(CHANGES).with_header("Last-Event-ID", last.to_string());
         let lines = request(Method::Get, &format!("{CHANGES}&after={last}"));
         for request in [events, lines] {
-            let response = world.ask_as(&world.storage, request).await;
+            let response = fixture.send_as(&fixture.storage, request).await;
             assert_eq!(response.status, status, "{last} of {newest}");
         }
     }

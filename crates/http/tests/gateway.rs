@@ -45,12 +45,12 @@ const ACCESS: Access<'_> = Access {
     tasks: None,
 };
 
-struct World {
+struct Fixture {
     folder: TempDir,
     storage: AsyncStorage,
 }
 
-impl World {
+impl Fixture {
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let configuration = StorageConfiguration::new(folder.path());
@@ -63,19 +63,19 @@ impl World {
         Self { folder, storage }
     }
 
-    async fn ask(&self, request: Request) -> (u16, Value) {
-        ask(&self.storage, request).await
+    async fn send(&self, request: Request) -> (u16, Value) {
+        send(&self.storage, request).await
     }
 
     /// Sends a request that has to succeed.
-    async fn done(&self, request: Request) -> Value {
-        let (status, answer) = self.ask(request).await;
-        assert!(status < 300, "{status}: {answer}");
-        answer
+    async fn succeeds(&self, request: Request) -> Value {
+        let (status, reply) = self.send(request).await;
+        assert!(status < 300, "{status}: {reply}");
+        reply
     }
 }
 
-async fn ask(storage: &AsyncStorage, request: Request) -> (u16, Value) {
+async fn send(storage: &AsyncStorage, request: Request) -> (u16, Value) {
     let response = respond(storage, ACCESS, request).await;
     let body = match response.body {
         Body::Whole(body) if body.is_empty() => Value::Null,
@@ -112,41 +112,48 @@ fn lines(text: &str) -> Request {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn documents_are_written_with_their_revisions() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let note = json!({"text": "a", "color": "red", "size": 1});
-    let added = world
-        .done(docs(Method::Post, ["notes"]).with_body(note.to_string()))
+    let added = fixture
+        .succeeds(docs(Method::Post, ["notes"]).with_body(note.to_string()))
         .await;
     assert_eq!(added["id"], 1);
-    assert_eq!(world.done(docs(Method::Get, ["notes", "1"])).await, note);
+    assert_eq!(
+        fixture.succeeds(docs(Method::Get, ["notes", "1"])).await,
+        note
+    );
     let revision = format!("\"{}\"", added["rev"].as_str().unwrap());
     let again = docs(Method::Get, ["notes", "1"]).with_header("If-None-Match", revision);
-    assert_eq!(world.ask(again).await, (304, Value::Null));
+    assert_eq!(fixture.send(again).await, (304, Value::Null));
 
     let patch = docs(Method::Patch, ["notes", "1"]).with_body(r#"{"size": 2}"#);
-    let patched = world.done(patch.clone()).await;
+    let patched = fixture.succeeds(patch.clone()).await;
     assert!(patched["rev"].as_str().unwrap().starts_with("1-"));
-    let (status, problem) = world.ask(patch.with_header("If-Match", "\"0\"")).await;
+    let (status, problem) = fixture.send(patch.with_header("If-Match", "\"0\"")).await;
     assert_eq!((status, &problem["revision"]), (412, &patched["rev"]));
 
     let put = |id| docs(Method::Put, ["notes", id]).with_body(r#"{"text": "b"}"#);
-    world.done(put("1").with_header("If-Match", "1")).await;
+    fixture
+        .succeeds(put("1").with_header("If-Match", "1"))
+        .await;
     assert_eq!(
-        world
-            .ask(put("1").with_header("If-None-Match", "*"))
+        fixture
+            .send(put("1").with_header("If-None-Match", "*"))
             .await
             .0,
         409
     );
-    world.done(put("7").with_header("If-None-Match", "*")).await;
-    world.done(put("8")).await;
+    fixture
+        .succeeds(put("7").with_header("If-None-Match", "*"))
+        .await;
+    fixture.succeeds(put("8")).await;
     assert_eq!(
-        world.ask(put("9").with_header("If-Match", "1")).await.0,
+        fixture.send(put("9").with_header("If-Match", "1")).await.0,
         412
     );
 
-    world.done(docs(Method::Delete, ["notes", "7"])).await;
-    let (status, problem) = world.ask(docs(Method::Get, ["notes", "7"])).await;
+    fixture.succeeds(docs(Method::Delete, ["notes", "7"])).await;
+    let (status, problem) = fixture.send(docs(Method::Get, ["notes", "7"])).await;
     assert_eq!(
         (status, &problem["type"]),
         (404, &json!("urn:bonsaidb:document-not-found"))
@@ -155,9 +162,9 @@ async fn documents_are_written_with_their_revisions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_requests_get_specific_errors() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let wrong = docs(Method::Post, ["notes"]).with_body(r#"{"text": "a", "size": "b"}"#);
-    let (status, problem) = world.ask(wrong).await;
+    let (status, problem) = fixture.send(wrong).await;
     let detail = problem["detail"].as_str().unwrap();
     assert!(
         status == 422 && detail.contains("size: invalid type: string \"b\", expected u32"),
@@ -176,7 +183,7 @@ async fn invalid_requests_get_specific_errors() {
         ("/db/elsewhere", 404, "`elsewhere`"),
         ("/dbs", 404, "/dbs"),
     ] {
-        let (found, problem) = world.ask(get(target)).await;
+        let (found, problem) = fixture.send(get(target)).await;
         let detail = problem["detail"].as_str().unwrap();
         assert!(
             found == status && detail.contains(expected),
@@ -184,12 +191,12 @@ async fn invalid_requests_get_specific_errors() {
         );
     }
     let page = docs(Method::Post, ["pages"]).with_body("{}");
-    assert_eq!(world.ask(page).await.0, 405);
+    assert_eq!(fixture.send(page).await.0, 405);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_and_views_are_read_in_pages_and_in_lines() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let colors = ["red", "green"];
     let text = |number: usize| {
         let color = colors[number % 2];
@@ -197,7 +204,7 @@ async fn lists_and_views_are_read_in_pages_and_in_lines() {
     };
     let notes = (0..25).map(text).collect::<Vec<_>>().join("\n");
     assert_eq!(
-        world.done(lines(&notes)).await,
+        fixture.succeeds(lines(&notes)).await,
         json!({"stored": 25, "skipped": 0})
     );
 
@@ -223,7 +230,7 @@ async fn lists_and_views_are_read_in_pages_and_in_lines() {
         let mut ids = Vec::new();
         let mut next = target.to_owned();
         loop {
-            let page = world.done(get(&next)).await;
+            let page = fixture.succeeds(get(&next)).await;
             let items = page["items"].as_array().unwrap();
             ids.extend(items.iter().map(|item| item["id"].as_u64().unwrap()));
             match page["next"].as_str() {
@@ -242,8 +249,8 @@ async fn lists_and_views_are_read_in_pages_and_in_lines() {
                 let rest = rest.split_once('&').map_or("", |(_, rest)| rest);
                 format!("{start}{rest}")
             });
-        let all = world
-            .done(get(&all.unwrap()).with_header("Accept", NDJSON))
+        let all = fixture
+            .succeeds(get(&all.unwrap()).with_header("Accept", NDJSON))
             .await;
         let all = all.as_array().unwrap().iter();
         assert_eq!(
@@ -253,36 +260,41 @@ async fn lists_and_views_are_read_in_pages_and_in_lines() {
         );
     }
     let view = |query| get(&format!("/db/home/views/notes/by-color?{query}"));
-    assert_eq!(world.done(view("reduce")).await, (0..25).sum::<u64>());
+    assert_eq!(fixture.succeeds(view("reduce")).await, (0..25).sum::<u64>());
     assert_eq!(
-        world.done(view("group")).await,
+        fixture.succeeds(view("group")).await,
         json!([{"key": "green", "value": 144}, {"key": "red", "value": 156}])
     );
     assert_eq!(
-        world.done(view("group&limit=1")).await,
+        fixture.succeeds(view("group&limit=1")).await,
         json!([{"key": "green", "value": 144}])
     );
-    let with_document = world.done(view("limit=1&docs")).await;
+    let with_document = fixture.succeeds(view("limit=1&docs")).await;
     assert_eq!(with_document["items"][0]["doc"]["text"], "1");
-    assert_eq!(world.done(get("/db/home/docs/notes?count&to=9")).await, 9);
+    assert_eq!(
+        fixture
+            .succeeds(get("/db/home/docs/notes?count&to=9"))
+            .await,
+        9
+    );
     for (target, count) in [("/db/home", json!(25)), ("/db/home?brief", Value::Null)] {
-        let described = world.done(get(target)).await;
+        let described = fixture.succeeds(get(target)).await;
         assert_eq!(described["collections"][0]["documents"], count);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_of_long_documents_ends_early() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     for _ in 0..6 {
         let note = json!({"text": "x".repeat(5 << 20)});
         let add = docs(Method::Post, ["notes"]).with_body(note.to_string());
-        world.done(add).await;
+        fixture.succeeds(add).await;
     }
     let mut ids = Vec::new();
     let mut target = "/db/home/docs/notes".to_owned();
     loop {
-        let page = world.done(get(&target)).await;
+        let page = fixture.succeeds(get(&target)).await;
         let items = page["items"].as_array().unwrap();
         assert!(items.len() < 6);
         ids.extend(items.iter().map(|item| item["id"].as_u64().unwrap()));
@@ -296,30 +308,30 @@ async fn a_page_of_long_documents_ends_early() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_bad_line_is_named_and_nothing_is_stored() {
-    let world = World::new().await;
-    let (status, problem) = world
-        .ask(lines("{\"text\": \"a\"}\n\n{\"txt\": \"b\"}"))
+    let fixture = Fixture::new().await;
+    let (status, problem) = fixture
+        .send(lines("{\"text\": \"a\"}\n\n{\"txt\": \"b\"}"))
         .await;
     assert_eq!((status, &problem["line"]), (422, &json!(3)));
-    assert_eq!(world.done(get("/db/home/docs/notes?count")).await, 0);
+    assert_eq!(fixture.succeeds(get("/db/home/docs/notes?count")).await, 0);
 
     let both =
         "{\"id\": 1, \"doc\": {\"text\": \"a\"}}\n{\"id\": \"2\", \"doc\": {\"text\": \"b\"}}";
-    world.done(lines(both)).await;
+    fixture.succeeds(lines(both)).await;
     let three = format!("{{\"id\": 3, \"doc\": {{\"text\": \"c\"}}}}\n{both}");
-    let (status, problem) = world.ask(lines(&three)).await;
+    let (status, problem) = fixture.send(lines(&three)).await;
     assert_eq!((status, &problem["line"]), (409, &json!(2)));
-    let skipped = world
-        .done(lines(&three).with_query("existing", "skip"))
+    let skipped = fixture
+        .succeeds(lines(&three).with_query("existing", "skip"))
         .await;
     assert_eq!(skipped, json!({"stored": 1, "skipped": 2}));
-    let replaced = world
-        .done(lines(&three).with_query("existing", "replace"))
+    let replaced = fixture
+        .succeeds(lines(&three).with_query("existing", "replace"))
         .await;
     assert_eq!(replaced, json!({"stored": 3, "skipped": 0}));
     // An export can be imported unchanged.
-    let listed = world
-        .done(get("/db/home/docs/notes").with_header("accept", NDJSON))
+    let listed = fixture
+        .succeeds(get("/db/home/docs/notes").with_header("accept", NDJSON))
         .await;
     let listed = listed
         .as_array()
@@ -327,29 +339,31 @@ async fn the_first_bad_line_is_named_and_nothing_is_stored() {
         .iter()
         .map(|line| format!("{line}\n"));
     let listed = listed.collect::<String>();
-    world
-        .done(lines(&listed).with_query("existing", "replace"))
+    fixture
+        .succeeds(lines(&listed).with_query("existing", "replace"))
         .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ids_with_several_fields_are_written_with_commas() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let place = docs(Method::Post, ["places"]).with_body(r#"{"at": ["a, b", 3]}"#);
-    assert_eq!(world.done(place).await["id"], json!(["a, b", 3]));
-    let found = world.done(docs(Method::Get, ["places", r"a\, b,3"])).await;
+    assert_eq!(fixture.succeeds(place).await["id"], json!(["a, b", 3]));
+    let found = fixture
+        .succeeds(docs(Method::Get, ["places", r"a\, b,3"]))
+        .await;
     assert_eq!(found, json!({"at": ["a, b", 3]}));
     let elsewhere = docs(Method::Put, ["places", "a,3"]).with_body(found.to_string());
-    assert_eq!(world.ask(elsewhere).await.0, 422);
+    assert_eq!(fixture.send(elsewhere).await.0, 422);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn transactions_change_all_or_nothing() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let transaction = |steps: Value| {
         Request::new(Method::Post, ["db", "home", "transaction"]).with_body(steps.to_string())
     };
-    let results = world.done(transaction(json!([
+    let results = fixture.succeeds(transaction(json!([
         {"insert": "notes", "doc": {"text": "a"}},
         {"overwrite": "notes", "id": 5, "doc": {"text": "b"}},
     ])));
@@ -358,8 +372,8 @@ async fn transactions_change_all_or_nothing() {
         (&results[0]["id"], &results[1]["id"]),
         (&json!(1), &json!(5))
     );
-    let (status, problem) = world
-        .ask(transaction(json!([
+    let (status, problem) = fixture
+        .send(transaction(json!([
             {"delete": "notes", "id": 5},
             {"update": "notes", "id": 1, "rev": "7", "doc": {"text": "c"}},
         ])))
@@ -371,9 +385,9 @@ async fn transactions_change_all_or_nothing() {
             .unwrap()
             .starts_with("change 2: ")
     );
-    assert_eq!(world.done(get("/db/home/docs/notes?count")).await, 2);
-    let results = world
-        .done(transaction(json!([
+    assert_eq!(fixture.succeeds(get("/db/home/docs/notes?count")).await, 2);
+    let results = fixture
+        .succeeds(transaction(json!([
             {"check": "notes", "id": 5},
             {"update": "notes", "id": 1, "rev": "0", "doc": {"text": "c"}},
             {"delete": "notes", "id": 5},
@@ -384,7 +398,7 @@ async fn transactions_change_all_or_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kv_entries_have_json_values() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let key = |method| Request::new(method, ["db", "home", "kv", "a/b"]);
     for value in [
         json!("text"),
@@ -393,51 +407,53 @@ async fn kv_entries_have_json_values() {
         json!(1.5),
         json!({"a": [1, null]}),
     ] {
-        world
-            .done(key(Method::Put).with_body(value.to_string()))
+        fixture
+            .succeeds(key(Method::Put).with_body(value.to_string()))
             .await;
-        assert_eq!(world.done(key(Method::Get)).await, value);
+        assert_eq!(fixture.succeeds(key(Method::Get)).await, value);
     }
     let vacant = key(Method::Put)
         .with_header("If-None-Match", "*")
         .with_body("1");
-    assert_eq!(world.ask(vacant).await.0, 412);
+    assert_eq!(fixture.send(vacant).await.0, 412);
     let revision = key(Method::Put).with_header("If-None-Match", "\"1\"");
-    assert_eq!(world.ask(revision.with_body("1")).await.0, 400);
+    assert_eq!(fixture.send(revision.with_body("1")).await.0, 400);
     let count = || Request::new(Method::Post, ["db", "home", "kv", "count"]);
-    assert_eq!(world.done(count().with_body("2")).await, 2);
-    assert_eq!(world.done(count().with_body("-3")).await, -1);
+    assert_eq!(fixture.succeeds(count().with_body("2")).await, 2);
+    assert_eq!(fixture.succeeds(count().with_body("-3")).await, -1);
     assert_eq!(
-        world.done(get("/db/home/kv")).await["items"],
+        fixture.succeeds(get("/db/home/kv")).await["items"],
         json!(["a/b", "count"])
     );
     let expiring = Request::new(Method::Put, ["db", "home", "kv", "soon"]).with_query("ttl", "60");
-    world.done(expiring.with_body("true")).await;
-    let entries = world.done(get("/db/home/kv?values&after=a/b")).await["items"].take();
+    fixture.succeeds(expiring.with_body("true")).await;
+    let entries = fixture.succeeds(get("/db/home/kv?values&after=a/b")).await["items"].take();
     assert_eq!(entries[0], json!({"key": "count", "value": -1}));
     assert_eq!(entries[1]["value"], true);
     assert!((1..=60).contains(&entries[1]["ttl"].as_u64().unwrap()));
-    world.done(key(Method::Delete)).await;
-    assert_eq!(world.ask(key(Method::Delete)).await.0, 404);
+    fixture.succeeds(key(Method::Delete)).await;
+    assert_eq!(fixture.send(key(Method::Delete)).await.0, 404);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_and_changes_are_followed() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let follow = get("/db/home/events?topics=weather&changes=notes");
-    let Body::Stream(mut events) = respond(&world.storage, ACCESS, follow).await.body else {
+    let Body::Stream(mut events) = respond(&fixture.storage, ACCESS, follow).await.body else {
         panic!("events have no end");
     };
     let publish = Request::new(Method::Post, ["db", "home", "topics", "weather"]);
-    world.done(publish.with_body(r#"{"degrees": 20}"#)).await;
+    fixture
+        .succeeds(publish.with_body(r#"{"degrees": 20}"#))
+        .await;
     let mut next = async || {
         let line = events.next().await.unwrap().unwrap();
         serde_json::from_slice::<Value>(&line).unwrap()
     };
     let expected = json!({"topic": "weather", "message": {"degrees": 20}});
     assert_eq!(next().await, expected);
-    world
-        .done(docs(Method::Post, ["notes"]).with_body(r#"{"text": "a"}"#))
+    fixture
+        .succeeds(docs(Method::Post, ["notes"]).with_body(r#"{"text": "a"}"#))
         .await;
     assert_eq!(
         next().await["changes"],
@@ -446,8 +462,8 @@ async fn messages_and_changes_are_followed() {
 }
 
 /// Files are written to when they are closed.
-fn without_size(answer: Value) -> Value {
-    match answer {
+fn without_size(reply: Value) -> Value {
+    match reply {
         Value::Object(fields) => fields
             .into_iter()
             .filter(|(name, _)| name != "bytes")
@@ -460,14 +476,14 @@ fn without_size(answer: Value) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_storage_is_read_without_its_types() {
-    let world = World::new().await;
-    world
-        .done(lines(
+    let fixture = Fixture::new().await;
+    fixture
+        .succeeds(lines(
             "{\"text\": \"a\", \"color\": \"red\", \"size\": 3}\n{\"text\": \"b\"}",
         ))
         .await;
-    world
-        .done(Request::new(Method::Put, ["db", "home", "kv", "a"]).with_body("1"))
+    fixture
+        .succeeds(Request::new(Method::Put, ["db", "home", "kv", "a"]).with_body("1"))
         .await;
     let by_color = "/db/home/views/notes/by-color?key=red&docs";
     let targets = [
@@ -479,18 +495,18 @@ async fn a_storage_is_read_without_its_types() {
     ];
     let mut expected = Vec::new();
     for target in targets {
-        expected.push(without_size(world.done(get(target)).await));
+        expected.push(without_size(fixture.succeeds(get(target)).await));
     }
-    let World { folder, storage } = world;
+    let Fixture { folder, storage } = fixture;
     storage.close().await.unwrap();
 
     let configuration = StorageConfiguration::new(folder.path()).read_only();
     let storage = AsyncStorage::open(configuration).await.unwrap();
     for (target, expected) in targets.into_iter().zip(expected) {
-        let (status, answer) = ask(&storage, get(target)).await;
-        assert_eq!((status, without_size(answer)), (200, expected), "{target}");
+        let (status, reply) = send(&storage, get(target)).await;
+        assert_eq!((status, without_size(reply)), (200, expected), "{target}");
     }
-    let (status, problem) = ask(&storage, lines("{\"text\": \"a\"}")).await;
+    let (status, problem) = send(&storage, lines("{\"text\": \"a\"}")).await;
     assert_eq!(
         (status, &problem["type"]),
         (405, &json!("urn:bonsaidb:type-unknown"))
@@ -499,65 +515,65 @@ async fn a_storage_is_read_without_its_types() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn maintenance_routes_work() {
-    let world = World::new().await;
-    world
-        .done(docs(Method::Post, ["notes"]).with_body(r#"{"text": "a"}"#))
+    let fixture = Fixture::new().await;
+    fixture
+        .succeeds(docs(Method::Post, ["notes"]).with_body(r#"{"text": "a"}"#))
         .await;
-    world
-        .done(Request::new(Method::Post, ["db", "home", "compact"]))
+    fixture
+        .succeeds(Request::new(Method::Post, ["db", "home", "compact"]))
         .await;
-    assert_eq!(world.done(get("/problems")).await, json!([]));
-    let copies = world.folder.path().join("copies");
+    assert_eq!(fixture.succeeds(get("/problems")).await, json!([]));
+    let copies = fixture.folder.path().join("copies");
     let place = json!({"path": copies}).to_string();
     let [backup, restore] = ["backup", "restore"]
         .map(|name| Request::new(Method::Post, [name]).with_body(place.clone()));
-    assert_eq!(world.ask(backup.clone()).await.0, 403);
+    assert_eq!(fixture.send(backup.clone()).await.0, 403);
     let access = Access {
         is_local: true,
         ..ACCESS
     };
-    assert_eq!(respond(&world.storage, access, backup).await.status, 204);
-    world
-        .done(Request::new(Method::Delete, ["db", "home"]).with_query("confirm", "home"))
+    assert_eq!(respond(&fixture.storage, access, backup).await.status, 204);
+    fixture
+        .succeeds(Request::new(Method::Delete, ["db", "home"]).with_query("confirm", "home"))
         .await;
-    assert_eq!(respond(&world.storage, access, restore).await.status, 204);
-    assert_eq!(world.done(get("/db/home/docs/notes?count")).await, 1);
+    assert_eq!(respond(&fixture.storage, access, restore).await.status, 204);
+    assert_eq!(fixture.succeeds(get("/db/home/docs/notes?count")).await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn hidden_databases_are_not_found() {
-    let world = World::new().await;
-    let databases = |name| world.storage.create_database::<Home>(name, false);
+    let fixture = Fixture::new().await;
+    let databases = |name| fixture.storage.create_database::<Home>(name, false);
     databases("hidden").await.unwrap();
-    let databases = world.done(get("/db")).await;
+    let databases = fixture.succeeds(get("/db")).await;
     let names = databases.as_array().unwrap().iter();
     let names = names.map(|database| database["name"].as_str().unwrap());
     assert_eq!(names.collect::<Vec<_>>(), ["_admin", "home"]);
     for target in ["/db/hidden", "/db/%68idden/docs/notes"] {
-        assert_eq!(world.ask(get(target)).await.0, 404);
+        assert_eq!(fixture.send(get(target)).await.0, 404);
     }
     let delete = Request::new(Method::Delete, ["db", "hidden"]);
-    assert_eq!(world.ask(delete).await.0, 404);
+    assert_eq!(fixture.send(delete).await.0, 404);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_accept_the_conventions_of_other_languages() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let dark = json!({"text": "a", "color": "dark red"});
     let add = || docs(Method::Post, ["notes"]);
-    world.done(add().with_body(dark.to_string())).await;
+    fixture.succeeds(add().with_body(dark.to_string())).await;
     let found = "/db/home/views/notes/by-color?key=dark+red";
-    assert_eq!(world.done(get(found)).await["items"][0]["id"], 1);
+    assert_eq!(fixture.succeeds(get(found)).await["items"][0]["id"], 1);
     // Serde takes a list for the fields of a type, in their order.
-    let (status, problem) = world.ask(add().with_body(r#"["milk", "eggs"]"#)).await;
+    let (status, problem) = fixture.send(add().with_body(r#"["milk", "eggs"]"#)).await;
     assert_eq!(
         (status, &problem["type"]),
         (422, &json!("urn:bonsaidb:invalid-body"))
     );
     let put = docs(Method::Put, ["notes", "7"]).with_header("If-Match", "*");
-    assert_eq!(world.ask(put.with_body(dark.to_string())).await.0, 412);
-    let (status, problem) = world
-        .ask(get("/db/home/docs/notes?where=colour=='red'"))
+    assert_eq!(fixture.send(put.with_body(dark.to_string())).await.0, 412);
+    let (status, problem) = fixture
+        .send(get("/db/home/docs/notes?where=colour=='red'"))
         .await;
     let detail = problem["detail"].as_str().unwrap();
     assert!(

@@ -13,46 +13,48 @@ use bonsaidb_http::gateway::{Access, Method, respond};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use crate::streams::{CARTS, ORDERS, TIMEOUT, World, stream};
+use crate::streams::{CARTS, Fixture, ORDERS, TIMEOUT, stream};
 
 const TOTAL: &str = "/db/shop/views/orders/by-status?reduce";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_changed_result_causes_an_event() {
-    let world = World::new().await;
-    let mut total = world.stream(TOTAL).await;
+    let fixture = Fixture::new().await;
+    let mut total = fixture.stream(TOTAL).await;
     assert_eq!(total.data().await, 0);
     for expected in [3, 6] {
-        world.write(Method::Post, CARTS, &json!({"items": 1})).await;
-        world
+        fixture
+            .write(Method::Post, CARTS, &json!({"items": 1}))
+            .await;
+        fixture
             .write(Method::Put, "/db/shop/kv/a", &json!(expected))
             .await;
-        world.add_order(3).await;
+        fixture.add_order(3).await;
         assert_eq!(total.data().await, expected);
     }
-    assert_eq!(world.live.evaluations(), 3);
+    assert_eq!(fixture.live.evaluations(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn listeners_share_one_evaluation() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let mut streams = Vec::new();
     for _ in 0..1_000 {
-        streams.push(world.stream(TOTAL).await);
+        streams.push(fixture.stream(TOTAL).await);
     }
     for expected in [0, 5] {
         for stream in &mut streams {
             assert_eq!(stream.data().await, expected);
         }
         if expected == 0 {
-            world.add_order(5).await;
+            fixture.add_order(5).await;
         }
     }
-    assert_eq!((world.live.evaluations(), world.live.groups()), (2, 1));
+    assert_eq!((fixture.live.evaluations(), fixture.live.groups()), (2, 1));
 
     drop(streams);
     let ended = async {
-        while world.live.groups() > 0 {
+        while fixture.live.groups() > 0 {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
@@ -61,11 +63,11 @@ async fn listeners_share_one_evaluation() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn changes_during_an_evaluation_are_not_missed() {
-    let world = World::new().await;
-    let mut total = world.stream(TOTAL).await;
+    let fixture = Fixture::new().await;
+    let mut total = fixture.stream(TOTAL).await;
     let writing = async {
         for _ in 0..200 {
-            world.add_order(1).await;
+            fixture.add_order(1).await;
         }
     };
     let reading = async { while total.data().await != 200 {} };
@@ -74,8 +76,8 @@ async fn changes_during_an_evaluation_are_not_missed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_revoked_permission_ends_the_stream() {
-    let world = World::new().await;
-    let admin = world.storage.admin().await;
+    let fixture = Fixture::new().await;
+    let admin = fixture.storage.admin().await;
     let reads = BonsaiAction::Database(DatabaseAction::Document(DocumentAction::List));
     let statement = Statement::for_resource(database_resource_name("shop")).allowing(&reads);
     let group = PermissionGroup {
@@ -83,80 +85,85 @@ async fn a_revoked_permission_ends_the_stream() {
         statements: vec![statement],
     };
     let mut group = group.push_into_async(&admin).await.unwrap();
-    world.storage.create_user("ada").await.unwrap();
-    let joined = world.storage.add_permission_group_to_user("ada", "readers");
+    fixture.storage.create_user("ada").await.unwrap();
+    let joined = fixture
+        .storage
+        .add_permission_group_to_user("ada", "readers");
     joined.await.unwrap();
-    let ada = world
+    let ada = fixture
         .storage
         .assume_identity(IdentityReference::user("ada").unwrap());
     let ada = ada.await.unwrap();
 
-    let mut orders = world.stream_as(&ada, stream(ORDERS)).await;
+    let mut orders = fixture.stream_as(&ada, stream(ORDERS)).await;
     assert_eq!(orders.data().await["items"], json!([]));
-    world.add_order(1).await;
+    fixture.add_order(1).await;
     assert_eq!(orders.data().await["items"][0]["id"], 1);
 
     group.contents.statements.clear();
     group.update_async(&admin).await.unwrap();
-    world.add_order(2).await;
+    fixture.add_order(2).await;
     let last = orders.next().await.unwrap();
     assert_eq!(
         (&*last.name, &last.data["status"]),
         ("problem", &json!(403))
     );
     assert_eq!(orders.next().await, None);
-    assert_eq!(world.ask_as(&ada, stream(ORDERS)).await.status, 403);
+    assert_eq!(fixture.send_as(&ada, stream(ORDERS)).await.status, 403);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn different_permissions_are_evaluated_separately() {
-    let world = World::new().await;
-    let nothing = world
+    let fixture = Fixture::new().await;
+    let nothing = fixture
         .storage
         .with_effective_permissions(Permissions::default());
-    let _all = world.stream(ORDERS).await;
-    let response = world.ask_as(&nothing.unwrap(), stream(ORDERS)).await;
+    let _all = fixture.stream(ORDERS).await;
+    let response = fixture.send_as(&nothing.unwrap(), stream(ORDERS)).await;
     assert_eq!(response.status, 403);
-    let hidden = world.ask_as(&world.storage, stream("/db/hidden/docs/orders"));
+    let hidden = fixture.send_as(&fixture.storage, stream("/db/hidden/docs/orders"));
     assert_eq!(hidden.await.status, 404);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_document_survives_deletion_and_recreation() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let target = "/db/shop/docs/orders/7";
     assert_eq!(
-        world.ask_as(&world.storage, stream(target)).await.status,
+        fixture
+            .send_as(&fixture.storage, stream(target))
+            .await
+            .status,
         404
     );
     let order = json!({"status": "open", "total": 1});
-    world.write(Method::Put, target, &order).await;
-    let mut document = world.stream(target).await;
+    fixture.write(Method::Put, target, &order).await;
+    let mut document = fixture.stream(target).await;
     assert_eq!(document.data().await, order);
 
-    world.write(Method::Delete, target, &Value::Null).await;
+    fixture.write(Method::Delete, target, &Value::Null).await;
     let problem = document.next().await.unwrap();
     assert_eq!(problem.name, "problem");
     assert_eq!(problem.data["type"], "urn:bonsaidb:document-not-found");
-    world.write(Method::Put, target, &order).await;
+    fixture.write(Method::Put, target, &order).await;
     // A new listener does not get the stale error.
-    assert_eq!(world.stream(target).await.data().await, order);
+    assert_eq!(fixture.stream(target).await.data().await, order);
     assert_eq!(document.data().await, order);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_live_query_survives_the_recreation_of_its_database() {
-    let world = World::new().await;
-    world.add_order(1).await;
-    world.write(Method::Put, "/db/shop/kv/a", &json!(1)).await;
-    let mut names = world.stream("/db").await;
+    let fixture = Fixture::new().await;
+    fixture.add_order(1).await;
+    fixture.write(Method::Put, "/db/shop/kv/a", &json!(1)).await;
+    let mut names = fixture.stream("/db").await;
     assert_eq!(names.data().await[1]["name"], "shop");
-    let mut total = world.stream(TOTAL).await;
+    let mut total = fixture.stream(TOTAL).await;
     assert_eq!(total.data().await, 1);
-    let mut key = world.stream("/db/shop/kv/a").await;
+    let mut key = fixture.stream("/db/shop/kv/a").await;
     assert_eq!(key.data().await, 1);
 
-    world
+    fixture
         .write(Method::Delete, "/db/shop?confirm=shop", &Value::Null)
         .await;
     for stream in [&mut total, &mut key] {
@@ -164,9 +171,9 @@ async fn a_live_query_survives_the_recreation_of_its_database() {
         assert_eq!(problem.data["type"], "urn:bonsaidb:database-not-found");
     }
     assert_eq!(names.data().await[1], Value::Null);
-    world.create().await;
-    world.add_order(2).await;
-    world.write(Method::Put, "/db/shop/kv/a", &json!(2)).await;
+    fixture.create().await;
+    fixture.add_order(2).await;
+    fixture.write(Method::Put, "/db/shop/kv/a", &json!(2)).await;
     for stream in [&mut total, &mut key] {
         // The new database may be seen before it has anything.
         while stream.next().await.unwrap().data != 2 {}
@@ -175,17 +182,17 @@ async fn a_live_query_survives_the_recreation_of_its_database() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kv_entries_support_live_queries() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let target = "/db/shop/kv/a";
-    world.write(Method::Put, target, &json!("one")).await;
-    let mut key = world.stream(target).await;
+    fixture.write(Method::Put, target, &json!("one")).await;
+    let mut key = fixture.stream(target).await;
     assert_eq!(key.data().await, "one");
-    let mut keys = world.stream("/db/shop/kv").await;
+    let mut keys = fixture.stream("/db/shop/kv").await;
     assert_eq!(keys.data().await["items"], json!(["a"]));
 
-    world.write(Method::Put, target, &json!("two")).await;
+    fixture.write(Method::Put, target, &json!("two")).await;
     assert_eq!(key.data().await, "two");
-    world
+    fixture
         .write(Method::Put, "/db/shop/kv/b?ttl=1", &json!(1))
         .await;
     assert_eq!(keys.data().await["items"], json!(["a", "b"]));
@@ -194,26 +201,26 @@ async fn kv_entries_support_live_queries() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn last_event_id_skips_an_unchanged_result() {
-    let world = World::new().await;
-    let first = world.stream(TOTAL).await.next().await.unwrap();
+    let fixture = Fixture::new().await;
+    let first = fixture.stream(TOTAL).await.next().await.unwrap();
     let again = || stream(TOTAL).with_header("Last-Event-ID", &*first.id);
-    let mut total = world.stream_as(&world.storage, again()).await;
+    let mut total = fixture.stream_as(&fixture.storage, again()).await;
     assert!(total.is_quiet().await);
-    world.add_order(4).await;
+    fixture.add_order(4).await;
     assert_eq!(total.data().await, 4);
     // It has changed while the client was away.
-    let mut total = world.stream_as(&world.storage, again()).await;
+    let mut total = fixture.stream_as(&fixture.storage, again()).await;
     assert_eq!(total.data().await, 4);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_listener_gets_only_the_latest_result() {
-    let world = World::new().await;
-    let mut slow = world.stream(TOTAL).await;
-    let mut fast = world.stream(TOTAL).await;
+    let fixture = Fixture::new().await;
+    let mut slow = fixture.stream(TOTAL).await;
+    let mut fast = fixture.stream(TOTAL).await;
     assert_eq!(fast.data().await, 0);
     for total in 1..=5 {
-        world.add_order(1).await;
+        fixture.add_order(1).await;
         assert_eq!(fast.data().await, total);
     }
     assert_eq!(slow.data().await, 5);
@@ -222,14 +229,14 @@ async fn a_slow_listener_gets_only_the_latest_result() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn routes_without_live_queries_are_rejected() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     assert_eq!(
-        world
-            .ask_as(&world.storage, stream("/problems"))
+        fixture
+            .send_as(&fixture.storage, stream("/problems"))
             .await
             .status,
         406
     );
-    let without = respond(&world.storage, Access::default(), stream(TOTAL)).await;
+    let without = respond(&fixture.storage, Access::default(), stream(TOTAL)).await;
     assert_eq!(without.status, 406);
 }

@@ -67,8 +67,8 @@ async fn anonymous_clients_get_only_health_checks() {
         assert!(refused.contains(r#""status":401"#), "{refused}");
     }
     for path in ["/livez", "/readyz"] {
-        let answer = get(&server, path).await;
-        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+        let reply = get(&server, path).await;
+        assert!(reply.starts_with("HTTP/1.1 200"), "{reply}");
     }
 }
 

@@ -32,9 +32,9 @@ struct Note {
 }
 
 const NOTES: &str = "/api/db/home/docs/notes";
-const HERE: &str = "127.0.0.1:50000";
+const LOOPBACK: &str = "127.0.0.1:50000";
 
-struct World {
+struct Fixture {
     _folder: TempDir,
     server: Server,
 }
@@ -72,10 +72,10 @@ impl TestResponse {
     }
 }
 
-fn ask<'a>(http: &'a Http, method: &Method, target: &str) -> TestRequest<'a> {
+fn request_to<'a>(http: &'a Http, method: &Method, target: &str) -> TestRequest<'a> {
     TestRequest {
         http,
-        from: HERE.parse().unwrap(),
+        from: LOOPBACK.parse().unwrap(),
         is_secure: false,
         request: Request::builder().method(method).uri(target),
         body: String::new(),
@@ -88,7 +88,7 @@ impl TestRequest<'_> {
         Self { request, ..self }
     }
 
-    fn by(self, token: &str) -> Self {
+    fn bearer(self, token: &str) -> Self {
         self.with("authorization", &format!("Bearer {token}"))
     }
 
@@ -97,8 +97,8 @@ impl TestRequest<'_> {
         Self { body, ..self }
     }
 
-    async fn answer(self) -> TestResponse {
-        let (head, body) = self.response().await.into_parts();
+    async fn send(self) -> TestResponse {
+        let (head, body) = self.send_streaming().await.into_parts();
         TestResponse {
             status: head.status.as_u16(),
             headers: head.headers,
@@ -107,7 +107,7 @@ impl TestRequest<'_> {
     }
 
     /// Returns the response as soon as its head arrives.
-    async fn response(self) -> Response<Incoming> {
+    async fn send_streaming(self) -> Response<Incoming> {
         let (ours, theirs) = tokio::io::duplex(64 << 10);
         let peer = Peer {
             address: self.from,
@@ -129,7 +129,7 @@ impl TestRequest<'_> {
     }
 }
 
-impl World {
+impl Fixture {
     /// A server that allows anonymous clients to log in, and has an administrator.
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
@@ -162,18 +162,18 @@ impl World {
 
     async fn log_in(&self, http: &Http) -> String {
         let credentials = json!({"username": "ada", "password": "secret"});
-        let begun = ask(http, &Method::POST, "/api/login").body(&credentials);
-        let begun = begun.answer().await;
-        assert_eq!(begun.status, 200, "{begun:?}");
-        begun.json()["token"].as_str().unwrap().to_owned()
+        let session = request_to(http, &Method::POST, "/api/login").body(&credentials);
+        let session = session.send().await;
+        assert_eq!(session.status, 200, "{session:?}");
+        session.json()["token"].as_str().unwrap().to_owned()
     }
 
     async fn cookie(&self, http: &Http) -> String {
         let credentials = json!({"username": "ada", "password": "secret"});
-        let begun = ask(http, &Method::POST, "/api/login?cookie").body(&credentials);
-        let begun = begun.answer().await;
-        assert_eq!(begun.json(), json!({"user": "ada"}));
-        let cookie = begun.header("set-cookie");
+        let session = request_to(http, &Method::POST, "/api/login?cookie").body(&credentials);
+        let session = session.send().await;
+        assert_eq!(session.json(), json!({"user": "ada"}));
+        let cookie = session.header("set-cookie");
         assert!(cookie.contains("HttpOnly") && cookie.contains("SameSite=Strict"));
         cookie.split(';').next().unwrap().to_owned()
     }
@@ -181,39 +181,45 @@ impl World {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_authenticated_client_reads_and_writes_documents() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let anonymous = ask(&http, &Method::GET, NOTES).answer().await;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let anonymous = request_to(&http, &Method::GET, NOTES).send().await;
     assert_eq!(
         (anonymous.status, anonymous.header("www-authenticate")),
         (401, "Bearer")
     );
 
-    let token = world.log_in(&http).await;
+    let token = fixture.log_in(&http).await;
     let note = json!({"text": "Water the tree"});
-    let added = ask(&http, &Method::POST, NOTES)
-        .by(&token)
+    let added = request_to(&http, &Method::POST, NOTES)
+        .bearer(&token)
         .body(&note)
-        .answer()
+        .send()
         .await;
     assert_eq!((added.status, &added.json()["id"]), (201, &json!(1)));
     let one = format!("{NOTES}/1");
-    let found = ask(&http, &Method::GET, &one).by(&token).answer().await;
+    let found = request_to(&http, &Method::GET, &one)
+        .bearer(&token)
+        .send()
+        .await;
     assert_eq!(
         (found.json(), found.header("etag")),
         (note.clone(), added.header("etag"))
     );
-    let head = ask(&http, &Method::HEAD, &one).by(&token).answer().await;
+    let head = request_to(&http, &Method::HEAD, &one)
+        .bearer(&token)
+        .send()
+        .await;
     assert_eq!((head.status, head.body.len()), (200, 0));
 
-    let late = ask(&http, &Method::PUT, &one)
-        .by(&token)
+    let late = request_to(&http, &Method::PUT, &one)
+        .bearer(&token)
         .with("if-match", "\"9-0\"");
-    assert_eq!(late.body(&note).answer().await.status, 412);
-    let wrong = ask(&http, &Method::POST, NOTES)
-        .by(&token)
+    assert_eq!(late.body(&note).send().await.status, 412);
+    let wrong = request_to(&http, &Method::POST, NOTES)
+        .bearer(&token)
         .body(&json!({"text": 1}));
-    let wrong = wrong.answer().await;
+    let wrong = wrong.send().await;
     assert_eq!(wrong.status, 422);
     assert!(
         wrong.json()["detail"]
@@ -226,26 +232,26 @@ async fn an_authenticated_client_reads_and_writes_documents() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_405_lists_the_allowed_methods() {
-    let world = World::new().await;
-    let http = world.server.http();
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
     for method in [Method::TRACE, Method::PUT] {
-        let wrong = ask(&http, &method, "/api/db?a=b").answer().await;
+        let wrong = request_to(&http, &method, "/api/db?a=b").send().await;
         assert_eq!((wrong.status, wrong.header("allow")), (405, "GET, POST"));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_ends_on_token_deletion_password_change_and_logout() {
-    let world = World::new().await;
-    let http = world.server.http();
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
     let who = async |token: &str| {
-        ask(&http, &Method::GET, "/api/login")
-            .by(token)
-            .answer()
+        request_to(&http, &Method::GET, "/api/login")
+            .bearer(token)
+            .send()
             .await
     };
 
-    let admin = AsyncStorageConnection::admin(&*world.server).await;
+    let admin = AsyncStorageConnection::admin(&*fixture.server).await;
     let ada = IdentityReference::user("ada").unwrap();
     let program = AuthenticationToken::create_async(ada, &admin)
         .await
@@ -255,15 +261,15 @@ async fn a_session_ends_on_token_deletion_password_change_and_logout() {
     program.delete_async(&admin).await.unwrap();
     assert_eq!(who(&text).await.status, 401);
 
-    let (first, second) = (world.log_in(&http).await, world.log_in(&http).await);
-    let ended = ask(&http, &Method::DELETE, "/api/login")
-        .by(&first)
-        .answer()
+    let (first, second) = (fixture.log_in(&http).await, fixture.log_in(&http).await);
+    let ended = request_to(&http, &Method::DELETE, "/api/login")
+        .bearer(&first)
+        .send()
         .await;
     assert_eq!(ended.status, 204);
     assert_eq!(who(&first).await.status, 401);
     assert_eq!(who(&second).await.status, 200);
-    world
+    fixture
         .server
         .set_user_password("ada", "another".into())
         .await
@@ -274,22 +280,22 @@ async fn a_session_ends_on_token_deletion_password_change_and_logout() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_change_needs_the_current_password() {
-    let world = World::new().await;
-    let http = world.server.http();
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
     // This one has no permission for anything.
-    let ben = world.server.create_user("ben").await.unwrap();
-    let set = world.server.set_user_password(ben, "old".into());
+    let ben = fixture.server.create_user("ben").await.unwrap();
+    let set = fixture.server.set_user_password(ben, "old".into());
     set.await.unwrap();
     let log_in = async |password: &str| {
         let credentials = json!({"username": "ben", "password": password});
-        let begun = ask(&http, &Method::POST, "/api/login").body(&credentials);
-        begun.answer().await
+        let session = request_to(&http, &Method::POST, "/api/login").body(&credentials);
+        session.send().await
     };
-    let begun = log_in("old").await.json();
-    let first = begun["token"].as_str().unwrap();
+    let session = log_in("old").await.json();
+    let first = session["token"].as_str().unwrap();
     let change = async |token: &str, passwords: Value| {
-        let changed = ask(&http, &Method::POST, "/api/login/password").body(&passwords);
-        changed.by(token).answer().await
+        let changed = request_to(&http, &Method::POST, "/api/login/password").body(&passwords);
+        changed.bearer(token).send().await
     };
 
     let wrong = json!({"password": "guessed", "new": "new"});
@@ -297,8 +303,8 @@ async fn a_password_change_needs_the_current_password() {
     let empty = json!({"password": "old", "new": ""});
     assert_eq!(change(first, empty).await.status, 422);
     let right = json!({"password": "old", "new": "new"});
-    let anonymous = ask(&http, &Method::POST, "/api/login/password").body(&right);
-    assert_eq!(anonymous.answer().await.status, 401);
+    let anonymous = request_to(&http, &Method::POST, "/api/login/password").body(&right);
+    assert_eq!(anonymous.send().await.status, 401);
     let changed = change(first, right).await;
     assert_eq!(
         (changed.status, &changed.json()["user"]),
@@ -306,8 +312,8 @@ async fn a_password_change_needs_the_current_password() {
     );
 
     let who = async |token: &str| {
-        let asked = ask(&http, &Method::GET, "/api/login").by(token);
-        asked.answer().await.status
+        let probe = request_to(&http, &Method::GET, "/api/login").bearer(token);
+        probe.send().await.status
     };
     assert_eq!(who(first).await, 401);
     assert_eq!(who(changed.json()["token"].as_str().unwrap()).await, 200);
@@ -317,13 +323,13 @@ async fn a_password_change_needs_the_current_password() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn live_queries_end_with_their_session() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let (first, second) = (world.log_in(&http).await, world.log_in(&http).await);
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let (first, second) = (fixture.log_in(&http).await, fixture.log_in(&http).await);
     let count = format!("{NOTES}?count");
     let stream = |token| {
-        let stream = ask(&http, &Method::GET, &count).by(token);
-        stream.with("accept", "text/event-stream").response()
+        let stream = request_to(&http, &Method::GET, &count).bearer(token);
+        stream.with("accept", "text/event-stream").send_streaming()
     };
     let (mut ending, mut lasting) = (stream(&first).await, stream(&second).await);
     assert_eq!(ending.headers()["content-type"], "text/event-stream");
@@ -337,48 +343,50 @@ async fn live_queries_end_with_their_session() {
         assert_eq!(next(stream).await.as_deref(), Some("0"));
     }
 
-    let ended = ask(&http, &Method::DELETE, "/api/login").by(&first);
-    assert_eq!(ended.answer().await.status, 204);
+    let ended = request_to(&http, &Method::DELETE, "/api/login").bearer(&first);
+    assert_eq!(ended.send().await.status, 204);
     let note = json!({"text": "Water the tree"});
-    let added = ask(&http, &Method::POST, NOTES).by(&second).body(&note);
-    assert_eq!(added.answer().await.status, 201);
+    let added = request_to(&http, &Method::POST, NOTES)
+        .bearer(&second)
+        .body(&note);
+    assert_eq!(added.send().await.status, 201);
     assert_eq!(next(&mut lasting).await.as_deref(), Some("1"));
     assert_eq!(next(&mut ending).await, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cookies_are_accepted_only_from_the_same_origin() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let cookie = world.cookie(&http).await;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let cookie = fixture.cookie(&http).await;
     let read = |site: &str| {
-        let request = ask(&http, &Method::GET, NOTES).with("cookie", &cookie);
+        let request = request_to(&http, &Method::GET, NOTES).with("cookie", &cookie);
         request.with("sec-fetch-site", site)
     };
-    assert_eq!(read("same-origin").answer().await.status, 200);
+    assert_eq!(read("same-origin").send().await.status, 200);
     for other in ["none", "same-site", "cross-site"] {
-        assert_eq!(read(other).answer().await.status, 401, "{other}");
+        assert_eq!(read(other).send().await.status, 401, "{other}");
     }
     let write = |origin: &str| {
-        let request = ask(&http, &Method::POST, NOTES).with("cookie", &cookie);
+        let request = request_to(&http, &Method::POST, NOTES).with("cookie", &cookie);
         request.with("origin", origin).body(&json!({"text": "a"}))
     };
-    let forged = write("https://evil.example").answer().await;
+    let forged = write("https://evil.example").send().await;
     assert_eq!(
         (forged.status, &*forged.kind()),
         (403, "origin-not-allowed")
     );
-    assert_eq!(write("http://localhost:5645").answer().await.status, 201);
+    assert_eq!(write("http://localhost:5645").send().await.status, 201);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn allowed_origins_authenticate_with_a_token() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let site = "https://notes.example.org";
-    let http = world.server.http().allow_origin(format!("{site}/"));
-    let token = world.log_in(&http).await;
-    let preflight = ask(&http, &Method::OPTIONS, NOTES).with("origin", site);
-    let preflight = preflight.answer().await;
+    let http = fixture.server.http().allow_origin(format!("{site}/"));
+    let token = fixture.log_in(&http).await;
+    let preflight = request_to(&http, &Method::OPTIONS, NOTES).with("origin", site);
+    let preflight = preflight.send().await;
     assert_eq!(
         (
             preflight.status,
@@ -387,18 +395,18 @@ async fn allowed_origins_authenticate_with_a_token() {
         (204, site)
     );
     let add = |site: &str| {
-        let request = ask(&http, &Method::POST, NOTES)
-            .by(&token)
+        let request = request_to(&http, &Method::POST, NOTES)
+            .bearer(&token)
             .with("origin", site);
         request.body(&json!({"text": "a"}))
     };
-    let added = add(site).answer().await;
+    let added = add(site).send().await;
     assert_eq!(
         (added.status, added.header("access-control-allow-origin")),
         (201, site)
     );
     assert!(added.header("access-control-allow-credentials").is_empty());
-    let other = add("https://example.org").answer().await;
+    let other = add("https://example.org").send().await;
     assert_eq!(
         (other.status, other.header("access-control-allow-origin")),
         (403, "")
@@ -407,61 +415,61 @@ async fn allowed_origins_authenticate_with_a_token() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dns_rebinding_is_refused() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let rebound = ask(&http, &Method::GET, "/api/login").with("host", "evil.example:5645");
-    let rebound = rebound.answer().await;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let rebound = request_to(&http, &Method::GET, "/api/login").with("host", "evil.example:5645");
+    let rebound = rebound.send().await;
     assert_eq!((rebound.status, &*rebound.kind()), (421, "unknown-host"));
     for host in ["localhost:5645", "127.0.0.1", "[::1]:5645", "10.1.2.3"] {
-        let known = ask(&http, &Method::GET, "/api/login").with("host", host);
-        assert_eq!(known.answer().await.status, 200, "{host}");
+        let known = request_to(&http, &Method::GET, "/api/login").with("host", host);
+        assert_eq!(known.send().await.status, 200, "{host}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn credentials_need_a_private_connection() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let token = world.log_in(&http).await;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let token = fixture.log_in(&http).await;
     let from = |http, address: &str, is_secure| TestRequest {
         from: address.parse().unwrap(),
         is_secure,
-        ..ask(http, &Method::GET, NOTES)
+        ..request_to(http, &Method::GET, NOTES)
     };
     let plain = from(&http, "10.1.2.3:50000", false)
-        .by(&token)
-        .answer()
+        .bearer(&token)
+        .send()
         .await;
     assert_eq!((plain.status, &*plain.kind()), (403, "not-encrypted"));
-    let encrypted = from(&http, "10.1.2.3:50000", true).by(&token);
-    assert_eq!(encrypted.answer().await.status, 200);
-    let mapped = from(&http, "[::ffff:127.0.0.1]:50000", false).by(&token);
-    assert_eq!(mapped.answer().await.status, 200);
-    let local_proxy = world.server.http().behind_proxy();
+    let encrypted = from(&http, "10.1.2.3:50000", true).bearer(&token);
+    assert_eq!(encrypted.send().await.status, 200);
+    let mapped = from(&http, "[::ffff:127.0.0.1]:50000", false).bearer(&token);
+    assert_eq!(mapped.send().await.status, 200);
+    let local_proxy = fixture.server.http().behind_proxy();
     assert_eq!(
         from(&local_proxy, "10.1.2.3:50000", false)
-            .by(&token)
-            .answer()
+            .bearer(&token)
+            .send()
             .await
             .status,
         403
     );
-    let by_proxy = world
+    let by_proxy = fixture
         .server
         .http()
         .trusted_proxies("10.1.0.0/16".parse().unwrap());
     assert_eq!(
         from(&by_proxy, "10.1.2.3:50000", false)
-            .by(&token)
-            .answer()
+            .bearer(&token)
+            .send()
             .await
             .status,
         200
     );
     assert_eq!(
         from(&by_proxy, "10.2.2.3:50000", false)
-            .by(&token)
-            .answer()
+            .bearer(&token)
+            .send()
             .await
             .status,
         403
@@ -470,27 +478,33 @@ async fn credentials_need_a_private_connection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ticket_is_single_use() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let token = world.log_in(&http).await;
-    let ticket = ask(&http, &Method::POST, "/api/login/ticket").by(&token);
-    let ticket = ticket.answer().await.json()["ticket"].clone();
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let token = fixture.log_in(&http).await;
+    let ticket = request_to(&http, &Method::POST, "/api/login/ticket").bearer(&token);
+    let ticket = ticket.send().await.json()["ticket"].clone();
     let target = format!("{NOTES}?limit=1&ticket={}", ticket.as_str().unwrap());
-    assert_eq!(ask(&http, &Method::GET, &target).answer().await.status, 200);
-    assert_eq!(ask(&http, &Method::GET, &target).answer().await.status, 401);
-    let none = ask(&http, &Method::POST, "/api/login/ticket")
-        .answer()
+    assert_eq!(
+        request_to(&http, &Method::GET, &target).send().await.status,
+        200
+    );
+    assert_eq!(
+        request_to(&http, &Method::GET, &target).send().await.status,
+        401
+    );
+    let none = request_to(&http, &Method::POST, "/api/login/ticket")
+        .send()
         .await;
     assert_eq!(none.status, 401);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_logins_are_rate_limited_by_address() {
-    let world = World::new().await;
-    let http = world.server.http();
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
     let guess = |from: &str, name: &str| {
         let credentials = json!({"username": name, "password": "guessed"});
-        let request = ask(&http, &Method::POST, "/api/login").body(&credentials);
+        let request = request_to(&http, &Method::POST, "/api/login").body(&credentials);
         let (from, is_secure) = (from.parse().unwrap(), true);
         TestRequest {
             from,
@@ -499,33 +513,33 @@ async fn failed_logins_are_rate_limited_by_address() {
         }
     };
     for number in 0..10 {
-        let wrong = guess("10.1.2.3:1", &format!("user {number}"))
-            .answer()
-            .await;
+        let wrong = guess("10.1.2.3:1", &format!("user {number}")).send().await;
         assert_eq!(wrong.status, 401);
     }
-    assert_eq!(guess("10.1.2.3:2", "ada").answer().await.status, 429);
-    assert_eq!(guess("10.1.2.4:1", "ada").answer().await.status, 401);
+    assert_eq!(guess("10.1.2.3:2", "ada").send().await.status, 429);
+    assert_eq!(guess("10.1.2.4:1", "ada").send().await.status, 401);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_body_has_a_limit() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let token = world.log_in(&http).await;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let token = fixture.log_in(&http).await;
     let long = json!({"text": "a".repeat(17 << 20)});
-    let long = ask(&http, &Method::POST, NOTES).by(&token).body(&long);
-    assert_eq!(long.answer().await.status, 413);
+    let long = request_to(&http, &Method::POST, NOTES)
+        .bearer(&token)
+        .body(&long);
+    assert_eq!(long.send().await.status, 413);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_survives_a_server_restart() {
-    let world = World::new().await;
-    let token = world.log_in(&world.server.http()).await;
-    let World {
+    let fixture = Fixture::new().await;
+    let token = fixture.log_in(&fixture.server.http()).await;
+    let Fixture {
         _folder: folder,
         server,
-    } = world;
+    } = fixture;
     let storage = bonsaidb_local::Storage::from(&server);
     let path = storage.path().to_owned();
     drop((server, storage));
@@ -535,9 +549,9 @@ async fn a_session_survives_a_server_restart() {
     let configuration = configuration.default_permissions(Permissions::allow_all());
     let server = Server::open(configuration).await.unwrap();
     let http = server.http();
-    let who = ask(&http, &Method::GET, "/api/login")
-        .by(&token)
-        .answer()
+    let who = request_to(&http, &Method::GET, "/api/login")
+        .bearer(&token)
+        .send()
         .await;
     assert_eq!(who.json(), json!({"user": "ada"}));
     drop(folder);
@@ -545,12 +559,14 @@ async fn a_session_survives_a_server_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_console_forbids_framing_and_external_resources() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let page = "/admin/";
-    let off = ask(&world.server.http(), &Method::GET, page).answer().await;
+    let off = request_to(&fixture.server.http(), &Method::GET, page)
+        .send()
+        .await;
     assert_eq!(off.status, 404);
-    let http = world.server.http().with_console();
-    let page = ask(&http, &Method::GET, page).answer().await;
+    let http = fixture.server.http().with_console();
+    let page = request_to(&http, &Method::GET, page).send().await;
     assert_eq!(
         (page.status, page.header("content-type")),
         (200, "text/html; charset=utf-8")
@@ -565,20 +581,20 @@ async fn the_console_forbids_framing_and_external_resources() {
     }
     assert_eq!(page.header("x-content-type-options"), "nosniff");
     for (from, to) in [("/", "admin/"), ("/admin", "admin/")] {
-        let led = ask(&http, &Method::GET, from).answer().await;
+        let led = request_to(&http, &Method::GET, from).send().await;
         assert_eq!((led.status, led.header("location")), (307, to));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_request_bodies_do_not_block_logins() {
-    let world = World::new().await;
-    let http = world.server.http();
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
     let mut waiting = Vec::new();
     for _ in 0..20 {
         let (mut ours, theirs) = tokio::io::duplex(64 << 10);
         let peer = Peer {
-            address: HERE.parse().unwrap(),
+            address: LOOPBACK.parse().unwrap(),
             secure: false,
             protocol: StandardTcpProtocols::Http1,
         };
@@ -590,14 +606,14 @@ async fn stalled_request_bodies_do_not_block_logins() {
         waiting.push(ours);
     }
     // It would wait for half a minute.
-    let login = world.log_in(&http);
+    let login = fixture.log_in(&http);
     assert!(timeout(Duration::from_secs(10), login).await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn anonymous_clients_cannot_enumerate_databases() {
-    let world = World::new().await;
-    let http = world.server.http();
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
     for path in [
         "home",
         "nothing",
@@ -605,34 +621,38 @@ async fn anonymous_clients_cannot_enumerate_databases() {
         "nothing/docs/notes",
         "home/docs/nothing",
     ] {
-        let asked = ask(&http, &Method::GET, &format!("/api/db/{path}"));
-        assert_eq!(asked.answer().await.status, 401, "{path}");
+        let probe = request_to(&http, &Method::GET, &format!("/api/db/{path}"));
+        assert_eq!(probe.send().await.status, 401, "{path}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_ends_with_its_user() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let admin = AsyncStorageConnection::admin(&*world.server).await;
-    let id = world.server.create_user("bob").await.unwrap();
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let admin = AsyncStorageConnection::admin(&*fixture.server).await;
+    let id = fixture.server.create_user("bob").await.unwrap();
     let bob = IdentityReference::user(id).unwrap();
     let token = AuthenticationToken::create_async(bob, &admin)
         .await
         .unwrap();
     let text = AuthenticationToken::to_text(token.header.id, &token.contents.token);
-    let who = || ask(&http, &Method::GET, "/api/login").by(&text).answer();
+    let who = || {
+        request_to(&http, &Method::GET, "/api/login")
+            .bearer(&text)
+            .send()
+    };
     assert_eq!(who().await.json(), json!({"user": "bob"}));
-    world.server.delete_user(id).await.unwrap();
+    fixture.server.delete_user(id).await.unwrap();
     assert_eq!(who().await.status, 401);
 }
 
 /// Any page could connect to a server on the machine of the one who looked at it.
 #[tokio::test(flavor = "multi_thread")]
 async fn cross_origin_websockets_need_an_allowed_origin() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let site = "https://notes.example.org";
-    let http = world.server.http().allow_origin(site);
+    let http = fixture.server.http().allow_origin(site);
     for (host, origin, is_refused) in [
         ("db.internal", None, false),
         ("db.internal", Some(site), false),
@@ -641,7 +661,7 @@ async fn cross_origin_websockets_need_an_allowed_origin() {
         ("localhost:5645", Some("null"), true),
         ("evil.example:5645", Some("http://evil.example:5645"), true),
     ] {
-        let mut upgrade = ask(&http, &Method::GET, "/")
+        let mut upgrade = request_to(&http, &Method::GET, "/")
             .with("host", host)
             .with("connection", "upgrade")
             .with("upgrade", "websocket")
@@ -651,7 +671,7 @@ async fn cross_origin_websockets_need_an_allowed_origin() {
         if let Some(origin) = origin {
             upgrade = upgrade.with("origin", origin);
         }
-        let status = upgrade.response().await.status().as_u16();
+        let status = upgrade.send_streaming().await.status().as_u16();
         let expected = if is_refused { 403 } else { 101 };
         assert_eq!(status, expected, "{host} {origin:?}");
     }
@@ -680,21 +700,21 @@ async fn user_with(
             json!({"user": name}),
         ),
     ] {
-        let answer = ask(http, &method, &target)
-            .by(admin)
+        let response = request_to(http, &method, &target)
+            .bearer(admin)
             .body(&body)
-            .answer()
+            .send()
             .await;
-        assert!(answer.status < 300, "{target}: {}", answer.json());
-        last = serde_json::from_slice(&answer.body).unwrap_or_default();
+        assert!(response.status < 300, "{target}: {}", response.json());
+        last = serde_json::from_slice(&response.body).unwrap_or_default();
     }
     last["token"].as_str().unwrap().to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn anonymous_requests_get_401_before_their_body_is_read() {
-    let world = World::new().await;
-    let http = world.server.http();
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
     let is_public = |path: &str| {
         ["/login", "/openapi.json", "/actions", "/call/"]
             .iter()
@@ -720,15 +740,20 @@ async fn anonymous_requests_get_401_before_their_body_is_read() {
                 "/api{}?where=((&limit=x&%ff",
                 segments.collect::<Vec<_>>().join("/")
             );
-            let answer = TestRequest {
+            let response = TestRequest {
                 body: "{".repeat(1_000),
-                ..ask(&http, &method, &target)
+                ..request_to(&http, &method, &target)
             }
-            .answer()
+            .send()
             .await;
-            assert_eq!(answer.status, 401, "{method} {target}: {}", answer.json());
+            assert_eq!(
+                response.status,
+                401,
+                "{method} {target}: {}",
+                response.json()
+            );
             refusals.push(
-                answer
+                response
                     .json()
                     .to_string()
                     .replace(database, "")
@@ -743,35 +768,35 @@ async fn anonymous_requests_get_401_before_their_body_is_read() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ticket_ends_with_its_session_and_cannot_create_tickets() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let token = world.log_in(&http).await;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let token = fixture.log_in(&http).await;
     let ticket = async || {
-        let answer = ask(&http, &Method::POST, "/api/login/ticket")
-            .by(&token)
-            .answer()
+        let response = request_to(&http, &Method::POST, "/api/login/ticket")
+            .bearer(&token)
+            .send()
             .await;
-        answer.json()["ticket"].as_str().unwrap().to_owned()
+        response.json()["ticket"].as_str().unwrap().to_owned()
     };
     let (first, second) = (ticket().await, ticket().await);
     assert_eq!(
-        ask(
+        request_to(
             &http,
             &Method::POST,
             &format!("/api/login/ticket?ticket={first}")
         )
-        .answer()
+        .send()
         .await
         .status,
         401
     );
-    ask(&http, &Method::DELETE, "/api/login")
-        .by(&token)
-        .answer()
+    request_to(&http, &Method::DELETE, "/api/login")
+        .bearer(&token)
+        .send()
         .await;
     assert_eq!(
-        ask(&http, &Method::GET, &format!("{NOTES}?ticket={second}"))
-            .answer()
+        request_to(&http, &Method::GET, &format!("{NOTES}?ticket={second}"))
+            .send()
             .await
             .status,
         401
@@ -780,21 +805,21 @@ async fn a_ticket_ends_with_its_session_and_cannot_create_tickets() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_ends_when_it_expires_or_gets_another_secret() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let login = world.log_in(&http).await;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let login = fixture.log_in(&http).await;
     let status = async |token: &str| {
-        ask(&http, &Method::GET, NOTES)
-            .by(token)
-            .answer()
+        request_to(&http, &Method::GET, NOTES)
+            .bearer(token)
+            .send()
             .await
             .status
     };
     let create = async |body| {
-        ask(&http, &Method::POST, "/api/tokens")
-            .by(&login)
+        request_to(&http, &Method::POST, "/api/tokens")
+            .bearer(&login)
             .body(&body)
-            .answer()
+            .send()
             .await
             .json()["token"]
             .as_str()
@@ -811,7 +836,7 @@ async fn a_token_ends_when_it_expires_or_gets_another_secret() {
     );
 
     let (id, secret) = AuthenticationToken::from_text(&lasting).unwrap();
-    let admin = AsyncStorageConnection::admin(&*world.server).await;
+    let admin = AsyncStorageConnection::admin(&*fixture.server).await;
     let mut stored = AuthenticationToken::get_async(&id, &admin)
         .await
         .unwrap()
@@ -839,16 +864,16 @@ async fn a_token_ends_when_it_expires_or_gets_another_secret() {
 async fn login_throttling_is_per_client_behind_a_proxy_or_router() {
     use tower_service::Service;
 
-    let world = World::new().await;
-    let mut http = world.server.http().behind_proxy();
+    let fixture = Fixture::new().await;
+    let mut http = fixture.server.http().behind_proxy();
     let credentials = |name: &str, password| json!({"username": name, "password": password});
     for number in 0..10 {
         let forged = format!("9.9.9.{number}, 10.0.0.1:4711");
-        let guess = ask(&http, &Method::POST, "/api/login").with("x-forwarded-for", &forged);
+        let guess = request_to(&http, &Method::POST, "/api/login").with("x-forwarded-for", &forged);
         assert_eq!(
             guess
                 .body(&credentials(&number.to_string(), "guessed"))
-                .answer()
+                .send()
                 .await
                 .status,
             401
@@ -863,8 +888,9 @@ async fn login_throttling_is_per_client_behind_a_proxy_or_router() {
             ));
         assert_eq!(http.call(request.unwrap()).await.unwrap().status(), status);
     }
-    let login = ask(&http, &Method::POST, "/api/login?cookie").with("x-forwarded-for", "10.0.0.2");
-    let login = login.body(&credentials("ada", "secret")).answer().await;
+    let login =
+        request_to(&http, &Method::POST, "/api/login?cookie").with("x-forwarded-for", "10.0.0.2");
+    let login = login.body(&credentials("ada", "secret")).send().await;
     assert!(
         login.header("set-cookie").starts_with("__Host-")
             && login.header("set-cookie").ends_with("; Secure")
@@ -873,14 +899,14 @@ async fn login_throttling_is_per_client_behind_a_proxy_or_router() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wildcard_does_not_reach_the_accounts_and_a_conflict_shows_no_hash() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let admin = world.log_in(&http).await;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let admin = fixture.log_in(&http).await;
     let reader = user_with(&http, &admin, "reader", "*", &["Database"]).await;
-    let added = ask(&http, &Method::POST, NOTES)
-        .by(&reader)
+    let added = request_to(&http, &Method::POST, NOTES)
+        .bearer(&reader)
         .body(&json!({"text": "4711"}))
-        .answer()
+        .send()
         .await;
     assert_eq!(added.status, 201);
     for target in [
@@ -890,9 +916,9 @@ async fn a_wildcard_does_not_reach_the_accounts_and_a_conflict_shows_no_hash() {
         "/api/db/_admin/views/khonsulabs.user/by-name",
     ] {
         assert_eq!(
-            ask(&http, &Method::GET, target)
-                .by(&reader)
-                .answer()
+            request_to(&http, &Method::GET, target)
+                .bearer(&reader)
+                .send()
                 .await
                 .status,
             403,
@@ -908,10 +934,10 @@ async fn a_wildcard_does_not_reach_the_accounts_and_a_conflict_shows_no_hash() {
     )
     .await;
     for (token, sees_hash) in [(&reader, true), (&inserter, false)] {
-        let insert = ask(&http, &Method::PUT, &format!("{NOTES}/1"))
-            .by(token)
+        let insert = request_to(&http, &Method::PUT, &format!("{NOTES}/1"))
+            .bearer(token)
             .with("if-none-match", "*");
-        let conflict = insert.body(&json!({"text": ""})).answer().await.json();
+        let conflict = insert.body(&json!({"text": ""})).send().await.json();
         assert_eq!(
             (
                 conflict["type"].as_str(),
@@ -924,15 +950,15 @@ async fn a_wildcard_does_not_reach_the_accounts_and_a_conflict_shows_no_hash() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_fails_when_its_permission_is_revoked() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let admin = world.log_in(&http).await;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let admin = fixture.log_in(&http).await;
     let inserts = vec![json!({"insert": "notes", "doc": {"text": "x".repeat(10_000)}}); 300];
     assert_eq!(
-        ask(&http, &Method::POST, "/api/db/home/transaction")
-            .by(&admin)
+        request_to(&http, &Method::POST, "/api/db/home/transaction")
+            .bearer(&admin)
             .body(&json!(inserts))
-            .answer()
+            .send()
             .await
             .status,
         200
@@ -945,16 +971,16 @@ async fn a_list_fails_when_its_permission_is_revoked() {
         &["Database.Document"],
     )
     .await;
-    let lines = ask(&http, &Method::GET, NOTES)
-        .by(&reader)
+    let lines = request_to(&http, &Method::GET, NOTES)
+        .bearer(&reader)
         .with("accept", "application/x-ndjson")
-        .response()
+        .send_streaming()
         .await;
     assert_eq!(lines.status(), 200);
     assert_eq!(
-        ask(&http, &Method::DELETE, "/api/groups/reader")
-            .by(&admin)
-            .answer()
+        request_to(&http, &Method::DELETE, "/api/groups/reader")
+            .bearer(&admin)
+            .send()
             .await
             .status,
         204
@@ -964,17 +990,22 @@ async fn a_list_fails_when_its_permission_is_revoked() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shortened_path_deletes_no_database() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let admin = world.log_in(&http).await;
-    let status =
-        async |method, target: &str| ask(&http, &method, target).by(&admin).answer().await.status;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let admin = fixture.log_in(&http).await;
+    let status = async |method, target: &str| {
+        request_to(&http, &method, target)
+            .bearer(&admin)
+            .send()
+            .await
+            .status
+    };
     let key = "/api/db/home/kv/-?name=..";
     assert_eq!(
-        ask(&http, &Method::PUT, key)
-            .by(&admin)
+        request_to(&http, &Method::PUT, key)
+            .bearer(&admin)
             .body(&json!(1))
-            .answer()
+            .send()
             .await
             .status,
         204
@@ -992,10 +1023,10 @@ async fn a_shortened_path_deletes_no_database() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_identity_cannot_exhaust_live_queries() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let admin = world.log_in(&http).await;
-    let home = world.server.database::<Note>("home").await.unwrap();
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let admin = fixture.log_in(&http).await;
+    let home = fixture.server.database::<Note>("home").await.unwrap();
     Note {
         text: "x".repeat(14 << 20),
     }
@@ -1012,10 +1043,10 @@ async fn one_identity_cannot_exhaust_live_queries() {
     .await;
     let listen = async |token: &str, zeros| {
         let target = format!("{NOTES}/{}1", "0".repeat(zeros));
-        ask(&http, &Method::GET, &target)
-            .by(token)
+        request_to(&http, &Method::GET, &target)
+            .bearer(token)
             .with("accept", "text/event-stream")
-            .response()
+            .send_streaming()
             .await
     };
     let mut open = Vec::new();
@@ -1024,7 +1055,7 @@ async fn one_identity_cannot_exhaust_live_queries() {
     }
     assert_eq!(
         open.iter()
-            .map(|answer| answer.status().as_u16())
+            .map(|response| response.status().as_u16())
             .collect::<Vec<_>>(),
         [200, 200, 200, 200, 503]
     );
@@ -1034,9 +1065,9 @@ async fn one_identity_cannot_exhaust_live_queries() {
 /// The client comes from loopback, and the listener tells the server that it comes from `peer`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_websocket_takes_passwords_only_where_http_does() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     for (proxies, is_taken) in [("", false), ("10.1.2.3", true)] {
-        let http = world
+        let http = fixture
             .server
             .http()
             .trusted_proxies(proxies.parse().unwrap());
@@ -1069,15 +1100,18 @@ async fn a_websocket_takes_passwords_only_where_http_does() {
 /// A list once ended with a regular last chunk when a shutdown began, so that a truncated export looked complete.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_graceful_shutdown_does_not_truncate_a_list() {
-    let world = World::new().await;
-    let http = world.server.http();
-    let admin = world.log_in(&http).await;
+    let fixture = Fixture::new().await;
+    let http = fixture.server.http();
+    let admin = fixture.log_in(&http).await;
     let inserts = vec![json!({"insert": "notes", "doc": {"text": "x".repeat(10_000)}}); 300];
-    let insert = ask(&http, &Method::POST, "/api/db/home/transaction").by(&admin);
-    assert_eq!(insert.body(&json!(inserts)).answer().await.status, 200);
-    let list = ask(&http, &Method::GET, NOTES).by(&admin);
-    let lines = list.with("accept", "application/x-ndjson").response().await;
-    let shutdown = world
+    let insert = request_to(&http, &Method::POST, "/api/db/home/transaction").bearer(&admin);
+    assert_eq!(insert.body(&json!(inserts)).send().await.status, 200);
+    let list = request_to(&http, &Method::GET, NOTES).bearer(&admin);
+    let lines = list
+        .with("accept", "application/x-ndjson")
+        .send_streaming()
+        .await;
+    let shutdown = fixture
         .server
         .shutdown(Some(std::time::Duration::from_secs(60)));
     let (_, body) = tokio::join!(shutdown, lines.into_body().collect());
@@ -1100,8 +1134,8 @@ async fn a_session_is_valid_and_ends_on_every_node() {
         let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         socket.local_addr().unwrap().to_string()
     };
-    let (world, folder) = (World::new().await, tempfile::tempdir().unwrap());
-    let leader = world.server.init_cluster(&free()).await.unwrap();
+    let (fixture, folder) = (Fixture::new().await, tempfile::tempdir().unwrap());
+    let leader = fixture.server.init_cluster(&free()).await.unwrap();
     let storage = bonsaidb_local::Storage::open(StorageConfiguration::new(folder.path())).unwrap();
     let joined = Node::join(
         &storage,
@@ -1117,11 +1151,11 @@ async fn a_session_is_valid_and_ends_on_every_node() {
     let replica = Server::open(configuration.with_schema::<Note>().unwrap())
         .await
         .unwrap();
-    let (first, second) = (world.server.http(), replica.http());
+    let (first, second) = (fixture.server.http(), replica.http());
     let status = async |token: &str| {
-        ask(&second, &Method::GET, "/api/login")
-            .by(token)
-            .answer()
+        request_to(&second, &Method::GET, "/api/login")
+            .bearer(token)
+            .send()
             .await
             .status
     };
@@ -1136,15 +1170,15 @@ async fn a_session_is_valid_and_ends_on_every_node() {
         panic!("the session is still valid");
     };
 
-    let (one, other) = (world.log_in(&first).await, world.log_in(&first).await);
+    let (one, other) = (fixture.log_in(&first).await, fixture.log_in(&first).await);
     assert_eq!([status(&one).await, status(&other).await], [200; 2]);
-    ask(&first, &Method::DELETE, "/api/login")
-        .by(&one)
-        .answer()
+    request_to(&first, &Method::DELETE, "/api/login")
+        .bearer(&one)
+        .send()
         .await;
     await_end(&one).await;
     assert_eq!(status(&other).await, 200);
-    world
+    fixture
         .server
         .set_user_password("ada", "another".into())
         .await

@@ -16,13 +16,13 @@ use tempfile::TempDir;
 #[collection(name = "notes")]
 struct Note(u32);
 
-struct World {
+struct Fixture {
     folder: TempDir,
     storage: AsyncStorage,
     tasks: Tasks,
 }
 
-impl World {
+impl Fixture {
     async fn new(notes: u32) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let configuration = StorageConfiguration::new(folder.path().join("storage"));
@@ -43,7 +43,7 @@ impl World {
         }
     }
 
-    async fn ask(&self, method: Method, target: &str, body: Value) -> (u16, Value) {
+    async fn send(&self, method: Method, target: &str, body: Value) -> (u16, Value) {
         let mut request = Request::new(method, []);
         target.clone_into(&mut request.target);
         let access = Access {
@@ -63,14 +63,14 @@ impl World {
 
     /// Begins a task, and returns what came of it.
     async fn run(&self, order: Value) -> Value {
-        let (status, begun) = self.ask(Method::Post, "/tasks", order).await;
-        assert_eq!(status, 202, "{begun}");
-        self.ended(&begun["id"]).await
+        let (status, started) = self.send(Method::Post, "/tasks", order).await;
+        assert_eq!(status, 202, "{started}");
+        self.wait_for_end(&started["id"]).await
     }
 
-    async fn ended(&self, id: &Value) -> Value {
+    async fn wait_for_end(&self, id: &Value) -> Value {
         loop {
-            let (_, tasks) = self.ask(Method::Get, "/tasks", Value::Null).await;
+            let (_, tasks) = self.send(Method::Get, "/tasks", Value::Null).await;
             let mut tasks = tasks.as_array().unwrap().iter();
             let task = tasks.find(|task| task["id"] == *id).unwrap();
             if task["state"] != "running" {
@@ -83,13 +83,13 @@ impl World {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn compaction_and_verification_run_in_the_background() {
-    let world = World::new(10).await;
+    let fixture = Fixture::new(10).await;
     for order in [
         json!({"name": "compact"}),
         json!({"name": "compact", "database": "home"}),
         json!({"name": "verify", "database": "home"}),
     ] {
-        let task = world.run(order.clone()).await;
+        let task = fixture.run(order.clone()).await;
         let found = (&task["name"], &task["state"], &task["progress"]);
         assert_eq!(
             found,
@@ -97,7 +97,7 @@ async fn compaction_and_verification_run_in_the_background() {
             "{task}"
         );
     }
-    let verified = world.run(json!({"name": "verify"})).await;
+    let verified = fixture.run(json!({"name": "verify"})).await;
     assert_eq!(verified["problems"], json!([]));
 
     for (order, status) in [
@@ -107,25 +107,28 @@ async fn compaction_and_verification_run_in_the_background() {
         (json!({"name": "dance"}), 422),
         (json!({"name": "compact", "database": null}), 422),
     ] {
-        assert_eq!(world.ask(Method::Post, "/tasks", order).await.0, status);
+        assert_eq!(fixture.send(Method::Post, "/tasks", order).await.0, status);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn backups_are_full_with_a_path_and_incremental_without() {
-    let world = World::new(10).await;
-    let path = world.folder.path().join("copy");
-    let copied = world.run(json!({"name": "backup", "path": path})).await;
+    let fixture = Fixture::new(10).await;
+    let path = fixture.folder.path().join("copy");
+    let copied = fixture.run(json!({"name": "backup", "path": path})).await;
     assert!(copied["state"] == "done" && path.exists(), "{copied}");
 
-    let series = world.folder.path().join("series");
-    world.tasks.add_backups_to(series.clone());
-    assert_eq!(world.run(json!({"name": "backup"})).await["state"], "done");
-    let series = IncrementalBackups::new(world.storage.as_blocking(), series);
-    assert_eq!(series.list().unwrap().len(), 1);
+    let incremental = fixture.folder.path().join("series");
+    fixture.tasks.add_backups_to(incremental.clone());
+    assert_eq!(
+        fixture.run(json!({"name": "backup"})).await["state"],
+        "done"
+    );
+    let incremental = IncrementalBackups::new(fixture.storage.as_blocking(), incremental);
+    assert_eq!(incremental.list().unwrap().len(), 1);
     // The storage itself is no place for backups.
-    let path = world.folder.path().join("storage");
-    let failed = world.run(json!({"name": "backup", "path": path})).await;
+    let path = fixture.folder.path().join("storage");
+    let failed = fixture.run(json!({"name": "backup", "path": path})).await;
     assert_eq!(failed["state"], "failed");
     assert!(
         failed["detail"]
@@ -137,18 +140,30 @@ async fn backups_are_full_with_a_path_and_incremental_without() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tasks_are_cancelled_and_removed() {
-    let world = World::new(20_000).await;
-    let path = world.folder.path().join("copy");
+    let fixture = Fixture::new(20_000).await;
+    let path = fixture.folder.path().join("copy");
     let order = json!({"name": "backup", "path": path});
-    let (_, begun) = world.ask(Method::Post, "/tasks", order).await;
-    let target = format!("/tasks/{}", begun["id"].as_str().unwrap());
-    assert_eq!(world.ask(Method::Delete, &target, Value::Null).await.0, 204);
-    assert_eq!(world.ended(&begun["id"]).await["state"], "cancelled");
-
-    assert_eq!(world.ask(Method::Delete, &target, Value::Null).await.0, 204);
+    let (_, started) = fixture.send(Method::Post, "/tasks", order).await;
+    let target = format!("/tasks/{}", started["id"].as_str().unwrap());
     assert_eq!(
-        world.ask(Method::Get, "/tasks", Value::Null).await.1,
+        fixture.send(Method::Delete, &target, Value::Null).await.0,
+        204
+    );
+    assert_eq!(
+        fixture.wait_for_end(&started["id"]).await["state"],
+        "cancelled"
+    );
+
+    assert_eq!(
+        fixture.send(Method::Delete, &target, Value::Null).await.0,
+        204
+    );
+    assert_eq!(
+        fixture.send(Method::Get, "/tasks", Value::Null).await.1,
         json!([])
     );
-    assert_eq!(world.ask(Method::Delete, &target, Value::Null).await.0, 404);
+    assert_eq!(
+        fixture.send(Method::Delete, &target, Value::Null).await.0,
+        404
+    );
 }

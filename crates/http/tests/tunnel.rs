@@ -78,7 +78,7 @@ async fn serve(has_json_api: bool, peer: SocketAddr) -> (TempDir, AsyncClient) {
     (folder, AsyncClient::build(url).build().unwrap())
 }
 
-async fn ask(client: &AsyncClient, path: [&str; 2], body: &str) -> (u16, Vec<u8>) {
+async fn send(client: &AsyncClient, path: [&str; 2], body: &str) -> (u16, Vec<u8>) {
     let path = path.into_iter().filter(|name| !name.is_empty());
     let request = Request::new(Method::Post, path).with_body(body);
     let response = client.send_gateway_request(&request).await.unwrap();
@@ -91,14 +91,14 @@ async fn remote_clients_cannot_name_folders() {
     let (folder, client) = serve(true, ([203, 0, 113, 1], 0).into()).await;
     let place = folder.path().join("copy");
     let body = serde_json::json!({ "path": place }).to_string();
-    assert_eq!(ask(&client, ["backup", ""], &body).await.0, 403);
+    assert_eq!(send(&client, ["backup", ""], &body).await.0, 403);
     assert!(!place.exists());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn custom_apis_accept_and_return_json() {
     let (_folder, client) = serve(true, ([127, 0, 0, 1], 1).into()).await;
-    let half = async |body| ask(&client, ["call", "half"], body).await;
+    let half = async |body| send(&client, ["call", "half"], body).await;
     assert_eq!(half("42").await, (200, b"21".to_vec()));
     let (status, problem) = half("7").await;
     let problem = serde_json::from_slice::<Problem>(&problem).unwrap();
@@ -112,7 +112,7 @@ async fn custom_apis_accept_and_return_json() {
         "{}",
         problem.detail
     );
-    assert_eq!(ask(&client, ["call", "third"], "1").await.0, 404);
+    assert_eq!(send(&client, ["call", "third"], "1").await.0, 404);
 }
 
 #[tokio::test]

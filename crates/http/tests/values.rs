@@ -44,9 +44,9 @@ struct Thing(Value);
 #[schema(name = "shop", collections = [Sale, Odd, User, Thing])]
 struct Shop;
 
-struct World(AsyncStorage, AsyncDatabase);
+struct Fixture(AsyncStorage, AsyncDatabase);
 
-impl World {
+impl Fixture {
     async fn new() -> Self {
         let configuration = StorageConfiguration::default().memory_only();
         let storage = AsyncStorage::open(configuration.with_schema::<Shop>().unwrap())
@@ -59,7 +59,7 @@ impl World {
         Self(storage, database)
     }
 
-    async fn ask(&self, request: Request) -> (u16, String) {
+    async fn send(&self, request: Request) -> (u16, String) {
         let response = respond(&self.0, Access::default(), request).await;
         let body = match response.body {
             Body::Whole(body) => body,
@@ -69,7 +69,7 @@ impl World {
     }
 
     async fn text(&self, request: Request) -> String {
-        let (status, text) = self.ask(request).await;
+        let (status, text) = self.send(request).await;
         assert!(status < 300, "{status}: {text}");
         text
     }
@@ -79,7 +79,7 @@ impl World {
     }
 
     async fn refuses(&self, request: Request, status: u16, why: &str) {
-        let found = self.ask(request).await;
+        let found = self.send(request).await;
         assert!(found.0 == status && found.1.contains(why), "{found:?}");
     }
 }
@@ -102,12 +102,12 @@ fn import(path: &str, lines: &str) -> Request {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reductions_show_their_exact_results_and_obey_order_and_limit() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let sales = r#"{"shop": "a", "amount": 1234567.0}
         {"shop": "a", "amount": 0.25}
         {"shop": "b", "amount": 1}"#;
-    world.text(import("docs/sales", sales)).await;
-    let view = |query| world.json(get(&format!("views/sales/by-shop?{query}")));
+    fixture.text(import("docs/sales", sales)).await;
+    let view = |query| fixture.json(get(&format!("views/sales/by-shop?{query}")));
     let of_a = json!([1_234_567.25, 617_283.625, 1_234_567.0]);
     assert_eq!(view("reduce&key=a").await, of_a);
     assert_eq!(view("reduce&key=c").await, json!([0.0, null, null]));
@@ -120,7 +120,7 @@ async fn reductions_show_their_exact_results_and_obey_order_and_limit() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn export_and_import_get_and_put_and_patch_keep_every_value() {
-    let (world, other) = (World::new().await, World::new().await);
+    let (fixture, other) = (Fixture::new().await, Fixture::new().await);
     let odd = |number| Odd {
         number,
         limit: Some(f64::INFINITY),
@@ -128,17 +128,17 @@ async fn export_and_import_get_and_put_and_patch_keep_every_value() {
         grid: [((1, 2), 3)].into(),
     };
     odd(1)
-        .insert_into_async(&u128::MAX, &world.1)
+        .insert_into_async(&u128::MAX, &fixture.1)
         .await
         .unwrap();
     let path = format!("docs/odd/{}", u128::MAX);
-    let body = world.text(get(&path)).await;
-    let written = world.json(request(Method::Put, &path, &body)).await;
+    let body = fixture.text(get(&path)).await;
+    let written = fixture.json(request(Method::Put, &path, &body)).await;
     assert_eq!(written["id"], u128::MAX.to_string());
-    world
+    fixture
         .text(request(Method::Patch, &path, r#"{"number": 2}"#))
         .await;
-    world
+    fixture
         .refuses(
             request(Method::Patch, &path, r#"{"nummer": 3}"#),
             422,
@@ -146,7 +146,7 @@ async fn export_and_import_get_and_put_and_patch_keep_every_value() {
         )
         .await;
 
-    let exported = world
+    let exported = fixture
         .text(get("docs/odd").with_header("accept", NDJSON))
         .await;
     other.text(import("docs/odd", &exported)).await;
@@ -162,7 +162,7 @@ async fn export_and_import_get_and_put_and_patch_keep_every_value() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kv_values_round_trip() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     for value in [
         r#"{"bytes":1073741824.0}"#,
         r#"{"$ref":"x"}"#,
@@ -171,45 +171,45 @@ async fn kv_values_round_trip() {
         r#"[{"$number":"18446744073709551617"}]"#,
         r#"{"$map":[[1,2]]}"#,
     ] {
-        world.text(request(Method::Put, "kv/key", value)).await;
-        assert_eq!(world.text(get("kv/key")).await, value);
+        fixture.text(request(Method::Put, "kv/key", value)).await;
+        assert_eq!(fixture.text(get("kv/key")).await, value);
     }
-    world.1.set_key("typed", &5_u32).await.unwrap();
-    let body = world.text(get("kv/typed")).await;
-    world.text(request(Method::Put, "kv/typed", &body)).await;
+    fixture.1.set_key("typed", &5_u32).await.unwrap();
+    let body = fixture.text(get("kv/typed")).await;
+    fixture.text(request(Method::Put, "kv/typed", &body)).await;
     assert_eq!(
-        world.1.get_key("typed").into::<u32>().await.unwrap(),
+        fixture.1.get_key("typed").into::<u32>().await.unwrap(),
         Some(5)
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_keeps_ids_or_refuses() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let rows = "\u{feff}{\"id\": 3, \"shop\": \"a\", \"amount\": 1}\r\n{\"_id\": {\"$numberLong\": \"9007199254740993\"}, \"shop\": \"b\", \"amount\": 2, \"tax\": 1}";
     assert_eq!(
-        world.json(import("docs/sales", rows)).await,
+        fixture.json(import("docs/sales", rows)).await,
         json!({"stored": 2, "skipped": 0, "ignored": ["tax"]})
     );
-    let listed = world.json(get("docs/sales")).await;
+    let listed = fixture.json(get("docs/sales")).await;
     assert_eq!(
         [&listed["items"][0]["id"], &listed["items"][1]["id"]],
         [&json!(3), &json!("9007199254740993")]
     );
 
     let row = r#"{"_id": {"$oid": "5f1d7a3b9c0e4b0012345678"}, "shop": "c", "amount": 3}"#;
-    world
+    fixture
         .refuses(import("docs/sales", row), 422, "renumber")
         .await;
-    world.text(import("docs/sales?renumber", row)).await;
-    world
+    fixture.text(import("docs/sales?renumber", row)).await;
+    fixture
         .refuses(
             import("docs/users", r#"{"id": 7, "email": "a"}"#),
             422,
             "renumber",
         )
         .await;
-    world
+    fixture
         .refuses(
             import("docs/things", r#"{"id": 7, "error": "it is damaged"}"#),
             422,
@@ -218,14 +218,16 @@ async fn an_import_keeps_ids_or_refuses() {
         .await;
 
     let manual = json!({"id": 50, "doc": "manual.pdf"});
-    world.text(import("docs/things", &manual.to_string())).await;
-    assert_eq!(world.json(get("docs/things/50")).await, manual);
+    fixture
+        .text(import("docs/things", &manual.to_string()))
+        .await;
+    assert_eq!(fixture.json(get("docs/things/50")).await, manual);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_route_changes_a_natural_id() {
-    let world = World::new().await;
-    world
+    let fixture = Fixture::new().await;
+    fixture
         .text(request(Method::Post, "docs/users", r#"{"email": "a"}"#))
         .await;
     let step = r#"[{"overwrite": "users", "id": "a", "doc": {"email": "b"}}]"#;
@@ -234,15 +236,15 @@ async fn no_route_changes_a_natural_id() {
         request(Method::Patch, "docs/users/a", r#"{"email": "b"}"#),
         request(Method::Post, "transaction", step),
     ] {
-        world.refuses(change, 422, "natural-id-mismatch").await;
+        fixture.refuses(change, 422, "natural-id-mismatch").await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_rejects_unsupported_parameters_before_it_runs() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     for route in ROUTES {
-        world
+        fixture
             .refuses(
                 route.example().with_query("dry_run", "true"),
                 400,
@@ -252,7 +254,7 @@ async fn every_route_rejects_unsupported_parameters_before_it_runs() {
         let checks_revisions =
             route.path.ends_with("{collection}/{id}") && route.method != Method::Get;
         if !checks_revisions {
-            world
+            fixture
                 .refuses(
                     route.example().with_header("If-Match", "1"),
                     400,
@@ -262,44 +264,44 @@ async fn every_route_rejects_unsupported_parameters_before_it_runs() {
         }
     }
     let thing = |method, path| request(method, path, "{}");
-    world
+    fixture
         .refuses(
             thing(Method::Post, "docs/things?existing=skip"),
             400,
             "existing",
         )
         .await;
-    world
+    fixture
         .refuses(
             thing(Method::Put, "docs/things/1").with_header("If-None-Match", "1"),
             400,
             "If-None-Match",
         )
         .await;
-    world
+    fixture
         .refuses(get("docs/things?count&limit=1"), 400, "limit")
         .await;
-    world
+    fixture
         .refuses(get("events?topics=a&after=1"), 400, "after")
         .await;
     let step = r#"[{"overwrite": "things", "id": 1, "rev": "0", "doc": {}}]"#;
-    world
+    fixture
         .refuses(request(Method::Post, "transaction", step), 400, "rev")
         .await;
-    assert_eq!(world.text(get("docs/things?count")).await, "0");
+    assert_eq!(fixture.text(get("docs/things?count")).await, "0");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cursor_is_valid_for_one_epoch() {
-    let (world, other) = (World::new().await, World::new().await);
-    for world in [&world, &other] {
-        world.text(import("docs/things", "1\n2\n3")).await;
+    let (fixture, other) = (Fixture::new().await, Fixture::new().await);
+    for fixture in [&fixture, &other] {
+        fixture.text(import("docs/things", "1\n2\n3")).await;
     }
-    let page = world.json(get("docs/things?limit=1")).await;
+    let page = fixture.json(get("docs/things?limit=1")).await;
     let next = format!("docs/things{}", page["next"].as_str().unwrap());
-    assert_eq!(world.json(get(&next)).await["items"][0]["id"], 2);
+    assert_eq!(fixture.json(get(&next)).await["items"][0]["id"], 2);
     assert_eq!(
-        world.json(get(&format!("{next}&from=3"))).await["items"][0]["id"],
+        fixture.json(get(&format!("{next}&from=3"))).await["items"][0]["id"],
         3
     );
     other.refuses(get(&next), 410, "other-history").await;

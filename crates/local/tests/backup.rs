@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Barrier, Mutex};
 use std::thread;
 
-use crate::backups::Memory;
+use crate::backups::MemoryLocation;
 use bonsaidb_core::Error as CoreError;
 use bonsaidb_core::admin::{PermissionGroup, User};
 use bonsaidb_core::connection::StorageConnection;
@@ -178,7 +178,7 @@ fn a_backup_is_a_snapshot_under_concurrent_writes() {
     let names = ["a", "b"];
     let databases = names.map(|name| storage.create_database::<Office>(name, false).unwrap());
     let has_enough = AtomicBool::new(false);
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     thread::scope(|scope| {
         scope.spawn(|| {
             for number in 0_u64.. {
@@ -216,7 +216,7 @@ fn a_backup_is_a_snapshot_under_concurrent_writes() {
 #[test]
 fn restoring_over_documents_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
     note("one").push_into(&db).unwrap();
@@ -249,7 +249,7 @@ fn restoring_over_documents_changes_nothing() {
 #[test]
 fn an_unregistered_schema_fails_before_anything_is_restored() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     let storage = open(&folder.path().join("one"));
     storage
         .create_database::<Office>("work", false)
@@ -271,7 +271,7 @@ fn an_unregistered_schema_fails_before_anything_is_restored() {
 #[test]
 fn a_database_can_be_restored_alone_and_under_another_name() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     let storage = open(&folder.path().join("one"));
     for name in ["work", "home"] {
         let db = storage.create_database::<Office>(name, false).unwrap();
@@ -326,7 +326,7 @@ fn a_database_can_be_restored_alone_and_under_another_name() {
 #[test]
 fn foreign_objects_are_skipped_and_damaged_kv_entries_are_reported() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
     note("one").push_into(&db).unwrap();
@@ -369,7 +369,7 @@ fn fill(db: &Database) {
 #[test]
 fn a_location_failure_is_reported_and_leaves_no_partial_restore() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
     fill(&db);
@@ -387,7 +387,7 @@ fn a_location_failure_is_reported_and_leaves_no_partial_restore() {
         );
     };
     check(storage.backup(&backup).unwrap_err());
-    backup.forget_hook();
+    backup.clear_hook();
     storage.backup(&backup).unwrap();
 
     let other = open(&folder.path().join("other"));
@@ -398,7 +398,7 @@ fn a_location_failure_is_reported_and_leaves_no_partial_restore() {
     check(other.restore(&backup).unwrap_err());
     let db = other.database::<Office>("work").unwrap();
     assert_eq!(Note::all(&db).count().unwrap(), 0);
-    backup.forget_hook();
+    backup.clear_hook();
     other.restore(&backup).unwrap();
     assert_eq!(texts(&db).len(), 10);
 }
@@ -406,7 +406,7 @@ fn a_location_failure_is_reported_and_leaves_no_partial_restore() {
 #[test]
 fn a_restore_is_atomic_even_across_a_crash() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     let storage = open(&folder.path().join("one"));
     fill(&storage.create_database::<Office>("work", false).unwrap());
     storage.backup(&backup).unwrap();
@@ -428,7 +428,7 @@ fn a_restore_is_atomic_even_across_a_crash() {
         Ok(())
     });
     other.restore(&backup).unwrap();
-    backup.forget_hook();
+    backup.clear_hook();
     assert_eq!(texts(&other.database::<Office>("work").unwrap()).len(), 10);
 
     let crashed = Storage::recover(configuration(&crashed)).unwrap();
@@ -443,26 +443,28 @@ fn a_restore_is_atomic_even_across_a_crash() {
 #[test]
 fn progress_is_reported() {
     let folder = tempfile::tempdir().unwrap();
-    let told = Arc::<Mutex<Vec<_>>>::default();
-    let teller = Arc::clone(&told);
+    let reports = Arc::<Mutex<Vec<_>>>::default();
+    let sink = Arc::clone(&reports);
     let configuration = configuration(&folder.path().join("one"))
-        .on_backup_progress(move |progress| teller.lock().unwrap().push(progress.clone()));
+        .on_backup_progress(move |progress| sink.lock().unwrap().push(progress.clone()));
     let storage = Storage::open(configuration).unwrap();
     let db = storage.create_database::<Office>("work", false).unwrap();
     fill(&db);
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     storage.backup(&backup).unwrap();
     let options = RestoreOptions::default()
         .only("work")
         .rename("work", "again");
     for database in ["work", "again"] {
-        let told = std::mem::take(&mut *told.lock().unwrap());
-        let about = told.iter().filter(|progress| progress.database == database);
+        let reports = std::mem::take(&mut *reports.lock().unwrap());
+        let about = reports
+            .iter()
+            .filter(|progress| progress.database == database);
         let counts = about
             .clone()
             .map(|progress| progress.copied)
             .collect::<Vec<_>>();
-        assert!(counts.is_sorted() && counts.len() > 2, "{told:?}");
+        assert!(counts.is_sorted() && counts.len() > 2, "{reports:?}");
         assert_eq!(counts.last(), Some(&10));
         assert_eq!(about.filter(|progress| progress.is_complete).count(), 1);
         if database == "work" {
@@ -477,7 +479,7 @@ fn backup_and_restore_need_permissions() {
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
     note("secret").push_into(&db).unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     let limited = storage
         .with_effective_permissions(Permissions::default())
         .unwrap();
@@ -526,7 +528,7 @@ fn an_interrupted_backup_keeps_the_previous_one_or_is_rejected() {
     assert_eq!(texts(&second.database::<Office>("work").unwrap()).len(), 10);
 
     // A first backup has none before it.
-    let first = Memory::default();
+    let first = MemoryLocation::default();
     first.set_hook(|name| {
         if name.contains("7$9") {
             Err(std::io::ErrorKind::StorageFull.into())
@@ -550,7 +552,7 @@ fn an_interrupted_backup_keeps_the_previous_one_or_is_rejected() {
 #[test]
 fn empty_databases_are_restored_and_deleted_ones_are_not() {
     let folder = tempfile::tempdir().unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     let storage = open(&folder.path().join("one"));
     storage.backup(&backup).unwrap();
     open(&folder.path().join("none")).restore(&backup).unwrap();
@@ -573,7 +575,7 @@ fn empty_databases_are_restored_and_deleted_ones_are_not() {
         Ok(())
     });
     storage.backup(&backup).unwrap();
-    backup.forget_hook();
+    backup.clear_hook();
     let other = open(&folder.path().join("other"));
     other.restore(&backup).unwrap();
     let mut names = other.list_databases().unwrap();
@@ -587,7 +589,7 @@ fn empty_databases_are_restored_and_deleted_ones_are_not() {
 fn damaged_data_is_skipped_and_reported() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("one");
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     let storage = open(&path);
     let db = storage.create_database::<Office>("work", false).unwrap();
     let marked = |mark: &str| format!("{mark}{}", "x".repeat(100));
@@ -605,11 +607,11 @@ fn damaged_data_is_skipped_and_reported() {
     let file = path.join("work/data.redb");
     let mut bytes = std::fs::read(&file).unwrap();
     for mark in [&b"DAMAGED-NOTE"[..], b"DAMAGED-VALUE"] {
-        let places = 0..bytes.len() - mark.len();
-        let places = places.filter(|at| bytes[*at..].starts_with(mark));
-        let places = places.collect::<Vec<_>>();
-        assert!(!places.is_empty());
-        for at in places {
+        let locations = 0..bytes.len() - mark.len();
+        let locations = locations.filter(|at| bytes[*at..].starts_with(mark));
+        let locations = locations.collect::<Vec<_>>();
+        assert!(!locations.is_empty());
+        for at in locations {
             bytes[at] = b'd';
         }
     }
@@ -677,7 +679,7 @@ async fn the_async_api_backs_up_and_restores() {
         .await
         .unwrap();
     let stored = note("text").push_into_async(&db).await.unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     storage.backup(backup.clone()).await.unwrap();
     let options = RestoreOptions::default()
         .only("work")
@@ -716,7 +718,7 @@ fn documents_that_an_eager_view_cannot_read_are_restored() {
     drop(db);
     storage.close().unwrap();
     let storage = open(&path);
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     storage.backup(&backup).unwrap();
     let restored = open(&folder.path().join("other"));
     restored.restore(&backup).unwrap();
@@ -765,7 +767,7 @@ fn kv_entries_and_documents_restore_atomically_into_an_existing_database() {
     let db = storage.create_database::<Office>("work", false).unwrap();
     let note = note("text").push_into(&db).unwrap();
     db.set_key("key", &"before").execute().unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     storage.backup(&backup).unwrap();
     let key = || db.get_key("key").into::<String>().unwrap().unwrap();
 
@@ -779,7 +781,7 @@ fn kv_entries_and_documents_restore_atomically_into_an_existing_database() {
     });
     storage.restore(&backup).unwrap_err();
     assert_eq!((Note::all(&db).count().unwrap(), &*key()), (0, "after"));
-    backup.forget_hook();
+    backup.clear_hook();
     storage.restore(&backup).unwrap();
     assert_eq!((Note::all(&db).count().unwrap(), &*key()), (1, "before"));
 }
@@ -813,7 +815,7 @@ fn objects_are_loaded_concurrently() {
     let texts = (0..80).map(|number| number.to_string());
     let texts = texts.collect::<Vec<_>>();
     Note::push_all(texts.iter().map(|text| note(text)), &db).unwrap();
-    let backup = Memory::default();
+    let backup = MemoryLocation::default();
     storage.backup(&backup).unwrap();
     // None of ten returns before the last of them is asked for.
     let ten = Barrier::new(10);
@@ -853,7 +855,7 @@ fn documents_and_kv_entries_share_one_snapshot() {
         });
         while Tag::get("last", &db).unwrap().is_none() {}
         for round in 0..20 {
-            let backup = Memory::default();
+            let backup = MemoryLocation::default();
             storage.backup(&backup).unwrap();
             let name = format!("copy-{round}");
             let options = RestoreOptions::default().only("work").rename("work", &name);

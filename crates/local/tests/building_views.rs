@@ -86,24 +86,24 @@ impl<const VERSION: u64, const EAGER: bool> CollectionMapReduce for ByVersion<VE
 fn release<const VERSION: u64, const EAGER: bool>(
     folder: &std::path::Path,
 ) -> (Database, Arc<Mutex<Vec<IndexingProgress>>>) {
-    let told = Arc::<Mutex<Vec<_>>>::default();
-    let teller = Arc::clone(&told);
+    let reports = Arc::<Mutex<Vec<_>>>::default();
+    let sink = Arc::clone(&reports);
     let configuration = StorageConfiguration::new(folder)
-        .on_indexing_progress(move |progress| teller.lock().unwrap().push(progress.clone()));
+        .on_indexing_progress(move |progress| sink.lock().unwrap().push(progress.clone()));
     let db = Database::open::<Numbers<VERSION, EAGER>>(configuration).unwrap();
-    (db, told)
+    (db, reports)
 }
 
 fn check<const VERSION: u64, const EAGER: bool>(folder: &std::path::Path) {
-    let (db, told) = release::<VERSION, EAGER>(folder);
+    let (db, reports) = release::<VERSION, EAGER>(folder);
     let view = db.view::<ByVersion<VERSION, EAGER>>();
     let mappings = view.query().unwrap();
     let keys = mappings.iter().map(|mapping| mapping.key);
     assert!(keys.eq((1..=DOCUMENTS).map(|number| number * VERSION)));
-    let told = told.lock().unwrap();
-    assert!(told.len() > 1, "more than one batch");
-    assert!(told.is_sorted_by_key(|progress| progress.documents));
-    let last = told.last().unwrap();
+    let reports = reports.lock().unwrap();
+    assert!(reports.len() > 1, "more than one batch");
+    assert!(reports.is_sorted_by_key(|progress| progress.documents));
+    let last = reports.last().unwrap();
     assert!(last.is_complete);
     assert_eq!(last.documents, DOCUMENTS);
     assert_eq!(last.view.to_string(), "private.numbers.by-version");
@@ -112,11 +112,11 @@ fn check<const VERSION: u64, const EAGER: bool>(folder: &std::path::Path) {
 #[test]
 fn views_are_built_from_existing_documents_and_report_progress() {
     let folder = tempfile::tempdir().unwrap();
-    let (db, told) = release::<0, false>(folder.path());
+    let (db, reports) = release::<0, false>(folder.path());
     let numbers = (1..=DOCUMENTS).map(|number| Numbers { number });
     Numbers::<0, false>::push_all(numbers, &db).unwrap();
     drop(db);
-    assert!(told.lock().unwrap().is_empty());
+    assert!(reports.lock().unwrap().is_empty());
     check::<1, false>(folder.path()); // new
     check::<2, false>(folder.path()); // another version
     check::<2, true>(folder.path()); // another policy
@@ -124,17 +124,17 @@ fn views_are_built_from_existing_documents_and_report_progress() {
     drop(release::<0, false>(folder.path())); // removed
     check::<3, true>(folder.path()); // and back
     // What is built already is not built again.
-    let (db, told) = release::<3, true>(folder.path());
+    let (db, reports) = release::<3, true>(folder.path());
     assert_eq!(
         db.view::<ByVersion<3, true>>().query().unwrap().len() as u64,
         DOCUMENTS
     );
-    assert!(told.lock().unwrap().is_empty());
+    assert!(reports.lock().unwrap().is_empty());
 }
 
 /// A listener that stored a document waited for the view which was being built by the thread that had
 /// called it.
-fn use_the_database_while_told<const EAGER: bool>() {
+fn use_the_database_from_the_listener<const EAGER: bool>() {
     let folder = tempfile::tempdir().unwrap();
     let (db, _) = release::<0, EAGER>(folder.path());
     Numbers::<0, EAGER>::push_all((1..=3).map(|number| Numbers { number }), &db).unwrap();
@@ -158,22 +158,22 @@ fn use_the_database_while_told<const EAGER: bool>() {
 
 #[test]
 fn a_listener_can_use_the_database_while_a_view_is_built() {
-    use_the_database_while_told::<false>();
-    use_the_database_while_told::<true>();
+    use_the_database_from_the_listener::<false>();
+    use_the_database_from_the_listener::<true>();
 }
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
-#[collection(name = "selfish", views = [Selfish])]
+#[collection(name = "selfish", views = [Reentrant])]
 struct Item;
 
 /// Asks for itself while it is brought up to date.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = Item, key = u64)]
-struct Selfish;
+struct Reentrant;
 
 static DATABASE: Mutex<Option<Database>> = Mutex::new(None);
 
-impl CollectionMapReduce for Selfish {
+impl CollectionMapReduce for Reentrant {
     fn map<'doc>(&self, document: CollectionDocument<Item>) -> ViewMapResult<'doc, Self> {
         let db = DATABASE.lock().unwrap().clone().unwrap();
         let others = db.view::<Self>().query()?;
@@ -187,7 +187,7 @@ fn a_map_function_that_waits_for_its_own_view_is_an_error() {
     let db = Database::open::<Item>(StorageConfiguration::new(folder.path())).unwrap();
     *DATABASE.lock().unwrap() = Some(db.clone());
     Item.push_into(&db).unwrap();
-    let error = db.view::<Selfish>().query().unwrap_err();
+    let error = db.view::<Reentrant>().query().unwrap_err();
     assert!(
         error.to_string().contains("private.selfish.Selfish"),
         "{error}"

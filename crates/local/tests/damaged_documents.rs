@@ -104,13 +104,13 @@ fn damaged_notes<const VIEW: u8>(use_before: impl FnOnce(&Database)) -> TempDir 
 fn damage(folder: &Path, text: &str) {
     let file = folder.join("default/data.redb");
     let mut bytes = fs::read(&file).unwrap();
-    let places = bytes.windows(text.len());
-    let places = places
+    let offsets = bytes.windows(text.len());
+    let offsets = offsets
         .enumerate()
         .filter(|(_, found)| *found == text.as_bytes());
-    let places = places.map(|(place, _)| place).collect::<Vec<_>>();
-    assert!(!places.is_empty());
-    for place in places {
+    let offsets = offsets.map(|(place, _)| place).collect::<Vec<_>>();
+    assert!(!offsets.is_empty());
+    for place in offsets {
         bytes[place] = b'E';
     }
     fs::write(file, bytes).unwrap();

@@ -165,15 +165,15 @@ fn incremental_backups_store_the_readable_data_and_continue() {
         notes.map(|note| note.header.id).collect::<Vec<_>>()
     };
     let backups = tempfile::tempdir().unwrap();
-    let series = IncrementalBackups::new(&storage, backups.path().to_path_buf());
+    let repository = IncrementalBackups::new(&storage, backups.path().to_path_buf());
     for name in ["first", "second"] {
-        let added = series.add();
+        let added = repository.add();
         let Err(Error::IncompleteBackup { count: 3, .. }) = added else {
             panic!("{added:?}");
         };
         let options = RestoreOptions::default().only("work").rename("work", name);
-        let last = series.list().unwrap().pop().unwrap().unwrap();
-        series.restore_backup(last.number, &options).unwrap();
+        let last = repository.list().unwrap().pop().unwrap().unwrap();
+        repository.restore_backup(last.number, &options).unwrap();
         let restored = storage.database::<Note>(name).unwrap();
         assert_eq!(ids(&restored), ids(&db));
         storage.delete_database(name).unwrap();
@@ -184,7 +184,7 @@ fn incremental_backups_store_the_readable_data_and_continue() {
     let objects = files(backups.path()).into_iter();
     let largest = objects.max_by_key(|object| fs::metadata(object).unwrap().len());
     fs::remove_file(largest.unwrap()).unwrap();
-    let added = series.add();
+    let added = repository.add();
     let Err(Error::IncompleteBackup { count: 1, .. }) = added else {
         panic!("{added:?}");
     };

@@ -58,7 +58,7 @@ fn notes(db: &Database) -> Vec<String> {
     documents.map(|document| format!("{document:?}")).collect()
 }
 
-fn shown(results: &[OperationResult]) -> String {
+fn debug_text(results: &[OperationResult]) -> String {
     format!("{results:?}")
 }
 
@@ -99,7 +99,7 @@ fn a_retry_returns_the_first_results_and_changes_nothing() {
         let again = db
             .with_token(token(0, 1))
             .apply_transaction(transaction.clone());
-        assert_eq!(shown(&again.unwrap()), shown(&first));
+        assert_eq!(debug_text(&again.unwrap()), debug_text(&first));
         assert_eq!((notes(&db), db.last_transaction_id().unwrap()), before);
         drop(db);
         db = open(folder.path());
@@ -179,7 +179,7 @@ fn concurrent_attempts_apply_once_and_share_the_results() {
             let results = db
                 .with_token(token(0, number))
                 .apply_transaction(push("once").into());
-            shown(&results.unwrap())
+            debug_text(&results.unwrap())
         };
         std::thread::scope(|scope| {
             let attempts = [(); 3].map(|()| scope.spawn(attempt));
@@ -207,7 +207,7 @@ fn large_transactions_are_idempotent() {
     drop(db);
     let db = open(folder.path());
     let again = db.with_token(token(0, 1)).apply_transaction(long).unwrap();
-    assert_eq!(shown(&again), shown(&first));
+    assert_eq!(debug_text(&again), debug_text(&first));
     db.with_token(token(0, 2))
         .apply_transaction(push("short").into())
         .unwrap();
@@ -229,7 +229,7 @@ fn a_retry_gets_its_stored_result_after_a_schema_change() {
         .with_token(token(0, 1))
         .apply_transaction(push("a").into())
         .unwrap();
-    assert_eq!(shown(&again), shown(&first));
+    assert_eq!(debug_text(&again), debug_text(&first));
     let new = db
         .with_token(token(0, 2))
         .apply_transaction(push("b").into());
@@ -287,7 +287,7 @@ async fn async_retries_return_the_same_results() {
             db.apply_transaction(transaction.clone()),
             db.apply_transaction(transaction.clone())
         );
-        assert_eq!(shown(&one.unwrap()), shown(&other.unwrap()));
+        assert_eq!(debug_text(&one.unwrap()), debug_text(&other.unwrap()));
     }
     assert_eq!(notes(db.as_blocking()).len(), 102);
     let limited = db.with_effective_permissions(Permissions::default());
@@ -345,13 +345,13 @@ fn lose_power(seed: u64) {
     let mut failures = 0;
     for number in 1..=40 {
         let text = format!("write {number}");
-        let answer = loop {
+        let response = loop {
             let slot = token(u16::try_from(number % 3).unwrap(), number);
-            let answer = db
+            let response = db
                 .as_ref()
                 .map(|db| db.with_token(slot).apply_transaction(push(&text).into()));
-            match answer {
-                Some(Ok(answer)) => break answer,
+            match response {
+                Some(Ok(response)) => break response,
                 Some(Err(error)) if !disk.is_off() => panic!("seed {seed}: {error}"),
                 _ => {}
             }
@@ -369,8 +369,8 @@ fn lose_power(seed: u64) {
                 }
             };
         };
-        let [OperationResult::DocumentUpdated { header, .. }] = &answer[..] else {
-            panic!("seed {seed}: {answer:?}");
+        let [OperationResult::DocumentUpdated { header, .. }] = &response[..] else {
+            panic!("seed {seed}: {response:?}");
         };
         results.insert(header.id.deserialize::<u64>().unwrap(), Note(text));
     }
@@ -416,7 +416,11 @@ fn compare_with_model(seed: u64) {
                 let again = db
                     .with_token(token(place, slot.number))
                     .apply_transaction(transaction.clone());
-                assert_eq!(&shown(&again.unwrap()), results, "seed {seed}, step {step}");
+                assert_eq!(
+                    &debug_text(&again.unwrap()),
+                    results,
+                    "seed {seed}, step {step}"
+                );
             }
             (4, Some((transaction, _))) => {
                 let earlier = random.below(usize::try_from(slot.number).unwrap()) as u64;
@@ -452,7 +456,7 @@ fn compare_with_model(seed: u64) {
                                 model.insert(header.id.deserialize().unwrap(), text.clone());
                             }
                         }
-                        slot.last = Some((transaction, shown(&results)));
+                        slot.last = Some((transaction, debug_text(&results)));
                     }
                     Err(Error::DocumentNotFound(..)) => {
                         assert!(!model.contains_key(&missing));

@@ -26,7 +26,7 @@ const ROUNDS: u64 = 4;
 /// Given to the process when its limits are to be small.
 const SMALL: &str = "BONSAIDB_KILLED_WRITER_IS_SMALL";
 /// Documents that one transaction stores together.
-const TOGETHER: usize = 3;
+const BATCH: usize = 3;
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "entries", views = [ByGroup, ByGroupAtOnce, ByTag])]
@@ -94,7 +94,7 @@ fn writer() {
                 for count in 0.. {
                     let group = (begin + 1) << 24 | thread << 20 | count;
                     let mut transaction = Transaction::new();
-                    for number in 0..TOGETHER {
+                    for number in 0..BATCH {
                         let tag = format!("{group}-{number}");
                         let entry = Entry { group, tag };
                         entry.push_in_transaction(&mut transaction).unwrap();
@@ -175,7 +175,7 @@ fn check(db: &Database, acknowledged: &BTreeMap<u64, u64>) {
         *groups.entry(entry.group).or_default() += 1;
     }
     for (group, count) in &groups {
-        assert_eq!(*count, TOGETHER as u64, "half a transaction: {group}");
+        assert_eq!(*count, BATCH as u64, "half a transaction: {group}");
     }
     let lazy = db.view::<ByGroup>().reduce_grouped().unwrap();
     let lazy = lazy.into_iter().map(|group| (group.key, group.value));

@@ -21,9 +21,9 @@ use bonsaidb_testkit::process;
 use serde::{Deserialize, Serialize};
 
 const FOLDER: &str = "BONSAIDB_KILLED_KEYS_FOLDER";
-const WAY: &str = "BONSAIDB_KILLED_KEYS_WAY";
+const POLICY: &str = "BONSAIDB_KILLED_KEYS_WAY";
 const ROUNDS: u64 = 2;
-const WAYS: u64 = 4;
+const POLICIES: u64 = 4;
 /// How many keys there are beside the number of the last change.
 const KEYS: u64 = 7;
 
@@ -50,7 +50,7 @@ fn open(folder: &Path, way: u64) -> Database {
 /// The process that is killed.
 fn writer() {
     let folder = std::env::var(FOLDER).unwrap();
-    let way = std::env::var(WAY).unwrap().parse().unwrap();
+    let way = std::env::var(POLICY).unwrap().parse().unwrap();
     let db = &open(Path::new(&folder), way);
     let begin = db.get_key("last").into_u64().unwrap().unwrap_or(0);
     thread::scope(|scope| {
@@ -85,17 +85,17 @@ fn kv_state_after_a_kill_is_a_consistent_snapshot() {
         return writer();
     }
     let rounds = std::env::var("KILL_ROUNDS").map_or(ROUNDS, |rounds| rounds.parse().unwrap());
-    for way in 0..WAYS {
+    for way in 0..POLICIES {
         let folder = tempfile::tempdir().unwrap();
         for round in 0..rounds {
             let mut child = process::this_test()
                 .env(FOLDER, folder.path())
-                .env(WAY, way.to_string())
+                .env(POLICY, way.to_string())
                 .stdout(Stdio::piped())
                 .spawn()
                 .unwrap();
             let (mut written, mut entries) = (0, 0);
-            let mut wanted = 40 + (round * WAYS + way) % 20 * 23;
+            let mut wanted = 40 + (round * POLICIES + way) % 20 * 23;
             for line in BufReader::new(child.stdout.take().unwrap()).lines() {
                 let line = line.unwrap();
                 if let Some((_, number)) = line.split_once("written ") {

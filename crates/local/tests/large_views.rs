@@ -146,21 +146,21 @@ fn open<const VIEWED: bool>(path: &Path, disk: &FaultyFolder) -> Result<Database
 }
 
 /// What a view holds: keys, documents and values, in order.
-type Held = Vec<(u64, u64, i64)>;
+type Entries = Vec<(u64, u64, i64)>;
 
-fn held(db: &Database) -> Result<Held, Error> {
+fn entries(db: &Database) -> Result<Entries, Error> {
     let mappings = db.view::<ByShop>().query()?;
-    let held = mappings.into_iter();
-    Ok(held
+    let entries = mappings.into_iter();
+    Ok(entries
         .map(|mapping| (mapping.key, mapping.source.id, mapping.value))
         .collect())
 }
 
 /// All views hold what the documents emit, and reduce to what that sums up to.
 fn check(db: &Database, random: &mut Random) -> Result<(), Error> {
-    let by_shop = held(db)?;
+    let by_shop = entries(db)?;
     let sales = Sale::<true>::all(db).query()?;
-    let mut expected = Held::new();
+    let mut expected = Entries::new();
     let mut receipts = BTreeMap::new();
     for sale in &sales {
         let Sale {
@@ -246,10 +246,10 @@ fn a_bulk_built_view_equals_an_incremental_one() {
     let followed = open::<true>(other_folder.path(), &other_disk).unwrap();
     for from in (0..5_000).step_by(500) {
         push_all::<true>(&followed, from..from + 500);
-        held(&followed).unwrap();
+        entries(&followed).unwrap();
         followed.view::<ByShop>().reduce().unwrap();
     }
-    assert!(held(&at_once).unwrap() == held(&followed).unwrap());
+    assert!(entries(&at_once).unwrap() == entries(&followed).unwrap());
     let mut next_receipt = 5_000;
     for db in [at_once, followed] {
         check(&db, &mut random).unwrap();
@@ -390,7 +390,7 @@ fn writes_and_queries_continue_during_a_build() {
                 }
             }
         });
-        let first = held(&db).unwrap();
+        let first = entries(&db).unwrap();
         assert!(first.len() >= 2 * 6_000 * 9 / 10 - 200);
         db.view::<ByShop>().reduce().unwrap();
         is_done.store(true, Ordering::Relaxed);

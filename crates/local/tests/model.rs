@@ -163,9 +163,9 @@ fn views() -> [ViewName; 6] {
 }
 
 /// Choices that follow from a seed.
-struct Dice(Random);
+struct Choices(Random);
 
-impl Dice {
+impl Choices {
     fn below(&mut self, bound: u64) -> u64 {
         self.0.number() % bound
     }
@@ -452,7 +452,7 @@ fn is_within<T: Ord>(range: &Range<T>, value: &T) -> bool {
 
 /// The database under test, what it must be like, and the dice.
 struct Run {
-    random: Dice,
+    random: Choices,
     model: Model,
     folder: TempDir,
     is_in_memory: bool,
@@ -472,7 +472,7 @@ impl Run {
         let folder = tempfile::tempdir().unwrap();
         let db = open(&folder, is_in_memory);
         Self {
-            random: Dice(Random::new(seed)),
+            random: Choices(Random::new(seed)),
             model: Model::new(),
             folder,
             is_in_memory,
@@ -525,7 +525,7 @@ impl Run {
 
     fn contents(&mut self, collection: &CollectionName) -> Bytes {
         let random = &mut self.random;
-        let text = |random: &mut Dice| -> String {
+        let text = |random: &mut Choices| -> String {
             let letters = random.below(4);
             (0..letters)
                 .map(|_| *random.pick(&['a', 'b', '\0', 'é']))
@@ -621,7 +621,7 @@ impl Run {
         let expected = self.model.apply(&transaction);
         let seen = self.db.apply_transaction(transaction.clone());
         let context = format!("{transaction:?}");
-        same(&seen, &expected, &context);
+        assert_same(&seen, &expected, &context);
     }
 
     fn delete_by_view(&mut self) {
@@ -722,7 +722,7 @@ impl Run {
             .collect();
         let count = self.db.count_from_collection(range.clone(), &name).unwrap();
         assert_eq!(count, within.len() as u64, "{range:?}");
-        let expected = cut(within, sort, limit);
+        let expected = apply_order_and_limit(within, sort, limit);
         let seen = self
             .db
             .list_from_collection(range.clone(), sort, limit, &name)
@@ -791,16 +791,16 @@ impl Run {
                 .unwrap();
             let seen =
                 std::iter::from_fn(|| pages.next_page().unwrap()).flat_map(|page| page.mappings);
-            same_mappings(&seen.collect::<Vec<_>>(), &expected, sort, limit, &context);
+            assert_same_mappings(&seen.collect::<Vec<_>>(), &expected, sort, limit, &context);
             return self.compare_unreadable();
         }
         let seen = seen.unwrap();
-        same_mappings(&seen, &expected, sort, limit, &context);
+        assert_same_mappings(&seen, &expected, sort, limit, &context);
         let with_documents = self
             .db
             .query_by_name_with_docs(&view, filter.clone(), sort, limit, policy)
             .unwrap();
-        same_mappings(&with_documents.mappings, &expected, sort, limit, &context);
+        assert_same_mappings(&with_documents.mappings, &expected, sort, limit, &context);
         let sources: BTreeSet<_> = with_documents
             .mappings
             .iter()
@@ -897,13 +897,13 @@ impl Run {
         }
         assert_eq!(seen.len(), self.model.executed.len());
         for (seen, expected) in seen.iter().zip(&self.model.executed) {
-            assert_eq!(in_open_order(seen), in_open_order(expected));
+            assert_eq!(normalize_order(seen), normalize_order(expected));
         }
     }
 }
 
 /// In which order a view's documents are deleted is open.
-fn in_open_order(changes: &[Change]) -> Vec<Change> {
+fn normalize_order(changes: &[Change]) -> Vec<Change> {
     let mut changes = changes.to_vec();
     if changes.iter().all(|(_, _, deleted)| *deleted) {
         changes.sort();
@@ -911,7 +911,7 @@ fn in_open_order(changes: &[Change]) -> Vec<Change> {
     changes
 }
 
-fn cut<T>(mut ascending: Vec<T>, sort: Sort, limit: Option<u32>) -> Vec<T> {
+fn apply_order_and_limit<T>(mut ascending: Vec<T>, sort: Sort, limit: Option<u32>) -> Vec<T> {
     if matches!(sort, Sort::Descending) {
         ascending.reverse();
     }
@@ -928,7 +928,7 @@ fn outline(documents: &[OwnedDocument]) -> Vec<(&Header, &[u8])> {
         .collect()
 }
 
-fn same<T: Debug>(seen: &Result<T, Error>, expected: &Result<T, Error>, context: &str) {
+fn assert_same<T: Debug>(seen: &Result<T, Error>, expected: &Result<T, Error>, context: &str) {
     // Of several violations, any may be named.
     let is_violation =
         |result: &Result<T, Error>| matches!(result, Err(Error::UniqueKeyViolation { .. }));
@@ -937,7 +937,7 @@ fn same<T: Debug>(seen: &Result<T, Error>, expected: &Result<T, Error>, context:
     }
 }
 
-fn same_mappings(
+fn assert_same_mappings(
     seen: &[map::Serialized],
     expected: &[map::Serialized],
     sort: Sort,
@@ -951,7 +951,7 @@ fn same_mappings(
             mapping.value.to_vec(),
         )
     };
-    let expected = cut(expected.iter().map(parts).collect(), sort, limit);
+    let expected = apply_order_and_limit(expected.iter().map(parts).collect(), sort, limit);
     assert_eq!(
         seen.iter().map(parts).collect::<Vec<_>>(),
         expected,

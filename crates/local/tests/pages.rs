@@ -126,13 +126,13 @@ impl LowLevelConnection for Wrapper {
     }
 }
 
-struct World {
+struct Fixture {
     random: Random,
     db: Database,
     _folder: TempDir,
 }
 
-impl World {
+impl Fixture {
     fn new(seed: u64) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let configuration = StorageConfiguration::new(folder.path()).memory_only();
@@ -161,7 +161,7 @@ impl World {
     }
 
     /// Changes some documents, and now and then what they are stored in.
-    fn disturb(&mut self) {
+    fn mutate(&mut self) {
         for _ in 0..self.random.below(8) {
             let id = self.id();
             if self.random.chance(30) {
@@ -241,7 +241,7 @@ impl World {
                     .all(|items| items.iter().skip(1).sum::<usize>() <= bytes)
             );
             all.push(page);
-            self.disturb();
+            self.mutate();
         }
         assert!(pages.next_page().unwrap().is_none());
         Page::concat(all)
@@ -302,7 +302,7 @@ impl World {
     }
 
     /// What begins behind a mapping has the ones that follow it in the whole result.
-    fn compare_beginnings(&mut self) {
+    fn compare_resumed_scans(&mut self) {
         let views = [ByTag.view_name(), ByName.view_name()];
         let view = views[self.random.below(2)].clone();
         let key = self.filter(&view);
@@ -406,12 +406,12 @@ fn lengths(page: &Page) -> [Vec<usize>; 3] {
 #[test]
 fn all_pages_come_from_the_initial_snapshot() {
     with_seeds(3, |seed| {
-        let mut world = World::new(seed);
+        let mut fixture = Fixture::new(seed);
         for _ in 0..20 {
-            world.disturb();
-            world.compare_lists();
-            world.compare_queries();
-            world.compare_beginnings();
+            fixture.mutate();
+            fixture.compare_lists();
+            fixture.compare_queries();
+            fixture.compare_resumed_scans();
         }
     });
 }
@@ -419,11 +419,11 @@ fn all_pages_come_from_the_initial_snapshot() {
 /// Each page has the documents of its mappings: one for each mapping would have the document as often.
 #[test]
 fn mappings_of_one_long_document_come_together() {
-    let world = World::new(0);
+    let fixture = Fixture::new(0);
     let tags = (0..100).collect::<Vec<_>>();
-    world.put(1, &tags, 100_000);
-    world.put(2, &[50], 100_000);
-    let pages = world
+    fixture.put(1, &tags, 100_000);
+    fixture.put(2, &[50], 100_000);
+    let pages = fixture
         .db
         .read_in_pages(tagged(AccessPolicy::UpdateBefore, true));
     let mut pages = pages.unwrap();
@@ -436,12 +436,12 @@ fn mappings_of_one_long_document_come_together() {
 
 #[test]
 fn a_paged_query_updates_its_lazy_view() {
-    let world = World::new(0);
-    world.put(1, &[1], 0);
-    let query = |policy| world.db.read_in_pages(tagged(policy, false)).unwrap();
+    let fixture = Fixture::new(0);
+    fixture.put(1, &[1], 0);
+    let query = |policy| fixture.db.read_in_pages(tagged(policy, false)).unwrap();
     let count = |mut pages: Box<dyn Pages>| next(&mut *pages).mappings.len();
     assert_eq!(count(query(AccessPolicy::UpdateBefore)), 1);
-    world.put(2, &[2], 0);
+    fixture.put(2, &[2], 0);
     let before = query(AccessPolicy::UpdateAfter);
     while count(query(AccessPolicy::NoUpdate)) < 2 {
         std::thread::yield_now();
@@ -451,11 +451,11 @@ fn a_paged_query_updates_its_lazy_view() {
 
 #[test]
 fn pages_keep_their_storage_open_unless_it_is_closed() {
-    let world = World::new(0);
+    let fixture = Fixture::new(0);
     for id in 0..3 {
-        world.put(id, &[], 0);
+        fixture.put(id, &[], 0);
     }
-    let World { db, _folder, .. } = world;
+    let Fixture { db, _folder, .. } = fixture;
     let begin = || db.scan(items(true), 0);
     let mut pages = begin().unwrap();
     drop(begin().unwrap());
@@ -469,11 +469,11 @@ fn pages_keep_their_storage_open_unless_it_is_closed() {
 
 #[test]
 fn pages_need_the_permissions_of_their_operation() {
-    let world = World::new(0);
-    world.put(1, &[1], 0);
+    let fixture = Fixture::new(0);
+    fixture.put(1, &[1], 0);
     let limited = |statements: Vec<Statement>| {
         let permissions = Permissions::from(statements);
-        world.db.with_effective_permissions(permissions).unwrap()
+        fixture.db.with_effective_permissions(permissions).unwrap()
     };
 
     let policy = AccessPolicy::UpdateBefore;
@@ -506,11 +506,11 @@ fn denied<T: Debug>(result: &Result<T, Error>) {
 #[cfg(feature = "async")]
 #[tokio::test]
 async fn async_programs_read_pages() {
-    let world = World::new(0);
+    let fixture = Fixture::new(0);
     for id in 0..10 {
-        world.put(id, &[], 1_000);
+        fixture.put(id, &[], 1_000);
     }
-    let db = world.db.to_async();
+    let db = fixture.db.to_async();
     let scan = |selection| bonsaidb_core::request::AsyncService::scan(&db, selection, 4_500);
     let mut pages = scan(items(true)).await.unwrap();
     let mut lengths = Vec::new();

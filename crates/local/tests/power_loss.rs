@@ -327,7 +327,7 @@ fn a_full_disk_loses_nothing_and_can_be_written_after_reopening() {
 
 /// How far a storage got before the power failed.
 #[derive(Debug, PartialEq, PartialOrd)]
-enum Reached {
+enum Stage {
     Nothing,
     Created,
     Pushed,
@@ -335,18 +335,18 @@ enum Reached {
     Deleted,
 }
 
-fn create_and_delete(disk: &FaultyFolder, path: &Path, reached: &mut Reached) -> Result<(), Error> {
+fn create_and_delete(disk: &FaultyFolder, path: &Path, reached: &mut Stage) -> Result<(), Error> {
     let db = open(disk, path)?;
-    *reached = Reached::Created;
+    *reached = Stage::Created;
     item(&mut Random::new(0))
         .push_into(&db)
         .map_err(|error| error.error)?;
-    *reached = Reached::Pushed;
+    *reached = Stage::Pushed;
     let storage = db.storage();
     drop(db);
-    *reached = Reached::Deleting;
+    *reached = Stage::Deleting;
     storage.delete_database("items")?;
-    *reached = Reached::Deleted;
+    *reached = Stage::Deleted;
     Ok(())
 }
 
@@ -362,7 +362,7 @@ fn database_creation_and_deletion_are_atomic() {
             power_off_at_call: Some(call),
             ..Faults::default()
         });
-        let mut reached = Reached::Nothing;
+        let mut reached = Stage::Nothing;
         let result = create_and_delete(&disk, folder.path(), &mut reached);
         if !disk.is_off() {
             result.unwrap();
@@ -377,14 +377,14 @@ fn database_creation_and_deletion_are_atomic() {
         let storage = Storage::open(configuration)
             .unwrap_or_else(|error| panic!("call {call}, {reached:?}: {error}"));
         let is_listed = storage.list_databases().unwrap().len() == 2;
-        assert!(is_listed || reached >= Reached::Deleting || reached < Reached::Created);
-        assert!(!is_listed || reached < Reached::Deleted);
+        assert!(is_listed || reached >= Stage::Deleting || reached < Stage::Created);
+        assert!(!is_listed || reached < Stage::Deleted);
         if is_listed {
             listed += 1;
             let db = storage.database::<Item>("items").unwrap();
             let count = Item::all(&db).count().unwrap();
             assert!(
-                count == 1 || reached < Reached::Pushed,
+                count == 1 || reached < Stage::Pushed,
                 "call {call}: {count}"
             );
             drop(db);

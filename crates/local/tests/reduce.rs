@@ -38,10 +38,10 @@ struct Reading {
 /// Whether [`Totals`] fails: 1 with an error, 2 with a panic.
 static FAILURE: AtomicUsize = AtomicUsize::new(0);
 /// Held by tests that let it fail, or would fail with it.
-static ALONE: Mutex<()> = Mutex::new(());
+static SERIAL: Mutex<()> = Mutex::new(());
 
-fn alone() -> MutexGuard<'static, ()> {
-    ALONE.lock().unwrap_or_else(PoisonError::into_inner)
+fn serial_guard() -> MutexGuard<'static, ()> {
+    SERIAL.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[derive(Clone, Debug, View, ViewSchema)]
@@ -346,7 +346,7 @@ fn compare(
 
 #[test]
 fn every_policy_matches_the_model() {
-    let _alone = alone();
+    let _alone = serial_guard();
     for seed in 0..3 {
         let mut random = Random::new(seed);
         let (db, _folder) = database::<Reading>();
@@ -368,8 +368,8 @@ fn every_policy_matches_the_model() {
             let count = 1 + random.below(most);
             change(&db, &mut model, &mut random, count, sensors);
             for kind in kinds() {
-                let is_strict = [TotalsEagerly.view_name(), TextsByName.view_name()];
-                if is_strict.contains(&kind.view) {
+                let is_eager = [TotalsEagerly.view_name(), TextsByName.view_name()];
+                if is_eager.contains(&kind.view) {
                     let policy = AccessPolicy::NoUpdate;
                     compare(&db, &kind, &model, policy, &mut random, &context);
                 }
@@ -397,7 +397,7 @@ fn every_policy_matches_the_model() {
 /// An index that is not updated is reduced as it is, whatever was indexed by queries since.
 #[test]
 fn without_update_the_index_is_reduced_as_it_is() {
-    let _alone = alone();
+    let _alone = serial_guard();
     let mut random = Random::new(11);
     let (db, _folder) = database::<Reading>();
     let mut model = Model::new();
@@ -424,7 +424,7 @@ fn without_update_the_index_is_reduced_as_it_is() {
 /// Fails the function and sees that nothing else is affected.
 #[test]
 fn a_function_that_fails_fails_its_reduce_and_nothing_else() {
-    let _alone = alone();
+    let _alone = serial_guard();
     let mut random = Random::new(12);
     let (db, _folder) = database::<Reading>();
     let mut model = Model::new();
@@ -455,7 +455,7 @@ fn a_function_that_fails_fails_its_reduce_and_nothing_else() {
 
 #[test]
 fn without_a_function_reduces_are_refused_and_leave_no_trace() {
-    let _alone = alone();
+    let _alone = serial_guard();
     let mut random = Random::new(13);
     let (db, _folder) = database::<Reading>();
     let refused = || {
@@ -480,7 +480,7 @@ fn without_a_function_reduces_are_refused_and_leave_no_trace() {
 /// Stored in a folder, closed and opened again: what was taken in stays, what was not is.
 #[test]
 fn reduce_trees_persist() {
-    let _alone = alone();
+    let _alone = serial_guard();
     let mut random = Random::new(14);
     let folder = tempfile::tempdir().unwrap();
     let configuration = || StorageConfiguration::new(folder.path().join("db"));
@@ -511,7 +511,7 @@ fn reduce_trees_persist() {
 /// moment. Each transaction moves value from one sensor to another, so the total never changes.
 #[test]
 fn reduces_see_transactions_whole() {
-    let _alone = alone();
+    let _alone = serial_guard();
     let (db, _folder) = database::<Reading>();
     let mut model = Model::new();
     let mut random = Random::new(15);

@@ -161,7 +161,7 @@ fn scores(ranks: &[u32]) -> (Database, TempDir) {
     (db, folder)
 }
 
-fn is_found<V: SerializedView>(db: &Database) -> bool {
+fn is_detected<V: SerializedView>(db: &Database) -> bool {
     let whole = V::entries(db).reduce().map(drop);
     let grouped = V::entries(db).reduce_grouped().map(drop);
     assert_eq!(format!("{whole:?}"), format!("{grouped:?}"));
@@ -179,12 +179,12 @@ fn is_found<V: SerializedView>(db: &Database) -> bool {
 fn non_associative_functions_are_detected_early() {
     for ranks in [&[1, 1][..], &[1, 1, 1], &[1, 1, 2], &[1, 2, 3]] {
         let (db, _folder) = scores(ranks);
-        assert!(is_found::<ScoresByRank>(&db), "{ranks:?}");
-        assert!(is_found::<ScoresByRankEagerly>(&db), "{ranks:?}");
-        assert!(is_found::<Count>(&db), "{ranks:?}");
+        assert!(is_detected::<ScoresByRank>(&db), "{ranks:?}");
+        assert!(is_detected::<ScoresByRankEagerly>(&db), "{ranks:?}");
+        assert!(is_detected::<Count>(&db), "{ranks:?}");
     }
     let (db, _folder) = scores(&[1, 2, 3]);
-    assert!(is_found::<LatestRank>(&db));
+    assert!(is_detected::<LatestRank>(&db));
 }
 
 #[test]
@@ -217,12 +217,12 @@ fn associative_functions_pass() {
     let many = (0..200).map(|number| number % 7).collect::<Vec<_>>();
     for ranks in [&[1, 1, 1][..], &[1, 2, 3], &[1, 1, 2, 2, 2, 3, 4, 5], &many] {
         let (db, _folder) = scores(ranks);
-        assert!(!is_found::<Sum>(&db), "{ranks:?}");
-        assert!(!is_found::<ByTeam>(&db), "{ranks:?}");
-        assert!(!is_found::<Players>(&db), "{ranks:?}");
+        assert!(!is_detected::<Sum>(&db), "{ranks:?}");
+        assert!(!is_detected::<ByTeam>(&db), "{ranks:?}");
+        assert!(!is_detected::<Players>(&db), "{ranks:?}");
     }
     let (db, _folder) = scores(&[1, 1, 1]);
-    assert!(!is_found::<Roughly>(&db));
+    assert!(!is_detected::<Roughly>(&db));
     // Other mappings each time.
     let (db, _folder) = scores(&[]);
     for number in 0..200_u16 {
@@ -233,7 +233,7 @@ fn associative_functions_pass() {
         };
         score.clone().push_into(&db).unwrap();
         score.push_into(&db).unwrap();
-        assert!(!is_found::<Variance>(&db), "{number}");
+        assert!(!is_detected::<Variance>(&db), "{number}");
     }
 }
 

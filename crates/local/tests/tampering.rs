@@ -54,7 +54,7 @@ fn write(path: &Path, version: &str) -> (Letters, Vec<u8>) {
 }
 
 /// Reads the letters one by one, and all at once. Returns whether an error was told; what was read has to be right.
-fn tells(path: &Path, letters: &Letters) -> bool {
+fn detects_error(path: &Path, letters: &Letters) -> bool {
     let Ok(storage) = Storage::open(configuration(path).read_only()) else {
         return true;
     };
@@ -67,14 +67,14 @@ fn tells(path: &Path, letters: &Letters) -> bool {
         let listed = listed.map(|found| (found.header.id, found.contents.clone()));
         assert_eq!(listed.collect::<Letters>(), *letters);
     }
-    let is_told = |(id, letter)| match Letter::get(id, &db) {
+    let is_detected = |(id, letter)| match Letter::get(id, &db) {
         Ok(found) => {
             assert_eq!(found.map(|found| found.contents).as_ref(), Some(letter));
             false
         }
         Err(_) => true,
     };
-    letters.iter().filter(|one| is_told(*one)).count() > 0 || listed.is_err()
+    letters.iter().filter(|one| is_detected(*one)).count() > 0 || listed.is_err()
 }
 
 #[test]
@@ -83,14 +83,14 @@ fn modified_moved_and_replayed_blocks_are_detected() {
     let path = folder.path();
     let (_, before) = write(path, "The first version");
     let (letters, now) = write(path, "The second version");
-    assert!(!tells(path, &letters));
+    assert!(!detects_error(path, &letters));
 
     let blocks = |bytes: &[u8]| bytes.len() / BLOCK_BYTES;
     let block = |number: usize| number * BLOCK_BYTES..(number + 1) * BLOCK_BYTES;
     let is_used = |number: &usize| now[block(*number)].iter().any(|byte| *byte != 0);
     let used = (HEADER_BLOCKS..blocks(&now)).filter(is_used);
     let used = fault_points(used, 3).collect::<Vec<_>>();
-    let mut told = [0; 3];
+    let mut detected = [0; 3];
     for (at, &number) in used.iter().enumerate() {
         let mut changed = now.clone();
         changed[number * BLOCK_BYTES + at * 97 % BLOCK_BYTES] ^= 1;
@@ -109,9 +109,12 @@ fn modified_moved_and_replayed_blocks_are_detected() {
         put_back[block(number)].copy_from_slice(earlier);
         for (kind, bytes) in [changed, moved, put_back].iter().enumerate() {
             fs::write(path.join(FILE), bytes).unwrap();
-            told[kind] += usize::from(tells(path, &letters));
+            detected[kind] += usize::from(detects_error(path, &letters));
         }
     }
     // The others are in pages that are free.
-    assert!(told.iter().all(|count| *count > used.len() / 4), "{told:?}");
+    assert!(
+        detected.iter().all(|count| *count > used.len() / 4),
+        "{detected:?}"
+    );
 }

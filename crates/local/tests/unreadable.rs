@@ -124,7 +124,7 @@ fn numbers<const POLICY: u8>(db: &Database) -> Vec<u64> {
 }
 
 /// The ids of what views leave out.
-fn left_out(db: &Database) -> Vec<u64> {
+fn skipped(db: &Database) -> Vec<u64> {
     let documents = db.unreadable_documents().unwrap();
     let ids = documents.iter().map(|document| document.id.as_u64());
     ids.map(Option::unwrap).collect()
@@ -152,16 +152,16 @@ fn a_lazy_view_skips_an_unreadable_document_until_it_changes() {
     drop(db);
 
     let db = open::<Note<LAZY>>(&folder);
-    assert_eq!(left_out(&db), [2]);
+    assert_eq!(skipped(&db), [2]);
     write(&db, 3, b"").unwrap();
     assert_eq!(numbers::<LAZY>(&db), [1, 4, 5]);
-    assert_eq!(left_out(&db), [2, 3]);
+    assert_eq!(skipped(&db), [2, 3]);
     Note::<LAZY>(7).overwrite_into(&2, &db).unwrap();
-    assert_eq!(left_out(&db), [3]);
+    assert_eq!(skipped(&db), [3]);
     assert_eq!(numbers::<LAZY>(&db), [1, 4, 5, 7]);
     let third = db.get::<Note<LAZY>, _>(&3).unwrap().unwrap();
     db.delete::<Note<LAZY>, _>(&third).unwrap();
-    assert!(left_out(&db).is_empty());
+    assert!(skipped(&db).is_empty());
     assert_eq!(numbers::<LAZY>(&db), [1, 4, 5, 7]);
     assert_eq!(db.verify().unwrap(), []);
     assert_eq!(
@@ -203,7 +203,7 @@ fn a_map_function_that_fails_fails_the_query() {
     assert_eq!(numbers::<LAZY>(&db), [1, 3]);
 }
 
-fn an_eager_view_over_documents_that_are_there<const POLICY: u8>(count: u64) {
+fn check_eager_build<const POLICY: u8>(count: u64) {
     let folder = tempfile::tempdir().unwrap();
     write_notes(&open::<Plain>(&folder), count, 2);
     let db = open::<Note<POLICY>>(&folder);
@@ -221,16 +221,16 @@ fn an_eager_view_over_documents_that_are_there<const POLICY: u8>(count: u64) {
         assert!(error.contains(part), "{error}");
     }
     assert!(write(&db, 2, b"??").is_err());
-    assert_eq!(left_out(&db), [2]);
+    assert_eq!(skipped(&db), [2]);
     let mut expected = (1..=count).collect::<Vec<_>>();
     expected.remove(1);
     assert_eq!(numbers::<POLICY>(&db), expected);
     drop(db);
 
     let db = open::<Note<POLICY>>(&folder);
-    assert_eq!(left_out(&db), [2]);
+    assert_eq!(skipped(&db), [2]);
     Note::<POLICY>(2).overwrite_into(&2, &db).unwrap();
-    assert!(left_out(&db).is_empty());
+    assert!(skipped(&db).is_empty());
     assert!(numbers::<POLICY>(&db).into_iter().eq(1..=count));
     let reduced = db
         .view::<Numbers<POLICY>>()
@@ -242,14 +242,14 @@ fn an_eager_view_over_documents_that_are_there<const POLICY: u8>(count: u64) {
 
 #[test]
 fn an_eager_view_build_skips_unreadable_documents() {
-    an_eager_view_over_documents_that_are_there::<EAGER>(4);
-    an_eager_view_over_documents_that_are_there::<EAGER>(3_000);
+    check_eager_build::<EAGER>(4);
+    check_eager_build::<EAGER>(3_000);
 }
 
 #[test]
 fn a_unique_view_build_skips_unreadable_documents() {
-    an_eager_view_over_documents_that_are_there::<UNIQUE>(4);
-    an_eager_view_over_documents_that_are_there::<UNIQUE>(3_000);
+    check_eager_build::<UNIQUE>(4);
+    check_eager_build::<UNIQUE>(3_000);
 }
 
 /// Follows changes, looks at all documents again, and is built anew.
@@ -263,7 +263,7 @@ fn all_lazy_update_paths_skip_the_same_documents() {
         let mut expected = (1..=COUNT).collect::<Vec<_>>();
         expected.retain(|number| *number != unreadable);
         assert_eq!(numbers::<LAZY>(&db), expected);
-        assert_eq!(left_out(&db), [unreadable]);
+        assert_eq!(skipped(&db), [unreadable]);
         assert_eq!(
             db.view::<Numbers<LAZY>>()
                 .skip_unreadable()
@@ -370,7 +370,7 @@ fn text(length: usize) -> Vec<u8> {
 
 /// Opening such a database read all that views had emitted, called the program's deserializers while other threads waited, and
 /// tried no more than a thousand documents.
-fn a_later_program_finds_what_it_can_read<const POLICY: u8>() {
+fn check_reindexing<const POLICY: u8>() {
     const UNREADABLE: u64 = 1_100;
     let read = || READ[usize::from(POLICY)].load(Ordering::Relaxed);
     let folder = tempfile::tempdir().unwrap();
@@ -383,7 +383,7 @@ fn a_later_program_finds_what_it_can_read<const POLICY: u8>() {
     drop(db);
     let db = open::<Note<POLICY>>(&folder);
     assert_eq!(numbers::<POLICY>(&db), [1, 3]);
-    assert_eq!(left_out(&db).len() as u64, UNREADABLE + 2);
+    assert_eq!(skipped(&db).len() as u64, UNREADABLE + 2);
     assert_eq!(
         db.view::<Numbers<POLICY>>()
             .skip_unreadable()
@@ -406,7 +406,7 @@ fn a_later_program_finds_what_it_can_read<const POLICY: u8>() {
     // The sample that checks the index has read the others.
     let once = read();
     assert!(once < 9, "{once}");
-    assert_eq!(left_out(&db).len() as u64, UNREADABLE + 1);
+    assert_eq!(skipped(&db).len() as u64, UNREADABLE + 1);
     drop(db);
     // Nor does it begin again each time.
     let db = open::<LaterNote<POLICY>>(&folder);
@@ -416,9 +416,9 @@ fn a_later_program_finds_what_it_can_read<const POLICY: u8>() {
 
 #[test]
 fn a_fixed_type_reindexes_skipped_documents_without_a_new_view_version() {
-    a_later_program_finds_what_it_can_read::<LAZY>();
-    a_later_program_finds_what_it_can_read::<EAGER>();
-    a_later_program_finds_what_it_can_read::<UNIQUE>();
+    check_reindexing::<LAZY>();
+    check_reindexing::<EAGER>();
+    check_reindexing::<UNIQUE>();
 }
 
 #[test]
@@ -432,7 +432,7 @@ fn a_read_only_storage_skips_the_same_documents() {
     let configuration = StorageConfiguration::new(folder.path()).read_only();
     let db = Database::open::<Note<LAZY>>(configuration).unwrap();
     assert_eq!(numbers::<LAZY>(&db), [1, 3]);
-    assert_eq!(left_out(&db), [2, 4]);
+    assert_eq!(skipped(&db), [2, 4]);
 }
 
 /// A document that one program could not read, and whose key another one has since.
@@ -492,7 +492,7 @@ fn a_view_that_deserializes_manually_skips_unreadable_documents() {
     drop(db);
     let db = open::<OwnNote>(&folder);
     assert_eq!(numbers(&db).unwrap(), [1, 3]);
-    assert_eq!(left_out(&db), [2]);
+    assert_eq!(skipped(&db), [2]);
     let refused = OwnNote(u64::MAX).push_into(&db).unwrap();
     let error = numbers(&db).unwrap_err();
     assert!(error.to_string().contains("told to fail"), "{error}");
@@ -501,7 +501,7 @@ fn a_view_that_deserializes_manually_skips_unreadable_documents() {
 }
 
 /// The power fails while a later program looks at what was left out.
-fn a_power_loss_while_a_later_program_looks<const POLICY: u8, const LATER: u8>() {
+fn check_reindexing_with_power_loss<const POLICY: u8, const LATER: u8>() {
     for seed in fault_points(0..20, 3) {
         let folder = tempfile::tempdir().unwrap();
         let disk = FaultyFolder::new(seed);
@@ -529,14 +529,14 @@ fn a_power_loss_while_a_later_program_looks<const POLICY: u8, const LATER: u8>()
         }
         let db = Database::open::<LaterNote<LATER>>(on(&disk.restart(seed))).unwrap();
         assert_eq!(later_numbers::<LATER>(&db), [1, 3, 4, 5], "seed {seed}");
-        assert_eq!(left_out(&db), [2], "seed {seed}");
+        assert_eq!(skipped(&db), [2], "seed {seed}");
     }
 }
 
 #[test]
 fn reindexing_skipped_documents_survives_a_power_loss() {
-    a_power_loss_while_a_later_program_looks::<LAZY, { UNCOUNTED + LAZY }>();
-    a_power_loss_while_a_later_program_looks::<UNIQUE, { UNCOUNTED + UNIQUE }>();
+    check_reindexing_with_power_loss::<LAZY, { UNCOUNTED + LAZY }>();
+    check_reindexing_with_power_loss::<UNIQUE, { UNCOUNTED + UNIQUE }>();
 }
 
 /// The views of a database whose power fails at any time.
@@ -579,7 +579,7 @@ fn after_a_power_loss_the_same_documents_are_omitted_as_before() {
             }
         }
         assert_eq!(numbers::<LAZY>(&db), readable, "seed {seed}");
-        assert_eq!(left_out(&db), unreadable, "seed {seed}");
+        assert_eq!(skipped(&db), unreadable, "seed {seed}");
     }
 }
 
@@ -618,7 +618,7 @@ fn a_key_that_is_too_long_hides_no_other_document() {
         Text::by_text(&db).skip_unreadable().query().unwrap().len(),
         1
     );
-    assert_eq!(left_out(&db), [2, 3]);
+    assert_eq!(skipped(&db), [2, 3]);
     let text = db.unreadable_documents().unwrap()[0].to_string();
     assert!(text.contains("1100000 bytes"), "{text}");
 }

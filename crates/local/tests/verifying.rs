@@ -289,15 +289,15 @@ fn stale_views_pass_verification() {
 #[test]
 fn verification_reports_progress() {
     let folder = database();
-    let told = Arc::new(Mutex::new(Vec::<VerificationProgress>::new()));
-    let telling = Arc::clone(&told);
+    let reports = Arc::new(Mutex::new(Vec::<VerificationProgress>::new()));
+    let sink = Arc::clone(&reports);
     let configuration = StorageConfiguration::new(folder.path())
-        .on_verification_progress(move |progress| telling.lock().unwrap().push(progress.clone()));
+        .on_verification_progress(move |progress| sink.lock().unwrap().push(progress.clone()));
     let db = Database::open::<Item>(configuration).unwrap();
     db.verify().unwrap();
-    let told = told.lock().unwrap();
-    assert!(told.is_sorted_by_key(|progress| progress.rows));
-    let last = told.last().unwrap();
+    let reports = reports.lock().unwrap();
+    assert!(reports.is_sorted_by_key(|progress| progress.rows));
+    let last = reports.last().unwrap();
     assert!(last.is_complete && last.rows > 3 * COUNT, "{last:?}");
     assert_eq!(last.database, "default");
 }
@@ -305,15 +305,15 @@ fn verification_reports_progress() {
 #[test]
 fn compaction_reports_progress() {
     let folder = database();
-    let told = Arc::new(Mutex::new(Vec::<CompactionProgress>::new()));
-    let telling = Arc::clone(&told);
+    let reports = Arc::new(Mutex::new(Vec::<CompactionProgress>::new()));
+    let sink = Arc::clone(&reports);
     let configuration = StorageConfiguration::new(folder.path())
-        .on_compaction_progress(move |progress| telling.lock().unwrap().push(progress.clone()));
+        .on_compaction_progress(move |progress| sink.lock().unwrap().push(progress.clone()));
     let db = Database::open::<Item>(configuration).unwrap();
     db.compact().unwrap();
-    let told = told.lock().unwrap();
-    assert!(told.is_sorted_by_key(|progress| progress.rows));
-    let last = told.last().unwrap();
+    let reports = reports.lock().unwrap();
+    assert!(reports.is_sorted_by_key(|progress| progress.rows));
+    let last = reports.last().unwrap();
     assert!(last.is_complete && last.rows > COUNT, "{last:?}");
     assert_eq!(last.database, "default");
 }

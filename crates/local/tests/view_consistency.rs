@@ -72,7 +72,7 @@ fn in_memory<S: bonsaidb_core::schema::Schema>() -> (tempfile::TempDir, Database
 }
 
 /// Runs `reader` on two threads, on counters that two others change all the time.
-fn while_others_write(reader: impl Fn(&Database) + Sync) {
+fn with_concurrent_writers(reader: impl Fn(&Database) + Sync) {
     let (_folder, db) = in_memory::<Counter>();
     let counters = (0..DOCUMENTS).map(|name| Counter { name, count: name });
     Counter::push_all(counters, &db).unwrap();
@@ -100,10 +100,10 @@ fn while_others_write(reader: impl Fn(&Database) + Sync) {
     });
 }
 
-type Found<V> = MappedDocuments<CollectionDocument<Counter>, V>;
+type QueryResult<V> = MappedDocuments<CollectionDocument<Counter>, V>;
 
 /// What a view answers, each mapping compared with its document.
-fn checked<V>(db: &Database, policy: AccessPolicy) -> Found<V>
+fn checked<V>(db: &Database, policy: AccessPolicy) -> QueryResult<V>
 where
     V: SerializedView<Collection = Counter, Key = u64, Value = u64>,
 {
@@ -119,7 +119,7 @@ where
 
 #[test]
 fn each_mapping_matches_its_document_under_concurrent_writes() {
-    while_others_write(|db| {
+    with_concurrent_writers(|db| {
         for _ in 0..effort(15, 100) {
             for policy in POLICIES {
                 let lazy = checked::<ByCount>(db, policy);
@@ -137,7 +137,7 @@ fn each_mapping_matches_its_document_under_concurrent_writes() {
 
 #[test]
 fn each_mapping_matches_its_document_in_a_stale_index() {
-    while_others_write(|db| {
+    with_concurrent_writers(|db| {
         checked::<ByCount>(db, AccessPolicy::UpdateBefore);
         for _ in 0..100 {
             checked::<ByCount>(db, AccessPolicy::NoUpdate);

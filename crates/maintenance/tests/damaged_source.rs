@@ -58,11 +58,11 @@ impl Fixture {
 /// Changes a text wherever it is in a file.
 fn damage(file: &Path, text: &str) {
     let mut bytes = fs::read(file).unwrap();
-    let places = bytes.windows(text.len()).enumerate();
-    let places = places.filter(|(_, found)| *found == text.as_bytes());
-    let places = places.map(|(place, _)| place).collect::<Vec<_>>();
-    assert!(!places.is_empty(), "{text} is not in {}", file.display());
-    for place in places {
+    let offsets = bytes.windows(text.len()).enumerate();
+    let offsets = offsets.filter(|(_, found)| *found == text.as_bytes());
+    let offsets = offsets.map(|(place, _)| place).collect::<Vec<_>>();
+    assert!(!offsets.is_empty(), "{text} is not in {}", file.display());
+    for place in offsets {
         bytes[place + text.len() - 1] ^= 1;
     }
     fs::write(file, bytes).unwrap();

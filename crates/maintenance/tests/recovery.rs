@@ -115,9 +115,9 @@ fn damage(file: &Path, damage: impl FnOnce(&mut [u8])) {
 fn damage_note(file: &Path, id: u64) {
     damage(file, |bytes| {
         let text = format!("note {id}, revision 0");
-        let places = bytes.windows(text.len()).enumerate();
-        let places = places.filter(|(_, found)| *found == text.as_bytes());
-        for place in places.map(|(place, _)| place).collect::<Vec<_>>() {
+        let offsets = bytes.windows(text.len()).enumerate();
+        let offsets = offsets.filter(|(_, found)| *found == text.as_bytes());
+        for place in offsets.map(|(place, _)| place).collect::<Vec<_>>() {
             bytes[place] = b'N';
         }
     });

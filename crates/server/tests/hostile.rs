@@ -22,12 +22,12 @@ use tokio::time::{sleep, timeout};
 
 const HELLO: u8 = 0;
 const REQUEST: u8 = 2;
-const ANSWER: u8 = 3;
+const RESPONSE: u8 = 3;
 const FAULT: u8 = 4;
 const BYE: u8 = 10;
 
 /// A client that sends raw frames.
-struct Raw(DuplexStream);
+struct RawClient(DuplexStream);
 
 fn frame(length: usize, kind: u8, id: u32, body: &[u8]) -> Vec<u8> {
     let [l0, l1, l2, _] = u32::try_from(length).unwrap().to_le_bytes();
@@ -42,7 +42,7 @@ fn request(session: u64, operation: &Control) -> Vec<u8> {
     .unwrap()
 }
 
-impl Raw {
+impl RawClient {
     fn connect(server: &Server) -> Self {
         let (near, far) = tokio::io::duplex(100_000);
         let server = server.clone();
@@ -51,7 +51,7 @@ impl Raw {
         Self(near)
     }
 
-    async fn greeted(server: &Server) -> Self {
+    async fn handshake(server: &Server) -> Self {
         static LAST: AtomicU64 = AtomicU64::new(0);
         let mut raw = Self::connect(server);
         let sizes = [16_u32 << 20, 100, 0].map(u32::to_le_bytes).concat();
@@ -79,7 +79,7 @@ impl Raw {
     }
 
     /// Returns the kind of the answer.
-    async fn ask(&mut self, session: u64, operation: &Control) -> u8 {
+    async fn call(&mut self, session: u64, operation: &Control) -> u8 {
         self.send(REQUEST, 1, &request(session, operation)).await;
         self.receive().await.unwrap().0
     }
@@ -94,13 +94,13 @@ async fn server(permissions: Permissions) -> Server {
         .unwrap()
 }
 
-async fn answers(server: &Server) {
-    let mut client = Raw::greeted(server).await;
+async fn assert_serving(server: &Server) {
+    let mut client = RawClient::handshake(server).await;
     assert_eq!(
         client
-            .ask(0, &Control::Storage(StorageRequest::ListDatabases))
+            .call(0, &Control::Storage(StorageRequest::ListDatabases))
             .await,
-        ANSWER
+        RESPONSE
     );
 }
 
@@ -109,36 +109,36 @@ async fn a_protocol_violation_closes_only_its_connection() {
     let server = server(Permissions::allow_all()).await;
     let long = (65_537, REQUEST, 1);
     let unknown_kind = (0, 11, 1);
-    let of_the_other_side = (0, ANSWER, 1);
+    let of_the_other_side = (0, RESPONSE, 1);
     let second_hello = (0, HELLO, 0);
     let id_zero = (0, REQUEST, 0);
     for (length, kind, id) in [long, unknown_kind, of_the_other_side, second_hello, id_zero] {
-        let mut raw = Raw::greeted(&server).await;
+        let mut raw = RawClient::handshake(&server).await;
         raw.0
             .write_all(&frame(length, kind, id, &[]))
             .await
             .unwrap();
         assert_eq!(raw.receive().await, None, "{kind}");
-        answers(&server).await;
+        assert_serving(&server).await;
     }
-    let mut raw = Raw::connect(&server);
+    let mut raw = RawClient::connect(&server);
     raw.0.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
     while raw.receive().await.is_some() {}
-    answers(&server).await;
+    assert_serving(&server).await;
 }
 
 #[tokio::test]
 async fn a_malformed_request_fails_without_closing_the_connection() {
     let server = server(Permissions::allow_all()).await;
-    let mut raw = Raw::greeted(&server).await;
+    let mut raw = RawClient::handshake(&server).await;
     for body in [&b""[..], &[0xff; 30], &[0; 30], b"nonsense"] {
         raw.send(REQUEST, 1, body).await;
         assert_eq!(raw.receive().await.unwrap().0, FAULT);
     }
     assert_eq!(
-        raw.ask(0, &Control::Storage(StorageRequest::ListDatabases))
+        raw.call(0, &Control::Storage(StorageRequest::ListDatabases))
             .await,
-        ANSWER
+        RESPONSE
     );
 }
 
@@ -146,17 +146,17 @@ async fn a_malformed_request_fails_without_closing_the_connection() {
 async fn session_numbers_are_local_to_a_connection() {
     let connect = Statement::for_any().allowing(&BonsaiAction::Server(ServerAction::Connect));
     let server = server(Permissions::from(connect)).await;
-    let mut raw = Raw::greeted(&server).await;
+    let mut raw = RawClient::handshake(&server).await;
     for session in [0, 1, 2, u64::MAX] {
         assert_eq!(
-            raw.ask(session, &Control::Storage(StorageRequest::ListDatabases))
+            raw.call(session, &Control::Storage(StorageRequest::ListDatabases))
                 .await,
             FAULT
         );
     }
     for secret in [[0; 16], [1; 16]] {
         assert_eq!(
-            raw.ask(0, &Control::Login(Login::Resume(secret))).await,
+            raw.call(0, &Control::Login(Login::Resume(secret))).await,
             FAULT
         );
     }
@@ -165,7 +165,7 @@ async fn session_numbers_are_local_to_a_connection() {
 #[tokio::test]
 async fn a_denied_connection_is_closed_with_the_reason() {
     let server = server(Permissions::default()).await;
-    let mut raw = Raw::greeted(&server).await;
+    let mut raw = RawClient::handshake(&server).await;
     let (kind, _, text) = raw.receive().await.unwrap();
     assert_eq!(kind, BYE);
     let text = String::from_utf8_lossy(&text[2..]).into_owned();
@@ -179,38 +179,38 @@ async fn an_idle_client_times_out() {
     let server = server(Permissions::allow_all()).await;
     tokio::time::pause();
     let count = || server.connected_clients().len();
-    let silent = Raw::connect(&server);
-    let mut begun = Raw::greeted(&server).await;
+    let silent = RawClient::connect(&server);
+    let mut started = RawClient::handshake(&server).await;
     let header = frame(100, REQUEST, 1, &[]);
-    begun.0.write_all(&header).await.unwrap();
-    let deaf = Raw::greeted(&server).await;
+    started.0.write_all(&header).await.unwrap();
+    let deaf = RawClient::handshake(&server).await;
     assert_eq!(count(), 3);
     sleep(Duration::from_secs(25)).await;
     assert_eq!(count(), 1); // It was pinged.
     sleep(Duration::from_secs(10)).await;
     assert_eq!(count(), 0);
-    drop((silent, begun, deaf));
+    drop((silent, started, deaf));
 }
 
 #[tokio::test]
 async fn the_oldest_connections_without_a_hello_are_evicted() {
     let server = server(Permissions::allow_all()).await;
-    let greeted = Raw::greeted(&server).await;
+    let handshake = RawClient::handshake(&server).await;
     let mut silent = Vec::new();
     for _ in 0..1_500 {
-        silent.push(Raw::connect(&server));
+        silent.push(RawClient::connect(&server));
         tokio::task::yield_now().await;
     }
-    answers(&server).await;
+    assert_serving(&server).await;
     let left = server.connected_clients().len();
     assert!((1_000..1_030).contains(&left), "{left}");
-    drop((greeted, silent));
+    drop((handshake, silent));
 }
 
 #[tokio::test]
 async fn a_client_that_floods_and_never_reads_is_disconnected() {
     let server = server(Permissions::allow_all()).await;
-    let mut deaf = Raw::greeted(&server).await;
+    let mut deaf = RawClient::handshake(&server).await;
     let body = request(0, &Control::Storage(StorageRequest::ListDatabases));
     let mut is_cut_off = false;
     for id in 1..20_000 {
@@ -224,7 +224,7 @@ async fn a_client_that_floods_and_never_reads_is_disconnected() {
         }
     }
     assert!(is_cut_off);
-    answers(&server).await;
+    assert_serving(&server).await;
 }
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -243,7 +243,7 @@ fn unread_responses_cause_back_pressure() {
         let notes = server.create_database::<Note>("notes", true).await.unwrap();
         let text = "x".repeat(2 << 20);
         Note { text }.push_into_async(&notes).await.unwrap();
-        let mut deaf = Raw::greeted(&server).await;
+        let mut deaf = RawClient::handshake(&server).await;
         let get = encode(&Request::Get(
             Note::collection_name(),
             DocumentId::from_u64(1),
@@ -253,7 +253,7 @@ fn unread_responses_cause_back_pressure() {
         for id in 1..=200 {
             deaf.send(REQUEST, id, &get).await;
         }
-        answers(&server).await;
+        assert_serving(&server).await;
         sleep(Duration::from_millis(100)).await;
         let memory = resident_bytes();
         assert!(memory < 250 << 20, "{memory}");
@@ -261,7 +261,7 @@ fn unread_responses_cause_back_pressure() {
         let mut answered = 0;
         while answered < 200 {
             let (kind, ..) = deaf.receive().await.unwrap();
-            answered += usize::from(kind == ANSWER);
+            answered += usize::from(kind == RESPONSE);
         }
     }
     bonsaidb_testkit::process::isolated(test);
@@ -293,7 +293,7 @@ fn only_connect() -> Permissions {
 #[tokio::test]
 async fn without_rights_malformed_and_empty_requests_are_refused_like_others() {
     let server = server(only_connect()).await;
-    let mut raw = Raw::greeted(&server).await;
+    let mut raw = RawClient::handshake(&server).await;
     let empty = Request::TransactionWithKeys(Transaction::new(), KeyTransaction::new());
     for operation in [vec![0xff; 9], encode(&empty).unwrap()] {
         let request = Envelope::new(Some("_admin"), &operation);
@@ -309,7 +309,7 @@ async fn a_stalled_large_request_closes_its_connection() {
     const PART: u8 = 1;
     const PING: u8 = 8;
     let server = server(only_connect()).await;
-    let mut raw = Raw::greeted(&server).await;
+    let mut raw = RawClient::handshake(&server).await;
     raw.send(PART, 1, &(1_u32 << 20).to_le_bytes()).await;
     for seconds in 0.. {
         assert!(seconds < 60, "pings keep the connection");

@@ -65,24 +65,24 @@ fn lacks_rows(snapshot: &Snapshot, table: TableId, content: &Content) -> Result<
     }
     for direction in [Direction::Ascending, Direction::Descending] {
         let mut count = 0;
-        let mut is_told = false;
+        let mut is_reported = false;
         for entry in snapshot.range(table, ALL, direction)?.take(1_000) {
             match entry {
                 Ok((key, value)) => {
                     assert_eq!(content.get(&key).map(Vec::as_slice), Some(&*value));
                     count += 1;
                 }
-                Err(_) => is_told = true,
+                Err(_) => is_reported = true,
             }
         }
-        lacks |= !is_told && count != content.len();
+        lacks |= !is_reported && count != content.len();
     }
     Ok(lacks)
 }
 
 /// Opens, reads and writes. Whatever value is read must have been stored, and what is missing must be told
 /// by an error or by `verify`.
-fn use_it(folder: &FaultyFolder, content: &Content) -> Result<(), Error> {
+fn exercise(folder: &FaultyFolder, content: &Content) -> Result<(), Error> {
     let (store, database) = open_in(&Arc::new(folder.clone()))?;
     let table = database.table("things")?;
     let snapshot = database.snapshot()?;
@@ -102,8 +102,8 @@ fn use_it(folder: &FaultyFolder, content: &Content) -> Result<(), Error> {
 }
 
 /// Uses a damaged file. Returns whether that worked; an error must say that the file is damaged.
-fn use_damaged(folder: &FaultyFolder, content: &Content) -> bool {
-    let used = use_it(folder, content);
+fn exercise_damaged(folder: &FaultyFolder, content: &Content) -> bool {
+    let used = exercise(folder, content);
     assert!(used.as_ref().err().is_none_or(names_damage), "{used:?}");
     used.is_ok()
 }
@@ -120,7 +120,7 @@ fn names_damage(error: &Error) -> bool {
 /// that refused every damaged file would fail here.
 fn damage_with_seeds(count: u64, damage: impl Fn(&mut [u8], &mut Random)) {
     let (original, content) = original();
-    use_it(&original.fork(), &content).expect("the file is whole");
+    exercise(&original.fork(), &content).expect("the file is whole");
     let (mut tried, mut usable) = (0, 0);
     with_seeds(count, |seed| {
         let mut bytes = original.content(FILE).unwrap();
@@ -128,7 +128,7 @@ fn damage_with_seeds(count: u64, damage: impl Fn(&mut [u8], &mut Random)) {
         let folder = original.fork();
         folder.set_content(FILE, bytes);
         tried += 1;
-        usable += u64::from(use_damaged(&folder, &content));
+        usable += u64::from(exercise_damaged(&folder, &content));
     });
     assert!(
         tried == 1 || usable * 20 >= tried,
@@ -179,8 +179,8 @@ fn damage_to_inner_pages_hides_no_rows() {
     let pages = (4_096..bytes.len()).step_by(4_096);
     let inner: Vec<usize> = pages.filter(|page| bytes[*page] == 2).collect();
     assert!(!inner.is_empty());
-    let places = inner.iter().flat_map(|page| (*page..page + 600).step_by(4));
-    for place in fault_points(places, 3) {
+    let offsets = inner.iter().flat_map(|page| (*page..page + 600).step_by(4));
+    for place in fault_points(offsets, 3) {
         let mut damaged = bytes.clone();
         for byte in &mut damaged[place..place + 16] {
             *byte = random.number().to_le_bytes()[0];
@@ -228,7 +228,7 @@ fn truncated_empty_and_foreign_files_are_errors() {
     for cut in (4_097..bytes.len()).step_by(bytes.len() / 60) {
         let folder = original.fork();
         folder.set_content(FILE, bytes[..cut].to_vec());
-        use_damaged(&folder, &content);
+        exercise_damaged(&folder, &content);
     }
 }
 
@@ -243,11 +243,11 @@ fn a_damaged_value_is_named_and_the_others_are_read() {
     store.close().unwrap();
     let mut bytes = folder.content(FILE).unwrap();
     let text = b"second value";
-    let places: Vec<usize> = (0..bytes.len())
+    let offsets: Vec<usize> = (0..bytes.len())
         .filter(|at| bytes[*at..].starts_with(text))
         .collect();
-    assert!(!places.is_empty());
-    for place in places {
+    assert!(!offsets.is_empty());
+    for place in offsets {
         bytes[place] = b'S';
     }
     let folder = Arc::new(folder.fork());

@@ -87,11 +87,15 @@ impl ScanResult {
         let missing = content.keys().filter(|key| !self.keys.contains(*key));
         let missing = missing.collect::<Vec<_>>();
         for key in &missing {
-            let is_told = self.gaps.iter().any(|(_, beside)| {
+            let is_reported = self.gaps.iter().any(|(_, beside)| {
                 beside.after.as_ref().is_none_or(|after| after < *key)
                     && beside.before.as_ref().is_none_or(|before| *key < before)
             });
-            assert!(is_told, "{key:?} is missing, and {:?} are told", self.gaps);
+            assert!(
+                is_reported,
+                "{key:?} is missing, and {:?} are told",
+                self.gaps
+            );
         }
         missing.len()
     }
@@ -146,9 +150,12 @@ fn a_damaged_page_loses_only_its_own_rows() {
         assert_eq!(before.keys.len() + behind.keys.len(), found.keys.len());
 
         let verification = database.verify().unwrap();
-        let told = verification.problems.iter().map(|problem| &problem.between);
-        let told = told.collect::<Vec<_>>();
-        assert!(told.contains(&&Some(beside.clone())), "{verification:?}");
+        let reported = verification.problems.iter().map(|problem| &problem.between);
+        let reported = reported.collect::<Vec<_>>();
+        assert!(
+            reported.contains(&&Some(beside.clone())),
+            "{verification:?}"
+        );
     }
     assert!(leaves > effort(20, 100), "{leaves} pages with rows");
     // Once for each level.

@@ -88,14 +88,14 @@ fn a_wrong_or_missing_key_fails_and_changes_nothing() {
     let before = contents(&closed);
     let other = keys(&[]);
     other.add(1, &[7; 32]);
-    for (options, told) in [
+    for (options, message) in [
         (options(&[2], true), "master key 1 is not in the vault"),
         (small().master_keys(other, true), "is not the one"),
         (Options::default(), "the feature `encryption`"),
     ] {
         let error = open(folder.path(), options).unwrap_err();
         assert!(matches!(error, Error::Encrypted { .. }), "{error}");
-        assert!(error.to_string().contains(told), "{error}");
+        assert!(error.to_string().contains(message), "{error}");
     }
     assert!(contents(&closed) == before);
     open(folder.path(), options(&[1], false)).unwrap();

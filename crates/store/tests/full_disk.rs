@@ -78,7 +78,7 @@ fn roomy(random: &mut Random) -> Options {
 }
 
 /// One of two databases, and what is in it: logged rows and derived ones.
-struct One {
+struct Tracked {
     database: Database,
     logged: Content,
     derived: Content,
@@ -86,7 +86,7 @@ struct One {
     flushed: Content,
 }
 
-impl One {
+impl Tracked {
     fn open(store: &Store, name: &str) -> Self {
         let database = store.database(name).unwrap();
         database.table("logged").unwrap();
@@ -163,7 +163,7 @@ fn exactly_the_acknowledged_writes_survive() {
         let mut random = Random::new(seed);
         let folder = Arc::new(FaultyFolder::new(seed));
         let store = Store::open(Arc::clone(&folder) as _, roomy(&mut random)).unwrap();
-        let mut both = [One::open(&store, "one"), One::open(&store, "two")];
+        let mut both = [Tracked::open(&store, "one"), Tracked::open(&store, "two")];
         let mut refusals = 0;
         for _ in 0..120 {
             let which = random.below(2);
@@ -171,19 +171,19 @@ fn exactly_the_acknowledged_writes_survive() {
                 0 | 1 => with_room(&folder, Some(random.below(6_000))),
                 2 | 3 => with_room(&folder, None),
                 4 => both[which].flush(),
-                5 => both.iter().for_each(One::check),
+                5 => both.iter().for_each(Tracked::check),
                 _ => both[which].write(&mut random),
             }
             refusals += u32::from(folder.counts().bytes == 0);
             if random.chance(5) {
-                let found = Arc::new(folder.as_found(random.number()));
+                let found = Arc::new(folder.crash_image(random.number()));
                 let after = Store::open(found, roomy(&mut random)).unwrap();
                 both[0].check_after_crash(&after, "one");
                 both[1].check_after_crash(&after, "two");
             }
         }
         assert!(refusals > 0);
-        both.iter().for_each(One::check);
+        both.iter().for_each(Tracked::check);
         let found = Arc::new(folder.restart(random.number()));
         let after = Store::open(Arc::clone(&found) as _, roomy(&mut random)).unwrap();
         both[0].check_after_crash(&after, "one");

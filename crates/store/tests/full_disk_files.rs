@@ -56,7 +56,7 @@ fn a_checkpoint_completes_after_space_is_freed() {
                 Some(&[1; 500][..])
             );
             assert_eq!(before.get(table, &[7, 2]).unwrap(), None);
-            let found = Arc::new(folder.as_found(u64::from(round)));
+            let found = Arc::new(folder.crash_image(u64::from(round)));
             let (_store, found) = open_in(&found).unwrap();
             assert_eq!(content(&found, table), content(&database, table));
         }

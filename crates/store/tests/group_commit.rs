@@ -130,16 +130,16 @@ fn queued_writes_are_seen_by_plans_and_not_by_snapshots() {
 fn a_result_that_depends_on_a_queued_write_waits_for_its_sync() {
     let (folder, _store, database, table) = open(small());
     folder.close();
-    let (answers, answered) = mpsc::channel();
+    let (results, completed) = mpsc::channel();
     thread::scope(|scope| {
         let _open = OpenOnDrop(&folder);
         scope.spawn(|| put(&database, table, b"a", b"1"));
         folder.wait_until_held();
         let planned = Arc::new(AtomicUsize::new(0));
         for fails in [true, false] {
-            let (answers, planned, database) = (answers.clone(), Arc::clone(&planned), &database);
+            let (results, planned, database) = (results.clone(), Arc::clone(&planned), &database);
             scope.spawn(move || {
-                let answer = database.transact(|plan| {
+                let result = database.transact(|plan| {
                     let seen = plan.get(table, b"a")?.is_some();
                     planned.fetch_add(1, Ordering::SeqCst);
                     if fails {
@@ -148,18 +148,18 @@ fn a_result_that_depends_on_a_queued_write_waits_for_its_sync() {
                         Ok(seen)
                     }
                 });
-                answers.send(answer).unwrap();
+                results.send(result).unwrap();
             });
         }
         while planned.load(Ordering::SeqCst) < 2 {
             thread::yield_now();
         }
         // Both know of the write, and neither says so.
-        assert!(answered.try_recv().is_err());
+        assert!(completed.try_recv().is_err());
         assert_eq!(get(&database, table, b"a"), None);
         folder.open();
         for _ in 0..2 {
-            match answered.recv().unwrap() {
+            match completed.recv().unwrap() {
                 Ok((seen, index)) => assert_eq!((seen, index), (true, None)),
                 Err(error) => assert_eq!(
                     error.to_string(),

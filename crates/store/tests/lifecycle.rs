@@ -64,7 +64,7 @@ fn all_operations_fail_after_close() {
     let (store, database, table) = open();
     put(&database, table, b"a", b"1");
     let snapshot = database.snapshot().unwrap();
-    let mut begun = snapshot.range(table, ALL, Direction::Ascending).unwrap();
+    let mut started = snapshot.range(table, ALL, Direction::Ascending).unwrap();
     store.close().unwrap();
     assert!(matches!(store.database("test"), Err(Error::Closed)));
     assert!(matches!(store.database_exists("test"), Err(Error::Closed)));
@@ -79,8 +79,8 @@ fn all_operations_fail_after_close() {
         Err(Error::Closed)
     ));
     assert!(matches!(snapshot.get(table, b"a"), Err(Error::Closed)));
-    assert!(matches!(begun.next(), Some(Err(Error::Closed))));
-    assert!(begun.next().is_none());
+    assert!(matches!(started.next(), Some(Err(Error::Closed))));
+    assert!(started.next().is_none());
     store.close().unwrap();
 }
 

@@ -308,12 +308,12 @@ fn recovery_works_after_a_power_loss_at_every_sync() {
 #[test]
 fn the_test_detects_a_disk_that_ignores_syncs() {
     for end in ["", ".log", "/data.redb"] {
-        let found_out = (0..20).filter(|seed| is_found_out(*seed, end)).count();
+        let found_out = (0..20).filter(|seed| is_detected(*seed, end)).count();
         assert!(found_out > 2, "{found_out} of 20 with files in {end:?}");
     }
 }
 
-fn is_found_out(seed: u64, end: &'static str) -> bool {
+fn is_detected(seed: u64, end: &'static str) -> bool {
     let folder = Arc::new(FaultyFolder::new(seed));
     let mut workload = Workload::new(seed);
     {

@@ -31,21 +31,21 @@ const MAJORITY: usize = 2;
 const WAITING_MAX: usize = 20;
 const COUNT: &[u8] = b"count";
 
-type Answer = Pending<((), Option<LogIndex>), Error>;
+type PendingCommit = Pending<((), Option<LogIndex>), Error>;
 
 /// A node that is running.
-struct Up {
+struct RunningNode {
     store: Store,
     database: Database,
     replica: Replica,
     proposals: Arc<Mutex<VecDeque<Proposal>>>,
     /// Transactions that wait for the group, each with its mark.
-    waiting: Vec<(u64, Answer)>,
+    waiting: Vec<(u64, PendingCommit)>,
 }
 
 struct Node {
     folder: Arc<FaultyFolder>,
-    up: Option<Up>,
+    up: Option<RunningNode>,
     /// The last entry that is on the disk for sure.
     synced: u64,
     /// Up to where this node knows that entries count.
@@ -61,7 +61,7 @@ struct Cluster {
     acknowledged: BTreeSet<u64>,
     refused: BTreeSet<u64>,
     /// The number of installed snapshots.
-    copies: usize,
+    snapshot_count: usize,
 }
 
 fn transact(plan: &mut Plan<'_>, mark: u64) -> Result<(), Error> {
@@ -71,18 +71,18 @@ fn transact(plan: &mut Plan<'_>, mark: u64) -> Result<(), Error> {
     let count = count.map_or(0, |count| u64::from_be_bytes((&*count).try_into().unwrap()));
     plan.put(things, COUNT.to_vec(), (count + 1).to_be_bytes().to_vec());
     plan.append(marks, b"", mark.to_be_bytes().to_vec());
-    note(plan, mark)
+    record_locally(plan, mark)
 }
 
 /// Writes the node-local rows for a mark.
-fn note(plan: &mut Plan<'_>, mark: u64) -> Result<(), Error> {
+fn record_locally(plan: &mut Plan<'_>, mark: u64) -> Result<(), Error> {
     let noted = plan.table("noted", Scope::Node)?;
     plan.append(noted, b"", mark.to_be_bytes().to_vec());
     Ok(())
 }
 
 /// The same for an entry of another node.
-fn own(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), Error> {
+fn local_effects(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), Error> {
     let marks = plan.find_table("marks", Scope::Replicated);
     let mut found = Vec::new();
     entry.visit(|table, _, value| {
@@ -90,11 +90,13 @@ fn own(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), Error> {
             found.push(u64::from_be_bytes(value.unwrap().try_into().unwrap()));
         }
     });
-    found.into_iter().try_for_each(|mark| note(plan, mark))
+    found
+        .into_iter()
+        .try_for_each(|mark| record_locally(plan, mark))
 }
 
 /// Whether there is this entry, or was.
-fn has(entries: &RaftLog, id: EntryId) -> bool {
+fn has_entry(entries: &RaftLog, id: EntryId) -> bool {
     if id.index <= entries.purged().index {
         return true; // They were agreed on.
     }
@@ -119,11 +121,11 @@ fn marks(database: &Database, name: &str) -> Vec<u64> {
         .collect()
 }
 
-fn copy(from: &Replica, to: &Store) -> Result<(), Error> {
+fn send_snapshot(from: &Replica, to: &Store) -> Result<(), Error> {
     to.install(snapshots::transfer(from, to, usize::MAX)?.0)
 }
 
-impl Up {
+impl RunningNode {
     fn open(folder: &Arc<FaultyFolder>, random: &mut Random) -> Self {
         // A transaction waits for room, for which the group has to agree on what is queued: so there is some for all of that.
         let room = [20_000, 60_000][random.below(2)];
@@ -158,7 +160,7 @@ impl Up {
         assert!(matches!(second, Err(Error::SnapshotInProgress { .. })));
         drop(cut_off);
         self.check();
-        copy(from, &self.store).unwrap();
+        send_snapshot(from, &self.store).unwrap();
         let installed = Self::of(self.store);
         // Rebuild the node-local table.
         let marks = marks(&installed.database, "marks");
@@ -199,7 +201,7 @@ impl Cluster {
         let nodes = (0..NODES).map(|_| {
             let folder = Arc::new(FaultyFolder::new(random.number()));
             Node {
-                up: Some(Up::open(&folder, &mut random)),
+                up: Some(RunningNode::open(&folder, &mut random)),
                 folder,
                 synced: 0,
                 committed: 0,
@@ -213,11 +215,11 @@ impl Cluster {
             next_mark: 0,
             acknowledged: BTreeSet::new(),
             refused: BTreeSet::new(),
-            copies: 0,
+            snapshot_count: 0,
         }
     }
 
-    fn up(&self, node: usize) -> Option<&Up> {
+    fn up(&self, node: usize) -> Option<&RunningNode> {
         self.nodes[node].up.as_ref()
     }
 
@@ -301,9 +303,9 @@ impl Cluster {
         };
         let count = self.random.below(5) as u64;
         if let (Some(from), Some(follower)) = (self.up(leader), self.up(to))
-            && !has(follower.replica.entries(), from.replica.entries().purged())
+            && !has_entry(follower.replica.entries(), from.replica.entries().purged())
         {
-            return self.copy(leader, to);
+            return self.send_snapshot(leader, to);
         }
         let (Some(from), Some(follower)) = (self.up(leader), self.up(to)) else {
             return;
@@ -336,7 +338,7 @@ impl Cluster {
     }
 
     /// Sends a snapshot to a node that needs purged entries.
-    fn copy(&mut self, leader: usize, to: usize) {
+    fn send_snapshot(&mut self, leader: usize, to: usize) {
         self.collect(to);
         let mut follower = self.nodes[to].up.take().unwrap();
         follower.waiting.clear();
@@ -347,7 +349,7 @@ impl Cluster {
         let node = &mut self.nodes[to];
         (node.synced, node.committed) = (last.index.as_u64(), last.index.as_u64());
         node.up = Some(follower);
-        self.copies += 1;
+        self.snapshot_count += 1;
     }
 
     /// The leader finds out what is on enough disks, and applies some of it.
@@ -386,7 +388,7 @@ impl Cluster {
             return 0;
         };
         let (theirs, ours) = (from.replica.entries(), up.replica.entries());
-        if !has(ours, theirs.purged()) {
+        if !has_entry(ours, theirs.purged()) {
             return 0; // Its entries may be from another leader, and a snapshot replaces them.
         }
         let last = theirs.last().index.as_u64().min(synced);
@@ -416,7 +418,7 @@ impl Cluster {
                 .below(usize::try_from(committed - applied).unwrap());
             let up = self.up(node).unwrap();
             up.replica
-                .apply(LogIndex::from(applied + some as u64), &own)
+                .apply(LogIndex::from(applied + some as u64), &local_effects)
                 .unwrap();
             up.check();
         }
@@ -491,7 +493,7 @@ impl Cluster {
             return;
         }
         let folder = Arc::new(self.nodes[node].folder.restart(self.random.number()));
-        let up = Up::open(&folder, &mut self.random);
+        let up = RunningNode::open(&folder, &mut self.random);
         up.check();
         let last = up.replica.entries().last().index.as_u64();
         let applied = up.replica.applied().unwrap().index.as_u64();
@@ -573,31 +575,33 @@ impl Cluster {
             );
             assert!(up.database.verify().unwrap().is_sound());
         }
-        [self.acknowledged.len(), self.copies]
+        [self.acknowledged.len(), self.snapshot_count]
     }
 }
 
 #[test]
 fn replicas_converge_and_keep_acknowledged_writes() {
-    let (mut acknowledged, mut copies) = (0, 0);
+    let (mut acknowledged, mut snapshot_count) = (0, 0);
     with_seeds(12, |seed| {
         let mut cluster = Cluster::new(seed);
         cluster.elect();
         for _ in 0..1_500 {
             cluster.step();
         }
-        let [answers, taken_in] = cluster.finish();
-        acknowledged += answers;
-        copies += taken_in;
+        let [commits, installs] = cluster.finish();
+        acknowledged += commits;
+        snapshot_count += installs;
     });
-    eprintln!("{acknowledged} transactions were acknowledged, {copies} copies were taken in");
+    eprintln!(
+        "{acknowledged} transactions were acknowledged, {snapshot_count} copies were taken in"
+    );
     let is_replay = std::env::var_os("BONSAIDB_SEED").is_some();
-    assert!(is_replay || (acknowledged > 100 && copies > 0));
+    assert!(is_replay || (acknowledged > 100 && snapshot_count > 0));
 }
 
 /// Returns a single-node group with the given number of transactions.
-fn alone(folder: &Arc<FaultyFolder>, transactions: u64) -> Up {
-    let up = Up::open(folder, &mut Random::new(1));
+fn single_node(folder: &Arc<FaultyFolder>, transactions: u64) -> RunningNode {
+    let up = RunningNode::open(folder, &mut Random::new(1));
     let entries = up.replica.entries();
     let append = |step| {
         let index = LogIndex::from(entries.last().index.as_u64() + 1);
@@ -608,14 +612,14 @@ fn alone(folder: &Arc<FaultyFolder>, transactions: u64) -> Up {
         index
     };
     up.replica
-        .apply(append(Step::Known(Content::Empty)), &own)
+        .apply(append(Step::Known(Content::Empty)), &local_effects)
         .unwrap();
     assert!(up.replica.lead(1));
     for mark in 0..transactions {
         let pending = up.database.submit(|plan| transact(plan, mark)).unwrap();
         let proposal = up.proposals.lock().unwrap().pop_front().unwrap();
         up.replica
-            .apply(append(Step::Proposed(proposal)), &own)
+            .apply(append(Step::Proposed(proposal)), &local_effects)
             .unwrap();
         pending.wait().unwrap();
     }
@@ -655,22 +659,22 @@ fn enabling_replication_survives_a_crash() {
 
 #[test]
 fn a_snapshot_install_is_atomic_and_keeps_the_vote() {
-    let source = alone(&Arc::new(FaultyFolder::new(1)), 30);
+    let source = single_node(&Arc::new(FaultyFolder::new(1)), 30);
     let mut found = [0, 0];
     for call in 1.. {
         let folder = Arc::new(FaultyFolder::new(call));
-        let up = alone(&folder, 3);
+        let up = single_node(&folder, 3);
         up.replica.entries().save(b"a vote".to_vec()).unwrap();
         up.replica.entries().sync().unwrap();
         folder.set_faults(Faults {
             power_off_at_call: Some(call),
             ..Faults::default()
         });
-        let _ = copy(&source.replica, &up.store);
+        let _ = send_snapshot(&source.replica, &up.store);
         let is_over = !folder.is_off();
         drop(up);
         let folder = Arc::new(folder.restart(call));
-        let up = Up::open(&folder, &mut Random::new(1));
+        let up = RunningNode::open(&folder, &mut Random::new(1));
         let marks = marks(&up.database, "marks").len();
         assert!([3, 30].contains(&marks), "{marks}");
         assert_eq!(up.replica.applied().unwrap(), up.replica.entries().last());
@@ -678,8 +682,8 @@ fn a_snapshot_install_is_atomic_and_keeps_the_vote() {
         assert!(up.database.verify().unwrap().is_sound());
         found[usize::from(marks == 30)] += 1;
         // Whatever the crash has left is resumed or replaced.
-        copy(&source.replica, &up.store).unwrap();
-        snapshots::assert_equal(&source, &Up::of(up.store));
+        send_snapshot(&source.replica, &up.store).unwrap();
+        snapshots::assert_equal(&source, &RunningNode::of(up.store));
         if is_over {
             break;
         }
@@ -697,7 +701,7 @@ fn append_empty(entries: &RaftLog, term: u64, index: u64) -> LogIndex {
 
 #[test]
 fn abandoned_writers_return_and_their_writes_can_still_be_committed() {
-    let up = alone(&Arc::new(FaultyFolder::new(1)), 1);
+    let up = single_node(&Arc::new(FaultyFolder::new(1)), 1);
     let pending = up.database.submit(|plan| transact(plan, 1)).unwrap();
     // These fill both memtables, so that the next writer waits for room.
     let table = up.database.table("things").unwrap();
@@ -707,7 +711,7 @@ fn abandoned_writers_return_and_their_writes_can_still_be_committed() {
     };
     for _ in 0..2 {
         drop(up.database.submit(large).unwrap());
-        up.replica.apply(LogIndex::from(2), &own).unwrap();
+        up.replica.apply(LogIndex::from(2), &local_effects).unwrap();
     }
     std::thread::scope(|scope| {
         let waiter = scope.spawn(|| pending.wait());
@@ -728,15 +732,15 @@ fn abandoned_writers_return_and_their_writes_can_still_be_committed() {
         .entries()
         .append([(EntryId { term: 1, index }, Step::Proposed(proposal))])
         .unwrap();
-    up.replica.apply(index, &own).unwrap();
+    up.replica.apply(index, &local_effects).unwrap();
     assert_eq!(marks(&up.database, "marks"), [0, 1]);
 }
 
 #[test]
 fn an_entry_is_planned_again_when_the_node_creates_a_table_meanwhile() {
-    let up = alone(&Arc::new(FaultyFolder::new(1)), 0);
+    let up = single_node(&Arc::new(FaultyFolder::new(1)), 0);
     let seen = Mutex::new(Vec::new());
-    let own = |plan: &mut Plan<'_>, _: &Entry| {
+    let local_effects = |plan: &mut Plan<'_>, _: &Entry| {
         seen.lock()
             .unwrap()
             .push(plan.find_table("new", Scope::Node).is_some());
@@ -744,7 +748,7 @@ fn an_entry_is_planned_again_when_the_node_creates_a_table_meanwhile() {
         std::thread::scope(|scope| scope.spawn(create).join().unwrap()).map(drop)
     };
     up.replica
-        .apply(append_empty(up.replica.entries(), 2, 2), &own)
+        .apply(append_empty(up.replica.entries(), 2, 2), &local_effects)
         .unwrap();
     assert_eq!(*seen.lock().unwrap(), [false, true]);
 }
@@ -753,20 +757,20 @@ fn an_entry_is_planned_again_when_the_node_creates_a_table_meanwhile() {
 /// applied when the node failed to add its own part.
 #[test]
 fn nothing_is_admitted_while_another_entry_is_applied_and_a_failure_leaves_it_unapplied() {
-    let up = alone(&Arc::new(FaultyFolder::new(1)), 0);
+    let up = single_node(&Arc::new(FaultyFolder::new(1)), 0);
     let index = append_empty(up.replica.entries(), 1, 2);
     let failed = up.replica.apply(index, &|_, _| {
         assert!(!up.database.takes_writes());
         Err(Error::Cancelled)
     });
     assert!(matches!(failed, Err(Error::Cancelled)));
-    up.replica.apply(index, &own).unwrap();
+    up.replica.apply(index, &local_effects).unwrap();
     assert_eq!(up.replica.applied().unwrap().index, index);
 }
 
 #[test]
 fn imports_are_limited_to_node_local_tables() {
-    let up = alone(&Arc::new(FaultyFolder::new(1)), 1);
+    let up = single_node(&Arc::new(FaultyFolder::new(1)), 1);
     let import = |name, scope| {
         let table = up
             .database
@@ -812,11 +816,11 @@ fn entries_that_replaced_others_survive_the_removal_of_segments() {
 
 #[test]
 fn every_outcome_of_a_proposal_wakes_its_future() {
-    let outcome = |decide: &dyn Fn(&Up)| {
-        let up = alone(&Arc::new(FaultyFolder::new(1)), 1);
+    let outcome = |decide: &dyn Fn(&RunningNode)| {
+        let up = single_node(&Arc::new(FaultyFolder::new(1)), 1);
         let task =
             crate::futures::Task::spawn(up.database.submit(|plan| transact(plan, 1)).unwrap());
-        up.replica.apply(LogIndex::from(2), &own).unwrap();
+        up.replica.apply(LogIndex::from(2), &local_effects).unwrap();
         task.assert_asleep();
         decide(&up);
         task.join().map(|_| marks(&up.database, "marks"))
@@ -828,12 +832,12 @@ fn every_outcome_of_a_proposal_wakes_its_future() {
             .entries()
             .append([(EntryId { term: 1, index }, step)])
             .unwrap();
-        up.replica.apply(index, &own).unwrap();
+        up.replica.apply(index, &local_effects).unwrap();
     });
     assert_eq!(committed.unwrap(), [0, 1]);
     let displaced = outcome(&|up| {
         let index = append_empty(up.replica.entries(), 2, 3);
-        up.replica.apply(index, &own).unwrap();
+        up.replica.apply(index, &local_effects).unwrap();
     });
     assert!(matches!(displaced, Err(Error::Displaced { .. })));
     let abandoned = outcome(&|up| up.replica.abandon());

@@ -361,7 +361,7 @@ fn a_database_that_was_created_again_after_closing_opens_after_a_crash() {
     store.close().unwrap();
     let _open = open_in(&folder).unwrap();
     for seed in 0..20 {
-        let (_store, database) = open_in(&Arc::new(folder.as_found(seed))).unwrap();
+        let (_store, database) = open_in(&Arc::new(folder.crash_image(seed))).unwrap();
         assert_eq!(crate::support::count_tables(&database), 0);
     }
 }
@@ -489,16 +489,16 @@ fn writers_do_not_wait_for_the_checkpoint_of_a_large_transaction() {
     let (store, database) = open_with(&folder, small().memtable_bytes_max(40_000)).unwrap();
     let table = database.table("things").unwrap();
     folder.close_for("data.redb");
-    let (told, answered) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     thread::scope(|scope| {
         let _open = OpenOnDrop(&folder);
         put(&database, table, b"large", &vec![7; 100_000]);
         folder.wait_until_held();
         scope.spawn(|| {
             put(&database, table, b"small", b"1");
-            told.send(()).unwrap();
+            sender.send(()).unwrap();
         });
-        let answer = answered.recv_timeout(Duration::from_secs(10));
+        let answer = receiver.recv_timeout(Duration::from_secs(10));
         answer.expect("an answer while the checkpoint hangs");
     });
     store.close().unwrap();

@@ -53,8 +53,8 @@ impl List {
     }
 
     /// Registers the handler of user actions.
-    pub fn listen(&self, ask: impl Fn(Command) + Clone + 'static) {
-        let (text, add) = (self.text.clone(), ask.clone());
+    pub fn listen(&self, submit: impl Fn(Command) + Clone + 'static) {
+        let (text, add) = (self.text.clone(), submit.clone());
         on(&part(&self.document, "new"), "submit", move |event| {
             event.prevent_default();
             let text = text.value().trim().to_owned();
@@ -62,7 +62,7 @@ impl List {
                 add(Command::Add(text));
             }
         });
-        let tick = ask.clone();
+        let tick = submit.clone();
         on(&self.tasks, "change", move |event| {
             let Some(tick_box) = target::<HtmlInputElement>(&event) else {
                 return;
@@ -74,7 +74,7 @@ impl List {
         on(&self.tasks, "click", move |event| {
             let button = target::<Element>(&event).filter(|target| target.tag_name() == "BUTTON");
             if let Some(id) = button.and_then(|button| task_of(&button)) {
-                ask(Command::Delete(id));
+                submit(Command::Delete(id));
             }
         });
     }
@@ -145,14 +145,14 @@ impl List {
     }
 
     /// Sets the status line.
-    pub fn tell(&self, status: &str) {
+    pub fn set_status(&self, status: &str) {
         self.status.set_text_content(Some(status));
     }
 
     /// Shows that an action succeeded.
-    pub fn has_done(&self, asked: &Command) {
-        self.tell("");
-        if let Command::Add(text) = asked
+    pub fn show_success(&self, command: &Command) {
+        self.set_status("");
+        if let Command::Add(text) = command
             && self.text.value().trim() == text
         {
             self.text.set_value("");
@@ -160,9 +160,9 @@ impl List {
     }
 
     /// Shows that an action failed. The input keeps its text for a retry.
-    pub fn has_not_done(&self, asked: &Command, why: &dyn Display) {
-        self.tell(&format!("This is not saved: {why}."));
-        if let Command::Tick(id, done) = asked
+    pub fn show_failure(&self, command: &Command, why: &dyn Display) {
+        self.set_status(&format!("This is not saved: {why}."));
+        if let Command::Tick(id, done) = command
             && let Ok(Some(item)) = self.tasks.query_selector(&format!("[{ID}='{id}']"))
         {
             child::<HtmlInputElement>(&item, "input").set_checked(!done);

@@ -25,18 +25,18 @@ pub fn start() {
         match connect(&list).await {
             Ok(database) => {
                 let (changed, shown) = (database.clone(), Rc::clone(&list));
-                list.listen(move |asked| {
+                list.listen(move |command| {
                     let (database, list) = (changed.clone(), Rc::clone(&shown));
                     spawn_local(async move {
-                        match carry_out(&asked, &database).await {
-                            Ok(()) => list.has_done(&asked),
-                            Err(error) => list.has_not_done(&asked, &error),
+                        match execute(&command, &database).await {
+                            Ok(()) => list.show_success(&command),
+                            Err(error) => list.show_failure(&command, &error),
                         }
                     });
                 });
-                keep_up(&database, &list).await;
+                stay_connected(&database, &list).await;
             }
-            Err(error) => list.tell(&error.to_string()),
+            Err(error) => list.set_status(&error.to_string()),
         }
     });
 }
@@ -49,10 +49,10 @@ async fn connect(list: &List) -> Result<AsyncRemoteDatabase, Error> {
 }
 
 /// Shows every change, and connects again when the connection is lost.
-async fn keep_up(database: &AsyncRemoteDatabase, list: &List) {
+async fn stay_connected(database: &AsyncRemoteDatabase, list: &List) {
     loop {
         let Err(_) = follow(database, list).await;
-        list.tell("The connection is lost. Trying again…");
+        list.set_status("The connection is lost. Trying again…");
         pause().await;
     }
 }
@@ -63,7 +63,7 @@ async fn follow(database: &AsyncRemoteDatabase, list: &List) -> Result<Infallibl
     let subscriber = database.create_subscriber().await?;
     let mut changes = database.changes().await?.of::<Task>();
     list.show(&Task::all_async(database).await?);
-    list.tell("");
+    list.set_status("");
     loop {
         tokio::select! {
             change = changes.next_change() => {
@@ -76,8 +76,8 @@ async fn follow(database: &AsyncRemoteDatabase, list: &List) -> Result<Infallibl
 }
 
 /// Applies a user action. A task that another page has deleted stays deleted.
-async fn carry_out(asked: &Command, database: &AsyncRemoteDatabase) -> Result<(), Error> {
-    match asked {
+async fn execute(command: &Command, database: &AsyncRemoteDatabase) -> Result<(), Error> {
+    match command {
         Command::Add(text) => {
             let text = text.clone();
             let task = Task { text, done: false };

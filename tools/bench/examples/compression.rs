@@ -32,7 +32,7 @@ type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
 const FEED: &str = "examples/earthquakes/earthquakes.json";
 const BYTES_STORED: usize = 32 << 20;
-const AT_ONCE: usize = 100;
+const BATCH: usize = 100;
 
 #[derive(Debug, Collection)]
 #[collection(name = "documents", primary_key = u64, serialization = None)]
@@ -108,10 +108,10 @@ fn reports() -> Outcome<Vec<Vec<u8>>> {
 
 fn packages() -> Outcome<Vec<Vec<u8>>> {
     let mut cargo = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()));
-    let said = cargo
+    let printed = cargo
         .args(["metadata", "--format-version=1", "--locked"])
         .output()?;
-    let mut metadata = serde_json::from_slice::<Value>(&said.stdout)?;
+    let mut metadata = serde_json::from_slice::<Value>(&printed.stdout)?;
     records(metadata["packages"].take())
 }
 
@@ -139,17 +139,17 @@ fn measure(documents: &[Vec<u8>], copies: usize, is_compressed: bool) -> Outcome
         Operation::insert(Document::collection_name(), Some(id), contents.clone())
     });
     loop {
-        let operations = operations.by_ref().take(AT_ONCE).collect::<Vec<_>>();
+        let operations = operations.by_ref().take(BATCH).collect::<Vec<_>>();
         if operations.is_empty() {
             break;
         }
         transactions.push(Transaction { operations });
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     for transaction in transactions {
         database.apply_transaction(transaction)?;
     }
-    measured.insert = begun.elapsed();
+    measured.insert = started.elapsed();
     database.compact()?;
     let file = folder.path().join("default/data.redb");
     measured.file_bytes = fs::metadata(file)?.blocks() * 512;
@@ -157,10 +157,10 @@ fn measure(documents: &[Vec<u8>], copies: usize, is_compressed: bool) -> Outcome
     let name = Document::collection_name();
     let list = || database.list_from_collection((..).into(), Sort::Ascending, None, &name);
     for _ in 0..2 {
-        let begun = Instant::now();
+        let started = Instant::now();
         let listed = list()?;
         // The first one fills the cache.
-        measured.list = begun.elapsed();
+        measured.list = started.elapsed();
         assert!(
             listed
                 .iter()
@@ -169,13 +169,13 @@ fn measure(documents: &[Vec<u8>], copies: usize, is_compressed: bool) -> Outcome
         );
         assert_eq!(listed.len(), count);
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     for number in 0..count {
         let place = number.wrapping_mul(2_654_435_761) % count;
         let found = database.get_from_collection(DocumentId::from_u64(place as u64), &name)?;
         let length = found.map(|found| found.contents.len());
         assert_eq!(length, Some(documents[place % documents.len()].len()));
     }
-    measured.get = begun.elapsed();
+    measured.get = started.elapsed();
     Ok(measured)
 }

@@ -47,9 +47,9 @@ fn work(is_encrypted: bool) -> Outcome<[f64; 5]> {
     };
     let mut times = [0.0; 5];
     let mut measure = |part: usize, work: &mut dyn FnMut() -> Outcome| {
-        let begun = Instant::now();
+        let started = Instant::now();
         work()?;
-        times[part] = begun.elapsed().as_secs_f64();
+        times[part] = started.elapsed().as_secs_f64();
         Outcome::Ok(())
     };
     let db = Database::open::<Note>(configuration())?;

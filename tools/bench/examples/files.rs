@@ -15,7 +15,7 @@ use bonsaidb::local::config::{Builder, StorageConfiguration};
 type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
 const PIECE: usize = 1 << 20;
-const PLACES: u64 = 1_000;
+const SEEKS: u64 = 1_000;
 
 fn main() -> Outcome {
     let mut arguments = std::env::args().skip(1);
@@ -44,8 +44,8 @@ fn main() -> Outcome {
         }
         Ok(())
     })?;
-    let begun = Instant::now();
-    for place in 0..PLACES {
+    let started = Instant::now();
+    for place in 0..SEEKS {
         let number = place.wrapping_mul(2_654_435_761) % pieces;
         let mut contents = file.contents()?.with_buffer_size(1);
         contents.seek(SeekFrom::Start(number * PIECE as u64))?;
@@ -53,12 +53,12 @@ fn main() -> Outcome {
         contents.read_exact(&mut found)?;
         assert_eq!(found, number.to_be_bytes());
     }
-    each("opened, and 8 bytes read at any place", begun.elapsed());
-    let begun = Instant::now();
-    for _ in 0..PLACES {
+    each("opened, and 8 bytes read at any place", started.elapsed());
+    let started = Instant::now();
+    for _ in 0..SEEKS {
         file.len()?;
     }
-    each("asked for the length", begun.elapsed());
+    each("asked for the length", started.elapsed());
     measure_and_print("half of it truncated", pieces / 2, || {
         Ok(file.truncate(pieces / 2 * PIECE as u64, Truncate::RemovingStart)?)
     })?;
@@ -79,9 +79,9 @@ fn piece(number: u64) -> Vec<u8> {
 }
 
 fn measure_and_print(what: &str, pieces: u64, work: impl FnOnce() -> Outcome) -> Outcome {
-    let begun = Instant::now();
+    let started = Instant::now();
     work()?;
-    let took = begun.elapsed();
+    let took = started.elapsed();
     let megabytes = pieces * PIECE as u64 / 1_000_000;
     let status = std::fs::read_to_string("/proc/self/status")?;
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -95,6 +95,6 @@ fn measure_and_print(what: &str, pieces: u64, work: impl FnOnce() -> Outcome) ->
 fn each(what: &str, took: Duration) {
     println!(
         "{what}: {:.1?} each",
-        took / u32::try_from(PLACES).unwrap_or(1)
+        took / u32::try_from(SEEKS).unwrap_or(1)
     );
 }

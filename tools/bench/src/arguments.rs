@@ -70,7 +70,7 @@ pub(crate) struct Outputs {
 
 /// The raw arguments.
 #[derive(Default)]
-struct Typed {
+struct RawArguments {
     quick: bool,
     only: Vec<String>,
     from: Option<PathBuf>,
@@ -85,7 +85,7 @@ struct Typed {
 impl Arguments {
     /// Reads arguments.
     pub(crate) fn parse(arguments: &[OsString], contenders: &[Contender]) -> Outcome<Self> {
-        let mut typed = Typed::default();
+        let mut typed = RawArguments::default();
         let mut rest = arguments.iter();
         while let Some(argument) = rest.next() {
             let option = argument.to_str().ok_or("an option is not UTF-8")?;
@@ -115,7 +115,7 @@ impl Arguments {
                 }
             }
         }
-        typed.understood(contenders)
+        typed.validate(contenders)
     }
 }
 
@@ -124,8 +124,8 @@ fn number<T: std::str::FromStr>(option: &str, value: &OsString) -> Outcome<T> {
     number.ok_or_else(|| format!("{option} needs a number").into())
 }
 
-impl Typed {
-    fn understood(self, contenders: &[Contender]) -> Outcome<Arguments> {
+impl RawArguments {
+    fn validate(self, contenders: &[Contender]) -> Outcome<Arguments> {
         let (workloads, contenders) = self.chosen(contenders)?;
         if let Some(from) = self.from {
             return Ok(Arguments::Report(from, self.outputs));

@@ -33,15 +33,15 @@ impl Machine {
         let processor = processor.and_then(|line| line.split_once(':'));
         let memory = fs::read_to_string("/proc/meminfo").unwrap_or_default();
         Self {
-            date: answer("date", &["-u", "+%Y-%m-%d %H:%M UTC"]),
+            date: command_output("date", &["-u", "+%Y-%m-%d %H:%M UTC"]),
             processor: processor
                 .map(|(_, name)| name.trim().to_owned())
                 .unwrap_or_default(),
             threads: thread::available_parallelism().map_or(0, usize::from),
             memory_bytes: resources::number(&memory, "MemTotal:").map(|kibibytes| kibibytes * 1024),
-            system: answer("uname", &["-sr"]),
+            system: command_output("uname", &["-sr"]),
             file_system: file_system(folder),
-            compiler: answer("rustc", &["--version"]),
+            compiler: command_output("rustc", &["--version"]),
             commit: commit(),
             profile: if cfg!(debug_assertions) {
                 "debug"
@@ -55,13 +55,13 @@ impl Machine {
 
 fn file_system(folder: &Path) -> String {
     let folder = folder.to_string_lossy();
-    let names = answer("df", &["--output=fstype", &folder]);
+    let names = command_output("df", &["--output=fstype", &folder]);
     names.lines().last().unwrap_or_default().to_owned()
 }
 
 fn commit() -> String {
     let here = env!("CARGO_MANIFEST_DIR");
-    answer(
+    command_output(
         "git",
         &["-C", here, "describe", "--always", "--dirty", "--exclude=*"],
     )
@@ -74,7 +74,7 @@ pub(crate) fn load() -> Option<f64> {
 }
 
 /// Returns what a program prints; nothing if it is not there or fails.
-fn answer(program: &str, arguments: &[&str]) -> String {
+fn command_output(program: &str, arguments: &[&str]) -> String {
     let output = Command::new(program).args(arguments).output();
     let output = output.ok().filter(|output| output.status.success());
     let text = output.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());

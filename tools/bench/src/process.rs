@@ -13,11 +13,11 @@ use crate::workload::Workload;
 
 const MEASURE: &str = "internal-measure";
 const WRITE: &str = "internal-write-until-killed";
-const ASKED_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A measurement to be made by another process.
 #[derive(Debug, Clone)]
-pub(crate) struct Order<'a> {
+pub(crate) struct Job<'a> {
     pub contender: &'a str,
     pub workload: Workload,
     pub folder: &'a Path,
@@ -25,9 +25,9 @@ pub(crate) struct Order<'a> {
     pub seed: u64,
 }
 
-impl Order<'_> {
+impl Job<'_> {
     /// Runs the measurement with a timeout.
-    pub(crate) fn carry_out(&self, limit: Duration) -> Outcome<Measurement> {
+    pub(crate) fn execute(&self, limit: Duration) -> Outcome<Measurement> {
         let mut child = this_program()?
             .args(self.arguments())
             .stdin(Stdio::null())
@@ -46,7 +46,7 @@ impl Order<'_> {
                 child.wait()?;
                 return Err(format!("was not done after {} s", limit.as_secs()).into());
             }
-            thread::sleep(ASKED_EVERY);
+            thread::sleep(POLL_INTERVAL);
         };
         let output = output.join().map_err(|_| "reading its output panicked")?;
         let errors = errors.join().map_err(|_| "reading its errors panicked")?;
@@ -98,7 +98,7 @@ pub(crate) fn write_arguments(contender: &str, folder: &Path, first: u64) -> [Os
     ]
 }
 
-/// Does what a process started by [`Order::carry_out`] and the like has to do. `None` if this is no such process.
+/// Does what a process started by [`Job::execute`] and the like has to do. `None` if this is no such process.
 pub(crate) fn serve(contenders: &[Contender], arguments: &[OsString]) -> Option<Outcome> {
     let (first, rest) = arguments.split_first()?;
     match first.to_str()? {

@@ -39,7 +39,7 @@ fn run(contenders: &[Contender], arguments: &[OsString]) -> Outcome<ExitCode> {
             return Ok(ExitCode::SUCCESS);
         }
         Arguments::Run(run, outputs) => {
-            let summary = rounds::run(contenders, &run, |summary| keep(summary, &outputs))?;
+            let summary = rounds::run(contenders, &run, |summary| save_summary(summary, &outputs))?;
             (summary, outputs)
         }
         Arguments::Report(path, outputs) => {
@@ -68,7 +68,7 @@ fn list(contenders: &[Contender]) {
 }
 
 /// Writes what was measured, from which everything else can be made again.
-fn keep(summary: &Summary, outputs: &Outputs) -> Outcome {
+fn save_summary(summary: &Summary, outputs: &Outputs) -> Outcome {
     let Some(path) = &outputs.json else {
         return Ok(());
     };
@@ -76,7 +76,7 @@ fn keep(summary: &Summary, outputs: &Outputs) -> Outcome {
 }
 
 fn write(summary: &Summary, outputs: &Outputs) -> Outcome {
-    keep(summary, outputs)?;
+    save_summary(summary, outputs)?;
     let markdown = report::markdown(summary);
     match &outputs.markdown {
         Some(path) => write_file(path, &markdown)?,

@@ -12,7 +12,7 @@ use crate::arguments::Run;
 use crate::contender::{Contender, Outcome};
 use crate::machine::{self, Machine};
 use crate::measure::Measurement;
-use crate::process::Order;
+use crate::process::Job;
 use crate::raw::Raw;
 use crate::summary::{Collected, Summary};
 use crate::workload::{Stage, Workload};
@@ -129,7 +129,7 @@ impl<'a> Trial<'a> {
                     self.contender.name
                 );
                 fs::create_dir_all(&self.folder)?;
-                self.carry_out(workload, &self.folder.clone())?;
+                self.execute(workload, &self.folder.clone())?;
             }
         }
         Ok(())
@@ -142,7 +142,7 @@ impl<'a> Trial<'a> {
         let seconds = self.run.scale.seconds * RAW_SHARE;
         let mut raw = Raw::default();
         raw.measure(folder, seconds)?;
-        let measurement = self.carry_out(workload, folder)?;
+        let measurement = self.execute(workload, folder)?;
         raw.measure(folder, seconds)?;
         let (round, name) = (self.round + 1, self.contender.name);
         let per_second = measurement.per_second();
@@ -154,20 +154,20 @@ impl<'a> Trial<'a> {
         Ok(())
     }
 
-    fn carry_out(&mut self, workload: Workload, folder: &Path) -> Outcome<Measurement> {
+    fn execute(&mut self, workload: Workload, folder: &Path) -> Outcome<Measurement> {
         let before = self.stage;
         if workload.leaves().is_some() {
             // Nothing can be done with what is left if it fails.
             self.stage = None;
         }
-        let order = Order {
+        let order = Job {
             contender: self.contender.name,
             workload,
             folder,
             scale: self.run.scale,
             seed: self.round + 1,
         };
-        let measurement = order.carry_out(self.run.limit)?;
+        let measurement = order.execute(self.run.limit)?;
         self.stage = workload.leaves().or(before);
         Ok(measurement)
     }

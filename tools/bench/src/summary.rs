@@ -200,7 +200,7 @@ impl Collected {
             targets: Vec::new(),
             failures: self.failures.clone(),
         };
-        summary.targets = targets::judge(&summary);
+        summary.targets = targets::evaluate(&summary);
         summary
     }
 }

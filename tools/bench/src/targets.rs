@@ -19,7 +19,7 @@ pub(crate) struct Target {
     /// The compared quantity, as in "x raw".
     pub measure: String,
     /// Whether this must be reached, or is an aim.
-    pub must: bool,
+    pub required: bool,
     pub wanted: f64,
     pub measured: f64,
     /// The same from median latencies alone, where one thread does one thing after another: what else the machine did
@@ -43,56 +43,56 @@ enum Measure {
     TimesTheTimeOf(Workload),
 }
 
-const MUST: bool = true;
-const AIM: bool = false;
+const REQUIRED: bool = true;
+const STRETCH: bool = false;
 
 #[rustfmt::skip]
 const TARGETS: [(Workload, Measure, bool, f64); 25] = [
-    (Workload::Insert1, Measure::TimesRaw, MUST, 1.0),
-    (Workload::Insert1, Measure::Times(SQLITE), MUST, 1.0),
-    (Workload::Insert1, Measure::TimesRaw, AIM, 1.3),
-    (Workload::Insert16, Measure::TimesRaw, MUST, 5.0),
-    (Workload::Insert16, Measure::Times(PUBLISHED), MUST, 20.0),
-    (Workload::Insert16, Measure::TimesRaw, AIM, 8.0),
-    (Workload::Bulk, Measure::Times(PUBLISHED), MUST, 3.0),
-    (Workload::Bulk, Measure::Times(SQLITE_SAME_ROWS), MUST, 1.0),
-    (Workload::Bulk, Measure::Times(SQLITE), AIM, 1.0),
-    (Workload::Update16, Measure::Times(SQLITE), MUST, 1.5),
-    (Workload::Update16, Measure::Times(FJALL), AIM, 1.0),
-    (Workload::Get, Measure::PerSecond, MUST, 350_000.0),
-    (Workload::Get, Measure::Times(SQLITE), MUST, 2.5),
-    (Workload::Get, Measure::Times(REDB), AIM, 1.0),
-    (Workload::List, Measure::Times(SQLITE), MUST, 1.0),
-    (Workload::List, Measure::PerSecond, AIM, 6_000_000.0),
-    (Workload::ViewBuild, Measure::Times(PUBLISHED), MUST, 5.0),
-    (Workload::ViewBuild, Measure::PerSecond, AIM, 300_000.0),
-    (Workload::ViewReduce, Measure::MedianMicroseconds, MUST, 100.0),
-    (Workload::ViewReduce, Measure::TimesTheTimeOf(Workload::ViewReduceSmall), MUST, 3.0),
-    (Workload::ViewReduce, Measure::MedianMicroseconds, AIM, 30.0),
-    (Workload::ViewQuery, Measure::PerSecond, MUST, 250_000.0),
-    (Workload::ViewQuery, Measure::PerSecond, AIM, 500_000.0),
-    (Workload::ChangeThenAsk, Measure::TimesRaw, MUST, 0.9),
-    (Workload::ChangeThenAsk, Measure::TimesRaw, AIM, 1.2),
+    (Workload::Insert1, Measure::TimesRaw, REQUIRED, 1.0),
+    (Workload::Insert1, Measure::Times(SQLITE), REQUIRED, 1.0),
+    (Workload::Insert1, Measure::TimesRaw, STRETCH, 1.3),
+    (Workload::Insert16, Measure::TimesRaw, REQUIRED, 5.0),
+    (Workload::Insert16, Measure::Times(PUBLISHED), REQUIRED, 20.0),
+    (Workload::Insert16, Measure::TimesRaw, STRETCH, 8.0),
+    (Workload::Bulk, Measure::Times(PUBLISHED), REQUIRED, 3.0),
+    (Workload::Bulk, Measure::Times(SQLITE_SAME_ROWS), REQUIRED, 1.0),
+    (Workload::Bulk, Measure::Times(SQLITE), STRETCH, 1.0),
+    (Workload::Update16, Measure::Times(SQLITE), REQUIRED, 1.5),
+    (Workload::Update16, Measure::Times(FJALL), STRETCH, 1.0),
+    (Workload::Get, Measure::PerSecond, REQUIRED, 350_000.0),
+    (Workload::Get, Measure::Times(SQLITE), REQUIRED, 2.5),
+    (Workload::Get, Measure::Times(REDB), STRETCH, 1.0),
+    (Workload::List, Measure::Times(SQLITE), REQUIRED, 1.0),
+    (Workload::List, Measure::PerSecond, STRETCH, 6_000_000.0),
+    (Workload::ViewBuild, Measure::Times(PUBLISHED), REQUIRED, 5.0),
+    (Workload::ViewBuild, Measure::PerSecond, STRETCH, 300_000.0),
+    (Workload::ViewReduce, Measure::MedianMicroseconds, REQUIRED, 100.0),
+    (Workload::ViewReduce, Measure::TimesTheTimeOf(Workload::ViewReduceSmall), REQUIRED, 3.0),
+    (Workload::ViewReduce, Measure::MedianMicroseconds, STRETCH, 30.0),
+    (Workload::ViewQuery, Measure::PerSecond, REQUIRED, 250_000.0),
+    (Workload::ViewQuery, Measure::PerSecond, STRETCH, 500_000.0),
+    (Workload::ChangeThenQuery, Measure::TimesRaw, REQUIRED, 0.9),
+    (Workload::ChangeThenQuery, Measure::TimesRaw, STRETCH, 1.2),
 ];
 const OPENING: [(Workload, Measure, bool, f64); 2] = [
     (
         Workload::OpenAfterKill,
         Measure::MedianMicroseconds,
-        MUST,
+        REQUIRED,
         500_000.0,
     ),
     (
         Workload::OpenAfterKill,
         Measure::MedianMicroseconds,
-        AIM,
+        STRETCH,
         100_000.0,
     ),
 ];
 
 /// Holds a run against all targets that it has measured.
-pub(crate) fn judge(summary: &Summary) -> Vec<Target> {
+pub(crate) fn evaluate(summary: &Summary) -> Vec<Target> {
     let targets = TARGETS.into_iter().chain(OPENING);
-    let judged = targets.filter_map(|(workload, measure, must, wanted)| {
+    let evaluated = targets.filter_map(|(workload, measure, required, wanted)| {
         let measured = measure.of(summary, workload)?;
         let reached = if measure.less_is_better() {
             measured <= wanted
@@ -102,14 +102,14 @@ pub(crate) fn judge(summary: &Summary) -> Vec<Target> {
         Some(Target {
             workload: workload.name().to_owned(),
             measure: measure.to_string(),
-            must,
+            required,
             wanted,
             measured,
             by_latency: measure.by_latency(summary, workload),
             reached,
         })
     });
-    judged.collect()
+    evaluated.collect()
 }
 
 impl Measure {
@@ -181,16 +181,19 @@ mod tests {
 
     #[test]
     fn unmeasured_targets_are_omitted() {
-        assert!(judge(&measured(&[])).is_empty());
-        let alone = judge(&measured(&[(Workload::Insert1, OURS, 1_100.0, 1.0)]));
+        assert!(evaluate(&measured(&[])).is_empty());
+        let alone = evaluate(&measured(&[(Workload::Insert1, OURS, 1_100.0, 1.0)]));
         assert_eq!(alone.len(), 2);
-        assert!(alone[0].must && alone[0].reached);
-        assert!(!alone[1].must && !alone[1].reached, "1.1 is less than 1.3");
+        assert!(alone[0].required && alone[0].reached);
+        assert!(
+            !alone[1].required && !alone[1].reached,
+            "1.1 is less than 1.3"
+        );
     }
 
     #[test]
     fn rates_are_compared_with_other_databases() {
-        let targets = judge(&measured(&[
+        let targets = evaluate(&measured(&[
             (Workload::Bulk, OURS, 300.0, 1.0),
             (Workload::Bulk, PUBLISHED, 100.0, 1.0),
             (Workload::Bulk, SQLITE, 301.0, 1.0),
@@ -206,7 +209,7 @@ mod tests {
 
     #[test]
     fn latencies_are_compared_as_well() {
-        let targets = judge(&measured(&[
+        let targets = evaluate(&measured(&[
             (Workload::List, OURS, 1.0, 500.0),
             (Workload::List, SQLITE, 1.0, 1_000.0),
             (Workload::Update16, OURS, 1.0, 500.0),
@@ -221,7 +224,7 @@ mod tests {
 
     #[test]
     fn less_time_is_better() {
-        let targets = judge(&measured(&[
+        let targets = evaluate(&measured(&[
             (Workload::ViewReduce, OURS, 1.0, 90.0),
             (Workload::ViewReduceSmall, OURS, 1.0, 20.0),
         ]));

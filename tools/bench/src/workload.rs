@@ -28,7 +28,7 @@ pub enum Workload {
     /// The same over a view with a thousand entries.
     ViewReduceSmall,
     /// A document changed durably, and the view asked for it.
-    ChangeThenAsk,
+    ChangeThenQuery,
     /// From a killed process's files to the first document.
     OpenAfterKill,
 }
@@ -60,7 +60,7 @@ impl Workload {
         Self::ViewQuery,
         Self::ViewReduce,
         Self::ViewReduceSmall,
-        Self::ChangeThenAsk,
+        Self::ChangeThenQuery,
         Self::OpenAfterKill,
     ];
 
@@ -78,7 +78,7 @@ impl Workload {
             Self::ViewQuery => "view-query",
             Self::ViewReduce => "view-reduce",
             Self::ViewReduceSmall => "view-reduce-1k",
-            Self::ChangeThenAsk => "change-then-ask",
+            Self::ChangeThenQuery => "change-then-ask",
             Self::OpenAfterKill => "open-after-kill",
         }
     }
@@ -104,7 +104,7 @@ impl Workload {
             Self::ViewQuery => "Query one key of the view",
             Self::ViewReduce => "Reduce over a random range of the view",
             Self::ViewReduceSmall => "Reduce over a random range of a view with 1,000 entries",
-            Self::ChangeThenAsk => "Change one document durably, then query the view for it",
+            Self::ChangeThenQuery => "Change one document durably, then query the view for it",
             Self::OpenAfterKill => "Open after kill -9, up to the first document",
         }
     }
@@ -113,7 +113,7 @@ impl Workload {
     pub(crate) const fn waits_for_disk(self) -> bool {
         matches!(
             self,
-            Self::Insert1 | Self::Insert16 | Self::Update16 | Self::ChangeThenAsk
+            Self::Insert1 | Self::Insert16 | Self::Update16 | Self::ChangeThenQuery
         )
     }
 
@@ -145,7 +145,7 @@ impl Workload {
             }
             Self::ViewQuery => "queries",
             Self::ViewReduce | Self::ViewReduceSmall => "reductions",
-            Self::ChangeThenAsk => "changes",
+            Self::ChangeThenQuery => "changes",
             Self::OpenAfterKill => "openings",
         }
     }
@@ -167,7 +167,7 @@ impl Workload {
             Self::Get | Self::List | Self::Update16 | Self::GetAfterUpdates | Self::ViewBuild => {
                 Stage::Loaded
             }
-            Self::ViewQuery | Self::ViewReduce | Self::ChangeThenAsk | Self::OpenAfterKill => {
+            Self::ViewQuery | Self::ViewReduce | Self::ChangeThenQuery | Self::OpenAfterKill => {
                 Stage::Viewed
             }
         }
@@ -190,7 +190,7 @@ impl Workload {
                 | Self::ViewQuery
                 | Self::ViewReduce
                 | Self::ViewReduceSmall
-                | Self::ChangeThenAsk
+                | Self::ChangeThenQuery
         )
     }
 
@@ -208,7 +208,7 @@ impl Workload {
             | Self::ViewQuery
             | Self::ViewReduce
             | Self::ViewReduceSmall
-            | Self::ChangeThenAsk
+            | Self::ChangeThenQuery
             | Self::OpenAfterKill => Rows::View,
         }
     }

@@ -83,14 +83,14 @@ impl Chromium {
             .context("`chromium` does not start")?;
         let process = Process(process);
         let file = folder.path().join("DevToolsActivePort");
-        let begun = Instant::now();
+        let started = Instant::now();
         let (port, path) = loop {
-            let told = std::fs::read_to_string(&file).unwrap_or_default();
-            if let Some((port, path)) = told.split_once('\n') {
+            let contents = std::fs::read_to_string(&file).unwrap_or_default();
+            if let Some((port, path)) = contents.split_once('\n') {
                 break (port.parse::<u16>()?, path.trim().to_owned());
             }
             ensure!(
-                begun.elapsed() < TIMEOUT,
+                started.elapsed() < TIMEOUT,
                 "`chromium` does not say where it listens"
             );
             sleep(Duration::from_millis(20)).await;
@@ -154,14 +154,14 @@ impl Chromium {
         expression: &str,
         value: impl Into<Value>,
     ) -> anyhow::Result<()> {
-        let (begun, value) = (Instant::now(), value.into());
+        let (started, value) = (Instant::now(), value.into());
         loop {
             let found = self.evaluate(tab, expression).await;
             if matches!(&found, Ok(found) if *found == value) {
                 return Ok(());
             }
             ensure!(
-                begun.elapsed() < TIMEOUT,
+                started.elapsed() < TIMEOUT,
                 "`{expression}` should be {value}, and is {found:?}"
             );
             sleep(Duration::from_millis(20)).await;
@@ -178,11 +178,11 @@ impl Chromium {
             "(element => {{ element.scrollIntoView({{ block: 'nearest' }}); const box = element.getBoundingClientRect(); \
                 return [box.x + box.width / 2, box.y + box.height / 2]; }})({element})"
         );
-        let begun = Instant::now();
+        let started = Instant::now();
         let middle = loop {
             match self.evaluate(tab, &middle).await {
                 Ok(middle) => break middle,
-                Err(error) if begun.elapsed() > TIMEOUT => return Err(error),
+                Err(error) if started.elapsed() > TIMEOUT => return Err(error),
                 Err(_) => sleep(Duration::from_millis(20)).await,
             }
         };
@@ -239,21 +239,21 @@ impl Chromium {
             call["sessionId"] = tab.session.as_str().into();
         }
         self.socket.send(Message::text(call.to_string())).await?;
-        let answer = async {
+        let response = async {
             while let Some(message) = self.socket.next().await {
-                let answer = serde_json::from_slice::<Value>(&message?.into_data())?;
-                if answer["id"] == self.last_id {
-                    return Ok(answer);
+                let response = serde_json::from_slice::<Value>(&message?.into_data())?;
+                if response["id"] == self.last_id {
+                    return Ok(response);
                 }
             }
             bail!("the browser has ended")
         };
-        let mut answer = timeout(TIMEOUT, answer)
+        let mut response = timeout(TIMEOUT, response)
             .await
             .with_context(|| format!("no answer to {method}"))??;
-        if let Some(error) = answer.get("error") {
+        if let Some(error) = response.get("error") {
             bail!("{method}: {error}");
         }
-        Ok(answer["result"].take())
+        Ok(response["result"].take())
     }
 }

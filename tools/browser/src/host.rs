@@ -37,7 +37,7 @@ const PAGE: &str = r#"<!doctype html>
 /// Serves the page of the suites.
 pub struct Host {
     address: SocketAddr,
-    told: mpsc::UnboundedReceiver<PageEvent>,
+    events: mpsc::UnboundedReceiver<PageEvent>,
 }
 
 /// A progress report from the page.
@@ -63,11 +63,11 @@ impl Host {
         let module = file("bonsaidb-browser_bg.wasm")?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
-        let (tell, told) = mpsc::unbounded_channel();
-        let stage = Stage {
+        let (sender, events) = mpsc::unbounded_channel();
+        let state = HostState {
             address,
             filter: filter.to_owned(),
-            tell,
+            sender,
             begun: BTreeSet::new(),
             folder: tempfile::tempdir()?,
             present: None,
@@ -84,12 +84,12 @@ impl Host {
                 "/bonsaidb-browser_bg.wasm",
                 get(([(CONTENT_TYPE, "application/wasm")], module)),
             )
-            .route("/{what}", post(hear))
+            .route("/{what}", post(handle_request))
             .route("/servers/{number}", any(connect))
-            .with_state(Arc::new(Mutex::new(stage)));
+            .with_state(Arc::new(Mutex::new(state)));
         let router = router.into_make_service_with_connect_info::<SocketAddr>();
         tokio::spawn(async move { axum::serve(listener, router).await });
-        Ok(Self { address, told })
+        Ok(Self { address, events })
     }
 
     /// Returns where the page is.
@@ -107,8 +107,8 @@ impl Host {
         let (mut passed, mut failed) = (0, Vec::new());
         let (mut name, mut begun) = ("the page".to_owned(), Instant::now());
         loop {
-            let told = timeout(time_limit, self.told.recv()).await;
-            match told.with_context(|| format!("{name} takes more than {time_limit:?}"))? {
+            let events = timeout(time_limit, self.events.recv()).await;
+            match events.with_context(|| format!("{name} takes more than {time_limit:?}"))? {
                 Some(PageEvent::Run(next)) => (name, begun) = (next, Instant::now()),
                 Some(PageEvent::Passed) => {
                     println!("{name} ... ok, {} ms", begun.elapsed().as_millis());
@@ -127,10 +127,10 @@ impl Host {
 }
 
 /// What the present behaviour runs on.
-struct Stage {
+struct HostState {
     address: SocketAddr,
     filter: String,
-    tell: mpsc::UnboundedSender<PageEvent>,
+    sender: mpsc::UnboundedSender<PageEvent>,
     /// The behaviours that have had their turn.
     begun: BTreeSet<String>,
     folder: TempDir,
@@ -141,7 +141,7 @@ struct Stage {
     opened: u64,
 }
 
-impl Stage {
+impl HostState {
     /// Returns the names that are left of all `names`.
     fn left(&self, names: &str) -> String {
         let left = names
@@ -150,9 +150,9 @@ impl Stage {
         left.collect::<Vec<_>>().join("\n")
     }
 
-    async fn answer(&mut self, what: &str, content: &[u8]) -> anyhow::Result<String> {
+    async fn respond(&mut self, what: &str, content: &[u8]) -> anyhow::Result<String> {
         let text = || String::from_utf8_lossy(content).into_owned();
-        let told = match what {
+        let events = match what {
             "begin" => return Ok(self.left(&text())),
             "open" => return self.open(false).await,
             "open-secure" => return self.open(true).await,
@@ -172,7 +172,7 @@ impl Stage {
             "over" => PageEvent::Over,
             _ => bail!("the host knows nothing of `{what}`"),
         };
-        self.tell.send(told)?;
+        self.sender.send(events)?;
         Ok(String::new())
     }
 
@@ -191,7 +191,7 @@ impl Stage {
             server.install_self_signed_certificate(false).await?;
         }
         self.present = Some((server.clone(), with_tls));
-        self.reach(server, with_tls).await
+        self.listen(server, with_tls).await
     }
 
     /// Returns the address of the present server for clients that may do what `permissions` say.
@@ -201,11 +201,11 @@ impl Stage {
         let (server, with_tls) = self.present.as_ref().context("no server is open")?;
         let limited = server.with_effective_permissions(permissions);
         let limited = limited.context("the server acts for a session")?;
-        self.reach(limited, *with_tls).await
+        self.listen(limited, *with_tls).await
     }
 
     /// Has `server` listen, and returns the address.
-    async fn reach(&mut self, server: Server, with_tls: bool) -> anyhow::Result<String> {
+    async fn listen(&mut self, server: Server, with_tls: bool) -> anyhow::Result<String> {
         self.opened += 1;
         if !with_tls {
             self.reached.insert(self.opened, server);
@@ -223,24 +223,24 @@ impl Stage {
 }
 
 /// Answers the page.
-async fn hear(
-    State(stage): State<Arc<Mutex<Stage>>>,
+async fn handle_request(
+    State(state): State<Arc<Mutex<HostState>>>,
     extract::Path(what): extract::Path<String>,
     content: Bytes,
 ) -> Response {
-    let answer = stage.lock().await.answer(&what, &content).await;
+    let respond = state.lock().await.respond(&what, &content).await;
     let failed = |error: anyhow::Error| (StatusCode::INTERNAL_SERVER_ERROR, format!("{error:#}"));
-    answer.map_err(failed).into_response()
+    respond.map_err(failed).into_response()
 }
 
 /// Has a client reach one of the servers.
 async fn connect(
-    State(stage): State<Arc<Mutex<Stage>>>,
+    State(state): State<Arc<Mutex<HostState>>>,
     extract::Path(number): extract::Path<u64>,
     ConnectInfo(peer): ConnectInfo<SocketAddr>,
     request: Request,
 ) -> Response {
-    let server = stage.lock().await.reached.get(&number).cloned();
+    let server = state.lock().await.reached.get(&number).cloned();
     match server {
         Some(server) => server.upgrade_websocket::<_, Body>(peer, request),
         None => StatusCode::NOT_FOUND.into_response(), // A client of a behaviour that is over.

@@ -12,15 +12,19 @@ use libfuzzer_sys::fuzz_target;
 const DOCUMENT: &[u8] = br#"{"a": [{"a": [1, 2.5, "b"]}, null], "b": "text", "c": true}"#;
 
 fuzz_target!(|input: &str| {
-    let begun = Instant::now();
+    let started = Instant::now();
     let (filter, document) = input.split_once('\n').unwrap_or((input, ""));
     if let Ok(filter) = filter.parse::<Filter>() {
         for path in filter.paths() {
             let _ = bonsaidb_core::json::check_path::<bonsaidb_core::admin::PermissionGroup>(&path);
         }
-        for document in [DOCUMENT, document.as_bytes()].map(Json::parse).into_iter().flatten() {
+        for document in [DOCUMENT, document.as_bytes()]
+            .map(Json::parse)
+            .into_iter()
+            .flatten()
+        {
             let _ = filter.matches(document, &mut Budget::for_document(document));
         }
     }
-    assert!(begun.elapsed() < Duration::from_secs(2));
+    assert!(started.elapsed() < Duration::from_secs(2));
 });

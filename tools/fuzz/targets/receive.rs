@@ -12,7 +12,11 @@ fuzz_target!(|input: &[u8]| {
     let Some((choices, bytes)) = input.split_first_chunk::<4>() else {
         return;
     };
-    let side = if choices[0] % 2 == 0 { Side::Server } else { Side::Client };
+    let side = if choices[0] % 2 == 0 {
+        Side::Server
+    } else {
+        Side::Client
+    };
     let limits = Limits {
         body_bytes: 100_000,
         requests: 4,

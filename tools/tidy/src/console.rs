@@ -49,9 +49,9 @@ pub(crate) fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
     }
     let mut findings = Vec::new();
     for (name, text) in &files {
-        let place = format!("{FOLDER}/{name}");
+        let location = format!("{FOLDER}/{name}");
         let problems = problems(text).into_iter();
-        findings.extend(problems.map(|problem| Finding::new(&*place, problem)));
+        findings.extend(problems.map(|problem| Finding::new(&*location, problem)));
     }
     let all = files.into_values().collect::<String>();
     let sizes = [

@@ -28,15 +28,15 @@ pub use self::workspace::Workspace;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Finding {
     /// The file or package it is about.
-    pub place: String,
+    pub location: String,
     /// What is wrong, and what to do.
     pub problem: String,
 }
 
 impl Finding {
-    fn new(place: impl Into<String>, problem: impl Into<String>) -> Self {
+    fn new(location: impl Into<String>, problem: impl Into<String>) -> Self {
         Self {
-            place: place.into(),
+            location: location.into(),
             problem: problem.into(),
         }
     }
@@ -44,7 +44,7 @@ impl Finding {
 
 impl Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.place, self.problem)
+        write!(f, "{}: {}", self.location, self.problem)
     }
 }
 
@@ -72,7 +72,7 @@ pub fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
         findings.extend(
             found
                 .into_iter()
-                .filter(|finding| !is_exempt(&exemptions, rule, &finding.place)),
+                .filter(|finding| !is_exempt(&exemptions, rule, &finding.location)),
         );
     }
     findings.extend(modules::check(workspace)?);

@@ -32,7 +32,7 @@ pub(crate) fn pages(workspace: &Workspace) -> io::Result<BTreeMap<PathBuf, Strin
 /// Checks the links of all pages.
 pub(crate) fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
     let pages = pages(workspace)?;
-    let mut findings = judge(&pages, &|path| workspace.root.join(path).exists());
+    let mut findings = check_pages(&pages, &|path| workspace.root.join(path).exists());
     let sources = workspace.sources()?;
     for (page, text) in &pages {
         for name in crate::paths::missing(text, &sources) {
@@ -68,7 +68,7 @@ fn read(root: &Path, path: &Path, pages: &mut BTreeMap<PathBuf, String>) -> io::
 }
 
 /// Checks the links of `pages`, by path, of which all are there that `exists` knows.
-fn judge(pages: &BTreeMap<PathBuf, String>, exists: &dyn Fn(&Path) -> bool) -> Vec<Finding> {
+fn check_pages(pages: &BTreeMap<PathBuf, String>, exists: &dyn Fn(&Path) -> bool) -> Vec<Finding> {
     let summary = pages.get(Path::new(SUMMARY)).map_or("", String::as_str);
     let listed = links(summary)
         .into_iter()
@@ -186,7 +186,7 @@ mod tests {
             .map(|(path, text)| (PathBuf::from(path), text.to_string()));
         let pages = pages.collect::<BTreeMap<_, _>>();
         let exists = |path: &Path| path == Path::new("a.rs") || pages.contains_key(path);
-        let findings = judge(&pages, &exists).into_iter();
+        let findings = check_pages(&pages, &exists).into_iter();
         findings.map(|finding| finding.to_string()).collect()
     }
 

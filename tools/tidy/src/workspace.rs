@@ -8,10 +8,10 @@ use std::{env, fs, io};
 use serde_json::Value;
 
 /// Folders whose Rust files are judged.
-const JUDGED: [&str; 3] = ["crates", "tools", "examples"];
+const CHECKED_FOLDERS: [&str; 3] = ["crates", "tools", "examples"];
 
 /// Folders that are workspaces of their own, so that what they need is built on demand only.
-const APART: [&str; 6] = [
+const SEPARATE_WORKSPACES: [&str; 6] = [
     "tools/bench-peers",
     "tools/bindgen",
     "tools/chaos",
@@ -65,7 +65,7 @@ impl Workspace {
                 .join("Cargo.toml"),
         )?;
         let mut manifests = vec![root.join("Cargo.toml")];
-        for folder in APART {
+        for folder in SEPARATE_WORKSPACES {
             let manifest = root.join(folder).join("Cargo.toml");
             packages.extend(metadata(&manifest)?.1);
             manifests.push(manifest);
@@ -80,7 +80,7 @@ impl Workspace {
     /// Returns the paths of all Rust files to be judged, relative to the root.
     pub(crate) fn sources(&self) -> io::Result<Vec<PathBuf>> {
         let mut sources = Vec::new();
-        for folder in JUDGED {
+        for folder in CHECKED_FOLDERS {
             collect(&self.root.join(folder), &mut sources)?;
         }
         sources.sort();

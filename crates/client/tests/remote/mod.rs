@@ -15,7 +15,7 @@ use bonsaidb_core::schema::Schema;
 use bonsaidb_local::argon2::ParamsBuilder;
 use bonsaidb_local::config::{ArgonParams, Builder as _};
 use bonsaidb_server::{Server, ServerConfiguration, Transport};
-use bonsaidb_testkit::suite::{AsyncWorld, Registry, Schemas};
+use bonsaidb_testkit::suite::{AsyncFixture, Registry, Schemas};
 use tempfile::TempDir;
 
 /// A way from a client to a server.
@@ -51,7 +51,10 @@ impl Connect for Pipe {
 }
 
 /// Has `server` listen, and returns what connects clients to it.
-pub async fn reach(server: &Server, transport: TestTransport) -> Builder<bonsaidb_client::Async> {
+pub async fn start_listener(
+    server: &Server,
+    transport: TestTransport,
+) -> Builder<bonsaidb_client::Async> {
     let (address, listening) = (address(), server.clone());
     match transport {
         TestTransport::Pipe => Builder::over(Arc::new(Pipe(server.clone()))),
@@ -93,7 +96,7 @@ pub async fn reach(server: &Server, transport: TestTransport) -> Builder<bonsaid
 }
 
 /// A configuration that lets everybody do everything and hashes passwords quickly.
-pub fn open_to_all(folder: &TempDir) -> ServerConfiguration {
+pub fn permissive_configuration(folder: &TempDir) -> ServerConfiguration {
     let mut configuration = ServerConfiguration::new(folder.path().join("server"))
         .default_permissions(Permissions::allow_all());
     let mut params = ParamsBuilder::new();
@@ -119,16 +122,19 @@ impl Remote {
 }
 
 #[async_trait]
-impl AsyncWorld for Remote {
+impl AsyncFixture for Remote {
     type Storage = AsyncClient;
     type Database = AsyncRemoteDatabase;
 
     async fn open(&self, schemas: Schemas) -> AsyncClient {
-        let configuration = open_to_all(&self.folder).memory_only();
+        let configuration = permissive_configuration(&self.folder).memory_only();
         let Configuration(configuration) = schemas.register(Configuration(configuration));
         let server = Server::open(configuration).await.unwrap();
         *self.server.lock().unwrap() = Some(server.clone());
-        reach(&server, self.transport).await.build().unwrap()
+        start_listener(&server, self.transport)
+            .await
+            .build()
+            .unwrap()
     }
 
     fn is_remote(&self) -> bool {
@@ -140,7 +146,10 @@ impl AsyncWorld for Remote {
         let connect = Statement::for_any().allowing(&BonsaiAction::Server(ServerAction::Connect));
         let permissions = Permissions::merged([&permissions, &Permissions::from(connect)]);
         let limited = server.with_effective_permissions(permissions).unwrap();
-        reach(&limited, self.transport).await.build().unwrap()
+        start_listener(&limited, self.transport)
+            .await
+            .build()
+            .unwrap()
     }
 }
 

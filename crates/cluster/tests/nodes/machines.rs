@@ -39,11 +39,11 @@ pub fn run<T>(future: impl Future<Output = T>) -> T {
 /// Retries until the closure succeeds.
 #[track_caller]
 pub fn wait<T, E: std::fmt::Debug>(mut look: impl FnMut() -> Result<T, E>) -> T {
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
         match look() {
             Ok(found) => return found,
-            Err(fault) => assert!(begun.elapsed() < Duration::from_secs(60), "{fault:?}"),
+            Err(fault) => assert!(started.elapsed() < Duration::from_secs(60), "{fault:?}"),
         }
         std::thread::sleep(Duration::from_millis(50));
     }

@@ -221,13 +221,13 @@ fn wait<T>(future: impl Future<Output = T>) -> T {
 }
 
 impl Library {
-    fn ask(&self, permissions: &Permissions, request: Request) -> Result<String, Refusal> {
+    fn try_dispatch(&self, permissions: &Permissions, request: Request) -> Result<String, Refusal> {
         wait(self.dispatch(permissions, request))
     }
 }
 
 #[allow(clippy::unnecessary_wraps)] // compared with results
-fn answer(text: &str) -> Result<String, Refusal> {
+fn response(text: &str) -> Result<String, Refusal> {
     Ok(text.to_owned())
 }
 
@@ -242,8 +242,8 @@ fn allowing(resource: ResourceName<'static>, action: &LibraryAction) -> Permissi
 #[test]
 fn unprotected_requests_need_no_permission() {
     let library = Library::default();
-    let hours = library.ask(&Permissions::default(), Request::OpeningHours);
-    assert_eq!(hours, answer("always"));
+    let hours = library.try_dispatch(&Permissions::default(), Request::OpeningHours);
+    assert_eq!(hours, response("always"));
 }
 
 #[test]
@@ -254,15 +254,18 @@ fn simple_protection_is_one_action_on_one_resource() {
         permissions: String::from("ann"),
     };
     let some = allowing(ResourceName::named("book").and(7), &LibraryAction::Lend);
-    assert_eq!(library.ask(&some, lend(7)), answer("ann has 7"));
-    assert_eq!(library.ask(&some, lend(8)), denied("Lend on book.8"));
+    assert_eq!(library.try_dispatch(&some, lend(7)), response("ann has 7"));
     assert_eq!(
-        library.ask(&Permissions::default(), lend(7)),
+        library.try_dispatch(&some, lend(8)),
+        denied("Lend on book.8")
+    );
+    assert_eq!(
+        library.try_dispatch(&Permissions::default(), lend(7)),
         denied("Lend on book.7")
     );
     // A resource that cannot be named is not answered for either.
     let all = Permissions::allow_all();
-    assert_eq!(library.ask(&all, lend(0)), Err(Refusal::Absent));
+    assert_eq!(library.try_dispatch(&all, lend(0)), Err(Refusal::Absent));
 }
 
 #[test]
@@ -273,10 +276,10 @@ fn custom_protection_is_decided_by_the_handler() {
         ResourceName::named("reader").and("ann"),
         &LibraryAction::Lend,
     );
-    let answered = library.ask(&ann, read("ann"));
-    assert_eq!(answered, answer("ann reads 7, false"));
+    let handled = library.try_dispatch(&ann, read("ann"));
+    assert_eq!(handled, response("ann reads 7, false"));
     assert_eq!(
-        library.ask(&ann, read("bob")),
+        library.try_dispatch(&ann, read("bob")),
         denied("Lend on reader.bob.7")
     );
 }
@@ -287,23 +290,29 @@ fn subactions_go_to_another_dispatcher() {
     let sort = LibraryAction::Shelf(ShelfAction::Sort);
     let seven = allowing(ResourceName::named("shelf").and(7), &sort);
     let shelf = |shelf| Request::Shelf(ShelfRequest::Sort(shelf));
-    assert_eq!(library.ask(&seven, shelf(7)), answer("sorted 7"));
+    assert_eq!(library.try_dispatch(&seven, shelf(7)), response("sorted 7"));
     assert_eq!(
-        library.ask(&seven, shelf(8)),
+        library.try_dispatch(&seven, shelf(8)),
         denied("Shelf.Sort on shelf.8")
     );
     // Both protections count.
     let all = Permissions::allow_all();
     let locked = |shelf| Request::LockedShelf(ShelfRequest::Sort(shelf));
-    assert_eq!(library.ask(&all, locked(13)), Err(Refusal::Locked));
+    assert_eq!(library.try_dispatch(&all, locked(13)), Err(Refusal::Locked));
     assert_eq!(
-        library.ask(&seven, locked(8)),
+        library.try_dispatch(&seven, locked(8)),
         denied("Shelf.Sort on shelf.8")
     );
-    assert_eq!(library.ask(&seven, locked(7)), answer("sorted 7"));
+    assert_eq!(
+        library.try_dispatch(&seven, locked(7)),
+        response("sorted 7")
+    );
     let own = |shelf| Request::OwnShelf(ShelfRequest::Sort(shelf));
-    assert_eq!(library.ask(&seven, own(7)), denied("Shelf.Sort on own"));
-    assert_eq!(library.ask(&all, own(9)), answer("sorted 9"));
+    assert_eq!(
+        library.try_dispatch(&seven, own(7)),
+        denied("Shelf.Sort on own")
+    );
+    assert_eq!(library.try_dispatch(&all, own(9)), response("sorted 9"));
     assert_eq!(*library.shelves.sorted.lock().unwrap(), [7, 7, 9]);
 }
 
@@ -390,7 +399,7 @@ fn dispatch_futures_are_send() {
     fn assert_send<T: Send>(_: &T) {}
     let library = Library::default();
     let permissions = Permissions::allow_all();
-    let answering = library.dispatch(&permissions, Request::Shelf(ShelfRequest::Sort(1)));
-    assert_send(&answering);
-    assert_eq!(wait(answering), answer("sorted 1"));
+    let handling = library.dispatch(&permissions, Request::Shelf(ShelfRequest::Sort(1)));
+    assert_send(&handling);
+    assert_eq!(wait(handling), response("sorted 1"));
 }

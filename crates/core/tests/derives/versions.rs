@@ -52,7 +52,7 @@ fn previous_versions_are_converted_step_by_step() {
 }
 
 #[track_caller]
-fn assert_says(read: Result<impl Debug, Error>, words: &[&str]) {
+fn assert_message(read: Result<impl Debug, Error>, words: &[&str]) {
     let message = read.unwrap_err().to_string();
     assert!(words.iter().all(|word| message.contains(word)), "{message}");
 }
@@ -64,7 +64,7 @@ fn newer_versions_are_rejected_even_by_an_unversioned_collection() {
         (read::<NoteV2>(&third).map(drop), "versions up to 2"),
         (read::<NoteV1>(&third).map(drop), "versions up to 1"),
     ] {
-        assert_says(read, &["newer program", "version 3", known]);
+        assert_message(read, &["newer program", "version 3", known]);
     }
 }
 
@@ -87,19 +87,19 @@ fn a_removed_type_keeps_its_version_number() {
     let first = written(&NoteV1(1));
     let second = written(&NoteV2(1, 7));
     let third = written(&Note(1, 7, 8));
-    assert_says(read::<WithoutFirst>(&first), &["version 1", "previous"]);
+    assert_message(read::<WithoutFirst>(&first), &["version 1", "previous"]);
     assert_eq!(read::<WithoutFirst>(&second).unwrap(), WithoutFirst(1));
-    assert_says(read::<WithoutAll>(&second), &["version 2", "previous"]);
+    assert_message(read::<WithoutAll>(&second), &["version 2", "previous"]);
     assert_eq!(read::<WithoutAll>(&third).unwrap(), WithoutAll(1, 7, 8));
 }
 
 #[test]
 fn an_error_names_the_version() {
-    assert_says(read::<Note>(b"nonsense"), &["as version 1: "]);
+    assert_message(read::<Note>(b"nonsense"), &["as version 1: "]);
     let mut second = written(&NoteV2(1, 7));
     second.truncate(6);
     second.extend_from_slice(b"nonsense");
-    assert_says(read::<Note>(&second), &["as version 2: "]);
+    assert_message(read::<Note>(&second), &["as version 2: "]);
 }
 
 #[test]

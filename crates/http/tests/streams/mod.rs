@@ -41,7 +41,7 @@ pub const CARTS: &str = "/db/shop/docs/carts";
 /// Far longer than anything here takes.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-pub struct World {
+pub struct Fixture {
     pub storage: AsyncStorage,
     pub live: Live,
     _folder: TempDir,
@@ -113,19 +113,19 @@ pub fn stream(target: &str) -> Request {
     request(Method::Get, target).with_header("Accept", EVENT_STREAM)
 }
 
-impl World {
+impl Fixture {
     pub async fn new() -> Self {
-        Self::keeping(1_000_000).await
+        Self::with_retention(1_000_000).await
     }
 
     /// A shop that keeps so many transactions.
-    pub async fn keeping(transactions: u64) -> Self {
+    pub async fn with_retention(transactions: u64) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let configuration =
             StorageConfiguration::new(folder.path()).transactions_kept(transactions);
         let configuration = configuration.with_schema::<Shop>().unwrap();
         let storage = AsyncStorage::open(configuration).await.unwrap();
-        let world = Self {
+        let fixture = Self {
             live: Live::new(
                 storage.clone(),
                 |storage, request| {
@@ -140,8 +140,8 @@ impl World {
             storage,
             _folder: folder,
         };
-        world.create().await;
-        world
+        fixture.create().await;
+        fixture
     }
 
     pub async fn create(&self) {
@@ -149,7 +149,7 @@ impl World {
         created.await.unwrap();
     }
 
-    pub async fn ask_as(&self, storage: &AsyncStorage, request: Request) -> Response {
+    pub async fn send_as(&self, storage: &AsyncStorage, request: Request) -> Response {
         let access = Access {
             live: Some(&self.live),
             ..Access::default()
@@ -158,7 +158,7 @@ impl World {
     }
 
     pub async fn stream_as(&self, storage: &AsyncStorage, request: Request) -> Stream {
-        let response = self.ask_as(storage, request).await;
+        let response = self.send_as(storage, request).await;
         match response.body {
             Body::Stream(parts) => Stream {
                 parts,
@@ -174,7 +174,7 @@ impl World {
 
     pub async fn write(&self, method: Method, target: &str, body: &Value) {
         let request = request(method, target).with_body(body.to_string());
-        let response = self.ask_as(&self.storage, request).await;
+        let response = self.send_as(&self.storage, request).await;
         assert!(response.status < 300, "{response:?}");
     }
 

@@ -12,18 +12,18 @@ type Hook = Arc<dyn Fn(&str) -> io::Result<()> + Send + Sync>;
 
 /// Clones are the same place.
 #[derive(Clone, Default)]
-pub struct Memory {
+pub struct MemoryLocation {
     pub objects: Arc<Mutex<BTreeMap<Path, Vec<u8>>>>,
     hook: Arc<Mutex<Option<Hook>>>,
 }
 
-impl Memory {
+impl MemoryLocation {
     /// Has `hook` called with the name of each object before it is stored or loaded.
     pub fn set_hook(&self, hook: impl Fn(&str) -> io::Result<()> + Send + Sync + 'static) {
         *self.hook.lock().unwrap() = Some(Arc::new(hook));
     }
 
-    pub fn forget_hook(&self) {
+    pub fn clear_hook(&self) {
         *self.hook.lock().unwrap() = None;
     }
 
@@ -40,7 +40,7 @@ fn path(schema: &SchemaName, database: &str, container: &str, name: &str) -> Pat
     )
 }
 
-impl BackupLocation for Memory {
+impl BackupLocation for MemoryLocation {
     type Error = io::Error;
 
     fn store(

@@ -9,9 +9,9 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 
 use super::{Status, Ticket, data_file, open, push, ticket, tickets};
 
-fn places_of_a_name(file: &[u8]) -> Vec<usize> {
+fn name_offsets(file: &[u8]) -> Vec<usize> {
     (0..file.len())
-        .filter(|place| file[*place..].starts_with(b"long_description"))
+        .filter(|offset| file[*offset..].starts_with(b"long_description"))
         .collect()
 }
 
@@ -23,9 +23,9 @@ fn the_dictionary_has_two_redundant_copies() {
         push(&db, 0..500);
         db.storage().close().unwrap();
         let mut file = fs::read(data_file(folder.path())).unwrap();
-        let places = places_of_a_name(&file);
-        assert_eq!(places.len(), 2);
-        file[places[copy]] ^= 1;
+        let offsets = name_offsets(&file);
+        assert_eq!(offsets.len(), 2);
+        file[offsets[copy]] ^= 1;
         fs::write(data_file(folder.path()), file).unwrap();
         let db = open::<Ticket>(folder.path());
         assert_eq!(tickets(&db), (0..500).map(ticket).collect::<Vec<_>>());

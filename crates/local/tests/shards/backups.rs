@@ -39,11 +39,11 @@ fn a_backup_that_lacks_a_shard_is_restored_only_part_by_part() {
     let storage = in_memory();
     filled(&storage);
     storage.backup(&whole).unwrap();
-    let series = IncrementalBackups::new(&storage, folder.path().join("series"));
-    let number = series.add().unwrap().number;
+    let repository = IncrementalBackups::new(&storage, folder.path().join("series"));
+    let number = repository.add().unwrap().number;
     storage.delete_database("items").unwrap();
     refused(
-        series.restore_until("items", 1, "then"),
+        repository.restore_until("items", 1, "then"),
         "each shard numbers its own",
     );
 
@@ -60,7 +60,7 @@ fn a_backup_that_lacks_a_shard_is_restored_only_part_by_part() {
     }
     refused(storage.restore(&lacking), "lacks part `items_0of3`");
     storage.restore_with(&lacking, &parts).unwrap();
-    series
+    repository
         .restore_backup(number, &RestoreOptions::default().only("items_2of3"))
         .unwrap();
     expect_filled(&storage, "items", 3);

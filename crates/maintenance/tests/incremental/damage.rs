@@ -9,7 +9,7 @@ use bonsaidb_maintenance::IncrementalBackups;
 
 use super::fixtures::{Office, note, open};
 use super::locations::path_of;
-use crate::backups::Memory;
+use crate::backups::MemoryLocation;
 
 #[test]
 fn verify_finds_damage_and_the_next_backup_repairs_it() {
@@ -17,7 +17,7 @@ fn verify_finds_damage_and_the_next_backup_repairs_it() {
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
     note("first").push_into(&db).unwrap();
-    let backups = Memory::default();
+    let backups = MemoryLocation::default();
     let repository = IncrementalBackups::new(&storage, backups.clone());
     repository.add().unwrap();
     note("second").push_into(&db).unwrap();
@@ -110,7 +110,7 @@ fn a_transient_location_failure_is_not_damage() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
     storage.create_database::<Office>("work", false).unwrap();
-    let backups = Memory::default();
+    let backups = MemoryLocation::default();
     let repository = IncrementalBackups::new(&storage, backups.clone());
     repository.add().unwrap();
     backups.set_hook(|_| Err(io::ErrorKind::TimedOut.into()));
@@ -118,7 +118,7 @@ fn a_transient_location_failure_is_not_damage() {
     assert!(!unreadable[0].is_damaged, "{}", unreadable[0]);
     assert_eq!(repository.list().unwrap(), [Err(unreadable[0].clone())]);
     repository.keep_last(1).unwrap_err();
-    backups.forget_hook();
+    backups.clear_hook();
     assert_eq!(repository.verify().unwrap(), []);
     let is_object = |path: &(SchemaName, [String; 3])| path.1[1] == "objects";
     backups

@@ -16,7 +16,7 @@ use bonsaidb_testkit::files::files_with;
 use super::contents::{contents, everything};
 use super::fixtures::{Office, configuration, note};
 use super::locations::path_of;
-use crate::backups::Memory;
+use crate::backups::MemoryLocation;
 
 #[test]
 fn backups_of_encrypted_storages_are_encrypted_by_default() {
@@ -33,7 +33,7 @@ fn backups_of_encrypted_storages_are_encrypted_by_default() {
         })
         .unwrap()
     };
-    let is_readable = |backups: &Memory| {
+    let is_readable = |backups: &MemoryLocation| {
         let objects = backups.objects.lock().unwrap();
         let mut bytes = objects.values().flat_map(|object| object.windows(8));
         bytes.any(|bytes| bytes == b"a secret" || bytes == b"notebook")
@@ -43,7 +43,7 @@ fn backups_of_encrypted_storages_are_encrypted_by_default() {
         .create_database::<Office>("notebook", false)
         .unwrap();
     note("a secret").push_into(&db).unwrap();
-    let backups = Memory::default();
+    let backups = MemoryLocation::default();
     let repository = IncrementalBackups::new(&storage, backups.clone());
     let first = repository.add().unwrap();
     note("a secret, too").push_into(&db).unwrap();
@@ -75,7 +75,7 @@ fn backups_of_encrypted_storages_are_encrypted_by_default() {
     assert_eq!(repository.verify().unwrap(), []);
     assert!(!is_readable(&backups));
 
-    let plain = Memory::default();
+    let plain = MemoryLocation::default();
     IncrementalBackups::new(&storage, plain.clone())
         .plain()
         .add()
@@ -86,7 +86,7 @@ fn backups_of_encrypted_storages_are_encrypted_by_default() {
     // A key that is lost together with the storage opens nothing.
     let beside = open("beside", None);
     beside.create_database::<Office>("work", false).unwrap();
-    let error = IncrementalBackups::new(&beside, Memory::default())
+    let error = IncrementalBackups::new(&beside, MemoryLocation::default())
         .add()
         .unwrap_err();
     assert!(

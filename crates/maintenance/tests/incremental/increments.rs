@@ -11,10 +11,10 @@ use bonsaidb_testkit::disk::copy_folder;
 
 use super::contents::everything;
 use super::fixtures::{Note, Office, note, open, push_long};
-use crate::backups::Memory;
+use crate::backups::MemoryLocation;
 
 /// Returns how many bytes are stored while `act` does something.
-fn stored_by<T>(backups: &Memory, act: impl FnOnce() -> T) -> (usize, T) {
+fn stored_by<T>(backups: &MemoryLocation, act: impl FnOnce() -> T) -> (usize, T) {
     let bytes = || {
         backups
             .objects
@@ -39,7 +39,7 @@ fn only_changes_are_stored() {
         .expire_in(std::time::Duration::from_secs(3_600))
         .execute()
         .unwrap();
-    let backups = Memory::default();
+    let backups = MemoryLocation::default();
     let repository = IncrementalBackups::new(&storage, backups.clone());
     let (first, _) = stored_by(&backups, || repository.add().unwrap());
     assert!(first > 5_000_000, "{first}");
@@ -103,8 +103,8 @@ fn other_repositories_force_no_full_copy() {
     let random = &mut Random::new(1);
     let notes = (0..2_000).map(|_| note(format!("{:x}", random.number())));
     Note::push_all(notes, &db).unwrap();
-    let [daily, hourly] = [Memory::default(), Memory::default()];
-    let add = |backups: &Memory| {
+    let [daily, hourly] = [MemoryLocation::default(), MemoryLocation::default()];
+    let add = |backups: &MemoryLocation| {
         note("text").push_into(&db).unwrap();
         let add = || {
             IncrementalBackups::new(&storage, backups.clone())

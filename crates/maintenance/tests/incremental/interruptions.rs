@@ -17,7 +17,7 @@ use bonsaidb_testkit::seeds::effort;
 
 use super::contents::everything;
 use super::fixtures::{Office, configuration, note, open, push_long};
-use crate::backups::Memory;
+use crate::backups::MemoryLocation;
 
 #[test]
 fn an_interrupted_backup_resumes_and_discards_partial_objects() {
@@ -25,7 +25,7 @@ fn an_interrupted_backup_resumes_and_discards_partial_objects() {
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
     push_long(&db, 1, 20);
-    let backups = Memory::default();
+    let backups = MemoryLocation::default();
     let repository = IncrementalBackups::new(&storage, backups.clone());
     let stored = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&stored);
@@ -59,7 +59,7 @@ fn an_interrupted_backup_resumes_and_discards_partial_objects() {
         Ok(())
     });
     repository.add().unwrap();
-    backups.forget_hook();
+    backups.clear_hook();
     let after = backups.objects.lock().unwrap().clone();
     let changed = before
         .iter()
@@ -84,7 +84,7 @@ fn the_backup_after_a_crash_has_the_recovered_kv_state() {
     note("text").push_into(&db).unwrap();
     db.set_key("key", &1).execute().unwrap();
     // The program is killed when everything is stored but the last object.
-    let place = Memory::default();
+    let place = MemoryLocation::default();
     let copied = crashed.clone();
     place.set_hook(move |name| {
         if name == "000001" {
@@ -95,7 +95,7 @@ fn the_backup_after_a_crash_has_the_recovered_kv_state() {
     IncrementalBackups::new(&storage, place.clone())
         .add()
         .unwrap();
-    place.forget_hook();
+    place.clear_hook();
 
     let storage = open(&crashed);
     IncrementalBackups::new(&storage, place.clone())

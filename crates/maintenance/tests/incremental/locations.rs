@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use bonsaidb_maintenance::IncrementalBackups;
 
 use super::fixtures::open;
-use crate::backups::Memory;
+use crate::backups::MemoryLocation;
 
 /// Returns the path of a repository object in a folder.
 pub fn path_of(backups: &Path, container: &str, name: &str) -> PathBuf {
@@ -19,7 +19,7 @@ pub fn path_of(backups: &Path, container: &str, name: &str) -> PathBuf {
 fn a_backup_to_another_location_does_not_wait() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder.path().join("one"));
-    let slow = Memory::default();
+    let slow = MemoryLocation::default();
     let other = IncrementalBackups::new(&storage, folder.path().join("backups"));
     let meanwhile = other.clone();
     slow.set_hook(move |_| meanwhile.add().map(drop).map_err(io::Error::other));

@@ -8,7 +8,7 @@ use bonsaidb_store::{
 };
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
-use super::{Up, alone, append_empty, copy, own};
+use super::{RunningNode, append_empty, local_effects, send_snapshot, single_node};
 use crate::support::{open_with, small};
 
 const FILE: &str = "test/data.redb.copy";
@@ -25,14 +25,14 @@ pub fn transfer(
     to: &Store,
     bytes_max: usize,
 ) -> Result<(SnapshotReceiver, usize), Error> {
-    let mut copy = from.snapshot()?;
-    let (mut received, mut sent) = (to.receive("test", copy.state())?, 0);
+    let mut send_snapshot = from.snapshot()?;
+    let (mut received, mut sent) = (to.receive("test", send_snapshot.state())?, 0);
     loop {
         let digests;
         (received, digests) = received.next_digests(hash)?;
-        copy.compare(&digests, hash).unwrap();
+        send_snapshot.compare(&digests, hash).unwrap();
         while sent < bytes_max
-            && let Some(part) = copy.next_part()?
+            && let Some(part) = send_snapshot.next_part()?
         {
             sent += part.len();
             received = received.write(part)?;
@@ -43,17 +43,17 @@ pub fn transfer(
     }
 }
 
-pub fn assert_equal(first: &Up, second: &Up) {
+pub fn assert_equal(first: &RunningNode, second: &RunningNode) {
     let [first_parts, second_parts] = [first, second].map(|up| {
-        let mut copy = up.replica.snapshot().unwrap();
-        std::iter::from_fn(|| copy.next_part().unwrap()).collect::<Vec<_>>()
+        let mut send_snapshot = up.replica.snapshot().unwrap();
+        std::iter::from_fn(|| send_snapshot.next_part().unwrap()).collect::<Vec<_>>()
     });
     assert!(first_parts == second_parts, "the rows differ");
     assert!(second.database.verify().unwrap().is_sound());
 }
 
 /// Gives keys a value of 10 kB, or deletes them.
-fn set(up: &Up, keys: impl Iterator<Item = u32>, byte: Option<u8>) {
+fn set(up: &RunningNode, keys: impl Iterator<Item = u32>, byte: Option<u8>) {
     let keys = keys.collect::<Vec<_>>();
     let pending = up.database.submit(|plan| {
         let table = plan.table("large", Scope::Replicated)?;
@@ -73,18 +73,18 @@ fn set(up: &Up, keys: impl Iterator<Item = u32>, byte: Option<u8>) {
         .append([(EntryId { term: 1, index }, step)])
         .unwrap();
     entries.sync().unwrap();
-    up.replica.apply(index, &own).unwrap();
+    up.replica.apply(index, &local_effects).unwrap();
     pending.wait().unwrap();
 }
 
 /// A leader whose keys are multiples of 100, all in a memtable.
-fn source(rows: u32) -> Up {
+fn source(rows: u32) -> RunningNode {
     let options = small().memtable_bytes_max(64 << 20).manual_checkpoints();
     let (store, _) = open_with(&Arc::new(FaultyFolder::new(1)), options).unwrap();
     store.replicate("test", None).unwrap();
-    let up = Up::of(store);
+    let up = RunningNode::of(store);
     up.replica
-        .apply(append_empty(up.replica.entries(), 1, 1), &own)
+        .apply(append_empty(up.replica.entries(), 1, 1), &local_effects)
         .unwrap();
     assert!(up.replica.lead(1));
     set(&up, (0..rows).map(|row| row * 100), Some(1));
@@ -92,14 +92,14 @@ fn source(rows: u32) -> Up {
 }
 
 /// A node that has lost power after receiving some bytes.
-fn interrupted(source: &Up, bytes: usize) -> (Arc<FaultyFolder>, Up) {
+fn interrupted(source: &RunningNode, bytes: usize) -> (Arc<FaultyFolder>, RunningNode) {
     let folder = Arc::new(FaultyFolder::new(2));
-    let up = alone(&folder, 0);
+    let up = single_node(&folder, 0);
     let received = transfer(&source.replica, &up.store, bytes).unwrap();
     folder.power_off();
     drop((received, up));
     let folder = Arc::new(folder.restart(3));
-    let up = Up::open(&folder, &mut Random::new(1));
+    let up = RunningNode::open(&folder, &mut Random::new(1));
     up.replica.trim_log().unwrap();
     assert!(folder.exists(FILE).unwrap());
     (folder, up)
@@ -116,7 +116,7 @@ fn a_resumed_transfer_of_a_newer_snapshot_sends_only_differences() {
     assert!(sent < 1_200_000, "{sent}");
     assert_eq!(received.done_bytes() / 100_000, 50);
     up.store.install(received).unwrap();
-    assert_equal(&source, &Up::of(up.store));
+    assert_equal(&source, &RunningNode::of(up.store));
 }
 
 #[test]
@@ -124,8 +124,8 @@ fn a_resumed_transfer_drops_rows_past_the_end_of_the_source() {
     let source = source(40);
     let (_, up) = interrupted(&source, usize::MAX);
     set(&source, (5..40).map(|row| row * 100), None);
-    copy(&source.replica, &up.store).unwrap();
-    assert_equal(&source, &Up::of(up.store));
+    send_snapshot(&source.replica, &up.store).unwrap();
+    assert_equal(&source, &RunningNode::of(up.store));
 }
 
 #[test]
@@ -137,9 +137,9 @@ fn a_damaged_partial_snapshot_fails_at_most_one_attempt() {
         for offset in (start..file.length().unwrap() - 8).step_by(50_000) {
             file.write(offset, b"damaged!").unwrap();
         }
-        let attempt = || copy(&source.replica, &up.store);
+        let attempt = || send_snapshot(&source.replica, &up.store);
         attempt().or_else(|_| attempt()).unwrap();
-        assert_equal(&source, &Up::of(up.store));
+        assert_equal(&source, &RunningNode::of(up.store));
     }
 }
 
@@ -151,7 +151,7 @@ fn a_partial_snapshot_is_removed_on_a_full_disk() {
         room_bytes: Some(100_000),
         ..Faults::default()
     });
-    copy(&source.replica, &up.store).unwrap_err();
+    send_snapshot(&source.replica, &up.store).unwrap_err();
     assert!(!folder.exists(FILE).unwrap());
 }
 
@@ -172,7 +172,10 @@ fn an_empty_snapshot_discards_a_partial_one() {
         .unwrap();
     up.store.install(empty).unwrap();
     assert!(!folder.exists(FILE).unwrap());
-    assert_eq!(crate::support::count_tables(&Up::of(up.store).database), 0);
+    assert_eq!(
+        crate::support::count_tables(&RunningNode::of(up.store).database),
+        0
+    );
 }
 
 #[test]

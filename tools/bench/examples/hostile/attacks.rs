@@ -74,7 +74,7 @@ pub const READER: &[Attack] = &[
 ];
 
 impl Attack {
-    pub const fn leaves_answers_unread(self) -> bool {
+    pub const fn leaves_responses_unread(self) -> bool {
         matches!(self, UnreadDocuments | UnreadList)
     }
 
@@ -148,7 +148,7 @@ impl Attack {
             return pending().await;
         }
         loop {
-            let status = http.ask(method, &target, &body).await?;
+            let status = http.call(method, &target, &body).await?;
             assert!(
                 !READER.contains(&self) || matches!(status, 200 | 429 | 504),
                 "{self:?} has got {status}"
@@ -211,7 +211,7 @@ impl Attack {
         loop {
             let request = socket.request(database, &operation, self == EmptyCommit)?;
             if !matches!(self, UnreadRefusals | UnreadDocuments) {
-                socket.ask(request).await?;
+                socket.call(request).await?;
             } else if socket.enqueue(request).is_err() {
                 socket.flush().await?;
                 sleep(Duration::from_secs(10)).await;

@@ -59,7 +59,7 @@ impl Http {
     }
 
     /// Returns the status.
-    pub async fn ask(&mut self, method: &str, target: &str, body: &[u8]) -> Result<u16> {
+    pub async fn call(&mut self, method: &str, target: &str, body: &[u8]) -> Result<u16> {
         self.send(method, target, body).await?;
         let mut head = String::new();
         while self.stream.read_line(&mut head).await? > 2 {}
@@ -165,10 +165,10 @@ impl Socket {
     }
 
     /// Returns the answer, or `None` for a fault.
-    pub async fn ask(&mut self, request: Vec<u8>) -> Result<Option<Vec<u8>>> {
+    pub async fn call(&mut self, request: Vec<u8>) -> Result<Option<Vec<u8>>> {
         self.enqueue(request)?;
         match self.event().await? {
-            Event::Response(_, answer) => Ok(Some(answer)),
+            Event::Response(_, reply) => Ok(Some(reply)),
             _ => Ok(None),
         }
     }
@@ -182,16 +182,16 @@ impl Socket {
                 &encode(&Control::Login(Login::Authenticate(authentication)))?,
                 false,
             )?;
-            let begun: NewSession =
-                decode(&self.ask(request).await?.ok_or("the login has failed")?)?;
-            self.session = begun.number;
+            let started: NewSession =
+                decode(&self.call(request).await?.ok_or("the login has failed")?)?;
+            self.session = started.number;
             let SessionAuthentication::TokenChallenge {
                 nonce,
                 server_timestamp,
                 ..
-            } = &begun.session.authentication
+            } = &started.session.authentication
             else {
-                return Ok(begun);
+                return Ok(started);
             };
             let response = AuthenticationToken::compute_challenge_response_blake3(
                 &secret,

@@ -75,7 +75,7 @@ fn main() -> Result<()> {
     let computing = READER
         .iter()
         .copied()
-        .filter(|attack| !attack.leaves_answers_unread())
+        .filter(|attack| !attack.leaves_responses_unread())
         .collect::<Vec<_>>();
     println!(
         "| misbehaving | gets by HTTP | gets by WebSocket | inserts by HTTP | peak memory |\n|---|--:|--:|--:|--:|"
@@ -172,7 +172,7 @@ fn measure(attacks: Vec<(Attack, Ipv4Addr)>, time: Duration) -> Result<String> {
 
 /// Connects anew, and returns how many requests a second succeed, one after the other. Any failure ends the benchmark.
 async fn rate(work: Work, ready: &Ready, time: Duration) -> Result<f64> {
-    let (begun, mut count) = (Instant::now(), 0_u32);
+    let (started, mut count) = (Instant::now(), 0_u32);
     let mut http = Http::connect(Ipv4Addr::LOCALHOST, ready.port, Some(&ready.user)).await?;
     let (id, secret) = AuthenticationToken::from_text(&ready.user).ok_or("no token")?;
     let client = AsyncClient::new(format!("ws://127.0.0.1:{}", ready.port).parse()?)?;
@@ -181,17 +181,17 @@ async fn rate(work: Work, ready: &Ready, time: Duration) -> Result<f64> {
         .await?
         .database::<Note>("notes")
         .await?;
-    while begun.elapsed() < time {
+    while started.elapsed() < time {
         let id = 3 + u64::from(count % NOTES);
         let has_succeeded = match work {
             Work::GetByHttp => {
-                http.ask("GET", &format!("/db/notes/docs/notes/{id}"), b"")
+                http.call("GET", &format!("/db/notes/docs/notes/{id}"), b"")
                     .await?
                     == 200
             }
             Work::GetByWebSocket => Note::get_async(&id, &database).await?.is_some(),
             Work::InsertByHttp => {
-                http.ask(
+                http.call(
                     "POST",
                     "/db/notes/docs/notes",
                     br#"{"text": "new", "number": 0}"#,
@@ -205,5 +205,5 @@ async fn rate(work: Work, ready: &Ready, time: Duration) -> Result<f64> {
         }
         count += 1;
     }
-    Ok(f64::from(count) / begun.elapsed().as_secs_f64())
+    Ok(f64::from(count) / started.elapsed().as_secs_f64())
 }

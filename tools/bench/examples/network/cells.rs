@@ -31,7 +31,7 @@ pub struct Contender {
     /// Serves a folder until shutdown, and reports its address through `ready`.
     pub serve: fn(&Runtime, &Path, Cell) -> Outcome<String>,
     /// Starts the closed-loop clients.
-    pub ask: fn(&Runtime, &str, Cell, &Arc<AtomicU64>) -> Outcome,
+    pub run_clients: fn(&Runtime, &str, Cell, &Arc<AtomicU64>) -> Outcome,
 }
 
 /// A cell of the table.
@@ -151,16 +151,16 @@ fn measure(contender: &Contender, folder: &Path, cell: Cell) -> Outcome<(f64, f6
         return Err(format!("the server of {} did not start", contender.name).into());
     }
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    let answered = Arc::new(AtomicU64::new(0));
-    (contender.ask)(&runtime, address.trim(), cell, &answered)?;
+    let completed = Arc::new(AtomicU64::new(0));
+    (contender.run_clients)(&runtime, address.trim(), cell, &completed)?;
     let measured = runtime.block_on(async {
         if cell.operation == "idle" {
-            return memory_of_each(&server, &answered, cell.connections).await;
+            return memory_of_each(&server, &completed, cell.connections).await;
         }
         sleep(LENGTH / 4).await;
-        let before = look(server.id(), &answered)?;
+        let before = sample(server.id(), &completed)?;
         sleep(LENGTH).await;
-        let after = look(server.id(), &answered)?;
+        let after = sample(server.id(), &completed)?;
         let requests = after.1 - before.1;
         if requests < 1.0 {
             return Err(format!("{} answered nothing", contender.name).into());
@@ -177,7 +177,7 @@ fn measure(contender: &Contender, folder: &Path, cell: Cell) -> Outcome<(f64, f6
 /// Returns how much memory the server has for each connection when there are `wanted`, and how many there are.
 async fn memory_of_each(
     server: &Child,
-    answered: &AtomicU64,
+    completed: &AtomicU64,
     wanted: usize,
 ) -> Outcome<(f64, f64)> {
     let resident = || -> Outcome<f64> {
@@ -191,20 +191,20 @@ async fn memory_of_each(
     let mut connected = 0;
     loop {
         sleep(LENGTH / 2).await;
-        let now = answered.load(Ordering::Relaxed);
+        let now = completed.load(Ordering::Relaxed);
         if now == connected || now >= wanted as u64 {
             break;
         }
         connected = now;
     }
-    let connected = f64::from(u32::try_from(answered.load(Ordering::Relaxed))?);
+    let connected = f64::from(u32::try_from(completed.load(Ordering::Relaxed))?);
     Ok(((resident()? - before) / connected, connected))
 }
 
 /// The time, the number of responses, and the server's processor seconds.
-fn look(server: u32, answered: &AtomicU64) -> Outcome<(Instant, f64, f64)> {
-    let answered = u32::try_from(answered.load(Ordering::Relaxed))?;
-    Ok((Instant::now(), answered.into(), processor_seconds(server)))
+fn sample(server: u32, completed: &AtomicU64) -> Outcome<(Instant, f64, f64)> {
+    let completed = u32::try_from(completed.load(Ordering::Relaxed))?;
+    Ok((Instant::now(), completed.into(), processor_seconds(server)))
 }
 
 /// The processor time of a process and its children.

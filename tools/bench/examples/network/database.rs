@@ -39,7 +39,11 @@ fn note() -> Note {
 }
 
 pub const fn contender(name: &'static str) -> Contender {
-    Contender { name, serve, ask }
+    Contender {
+        name,
+        serve,
+        run_clients,
+    }
 }
 
 /// Opens a server whose database has all documents.
@@ -89,7 +93,12 @@ fn serve(runtime: &Runtime, folder: &Path, cell: Cell) -> Outcome<String> {
     })
 }
 
-fn ask(runtime: &Runtime, address: &str, cell: Cell, answered: &Arc<AtomicU64>) -> Outcome {
+fn run_clients(
+    runtime: &Runtime,
+    address: &str,
+    cell: Cell,
+    completed: &Arc<AtomicU64>,
+) -> Outcome {
     let (port, certificate) = address.split_once(' ').ok_or("no certificate")?;
     let certificate = Certificate::from_der(bytes_of(certificate))?;
     let connecting = Arc::new(Semaphore::new(CONNECTING_MAX));
@@ -103,7 +112,7 @@ fn ask(runtime: &Runtime, address: &str, cell: Cell, answered: &Arc<AtomicU64>) 
             };
             let notes = client.build()?.database::<Note>("notes").await?;
             for first in 0..cell.depth {
-                let (notes, answered) = (notes.clone(), Arc::clone(answered));
+                let (notes, completed) = (notes.clone(), Arc::clone(completed));
                 let connecting = Arc::clone(&connecting);
                 tokio::spawn(async move {
                     let turn = match cell.operation {
@@ -127,7 +136,7 @@ fn ask(runtime: &Runtime, address: &str, cell: Cell, answered: &Arc<AtomicU64>) 
                             eprintln!("{done:?}");
                             return;
                         }
-                        answered.fetch_add(1, Ordering::Relaxed);
+                        completed.fetch_add(1, Ordering::Relaxed);
                         if let Some(turn) = turn {
                             drop(turn);
                             return std::future::pending().await;

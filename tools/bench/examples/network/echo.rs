@@ -25,7 +25,7 @@ const MESSAGE: usize = 300;
 pub const CONTENDER: Contender = Contender {
     name: "echo",
     serve,
-    ask,
+    run_clients,
 };
 
 fn serve(runtime: &Runtime, _: &Path, cell: Cell) -> Outcome<String> {
@@ -50,7 +50,7 @@ fn serve(runtime: &Runtime, _: &Path, cell: Cell) -> Outcome<String> {
                     tokio::spawn(async move {
                         let connection = incoming.await?;
                         let (send, receive) = connection.accept_bi().await?;
-                        send_back(receive, send).await
+                        echo_back(receive, send).await
                     });
                 }
             });
@@ -66,7 +66,7 @@ fn serve(runtime: &Runtime, _: &Path, cell: Cell) -> Outcome<String> {
                     while let Some(message) = receive.next().await {
                         send.feed(message?).await?;
                         // Batches the messages that are ready.
-                        while let Some(Some(message)) = at_once(receive.next()).await {
+                        while let Some(Some(message)) = now_or_never(receive.next()).await {
                             send.feed(message?).await?;
                         }
                         send.flush().await?;
@@ -80,7 +80,7 @@ fn serve(runtime: &Runtime, _: &Path, cell: Cell) -> Outcome<String> {
 }
 
 /// Returns what a future is ready with, without waiting.
-async fn at_once<T>(future: impl Future<Output = T>) -> Option<T> {
+async fn now_or_never<T>(future: impl Future<Output = T>) -> Option<T> {
     tokio::select! {
         biased;
         done = future => Some(done),
@@ -88,7 +88,7 @@ async fn at_once<T>(future: impl Future<Output = T>) -> Option<T> {
     }
 }
 
-async fn send_back(
+async fn echo_back(
     mut receive: impl AsyncRead + Unpin,
     mut send: impl AsyncWrite + Unpin,
 ) -> Outcome {
@@ -102,13 +102,18 @@ async fn send_back(
     }
 }
 
-fn ask(runtime: &Runtime, address: &str, cell: Cell, answered: &Arc<AtomicU64>) -> Outcome {
+fn run_clients(
+    runtime: &Runtime,
+    address: &str,
+    cell: Cell,
+    completed: &Arc<AtomicU64>,
+) -> Outcome {
     let (address, certificate) = address.split_once(' ').ok_or("no certificate")?;
     let address: SocketAddr = address.parse()?;
     let certificate = bytes_of(certificate);
     runtime.block_on(async {
         for _ in 0..cell.connections {
-            let answered = Arc::clone(answered);
+            let completed = Arc::clone(completed);
             if cell.transport == "quic" {
                 let mut roots = RootCertStore::empty();
                 roots.add(certificate.clone().into())?;
@@ -129,7 +134,7 @@ fn ask(runtime: &Runtime, address: &str, cell: Cell, answered: &Arc<AtomicU64>) 
                     while let Some(length) = receive.read(&mut bytes).await? {
                         let messages = (rest + length) / MESSAGE;
                         rest = (rest + length) % MESSAGE;
-                        answered.fetch_add(messages as u64, Ordering::Relaxed);
+                        completed.fetch_add(messages as u64, Ordering::Relaxed);
                         if cell.operation == "idle" {
                             std::future::pending::<()>().await;
                         }
@@ -150,13 +155,13 @@ fn ask(runtime: &Runtime, address: &str, cell: Cell, answered: &Arc<AtomicU64>) 
                     send.flush().await?;
                     while let Some(received) = receive.next().await {
                         send.feed(received?).await?;
-                        answered.fetch_add(1, Ordering::Relaxed);
+                        completed.fetch_add(1, Ordering::Relaxed);
                         if cell.operation == "idle" {
                             std::future::pending::<()>().await;
                         }
-                        while let Some(Some(received)) = at_once(receive.next()).await {
+                        while let Some(Some(received)) = now_or_never(receive.next()).await {
                             send.feed(received?).await?;
-                            answered.fetch_add(1, Ordering::Relaxed);
+                            completed.fetch_add(1, Ordering::Relaxed);
                         }
                         send.flush().await?;
                     }

@@ -58,14 +58,14 @@ fn write_and_kill(contender: &Contender, folder: &Path, scale: Scale) -> Outcome
         .stdout(Stdio::piped())
         .spawn()?;
     let mut lines = BufReader::new(writer.stdout.take().ok_or("the writer has no output")?);
-    let (said_first, first) = std::sync::mpsc::channel();
+    let (first_acknowledgement, first) = std::sync::mpsc::channel();
     let reader = thread::spawn(move || {
         let (mut ids, mut line) = (Vec::new(), String::new());
         // A line that was not finished is not something it said.
         while lines.read_line(&mut line).is_ok_and(|read| read > 0) && line.ends_with('\n') {
             ids.extend(line.trim().parse::<u64>());
             if ids.len() == 1 {
-                let _ = said_first.send(());
+                let _ = first_acknowledgement.send(());
             }
             line.clear();
         }

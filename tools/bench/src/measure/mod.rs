@@ -134,7 +134,7 @@ impl Bench<'_> {
             Workload::ViewQuery => self.query_view(),
             Workload::ViewReduce => self.reduce_view(),
             Workload::ViewReduceSmall => self.reduce_small_view(),
-            Workload::ChangeThenAsk => self.change_then_ask(),
+            Workload::ChangeThenQuery => self.change_then_query(),
             Workload::OpenAfterKill => Err("opens the database itself".into()),
         }
     }

@@ -78,7 +78,7 @@ impl Bench<'_> {
         small.reduce_view()
     }
 
-    pub(super) fn change_then_ask(&self) -> Outcome<Timed> {
+    pub(super) fn change_then_query(&self) -> Outcome<Timed> {
         let mut client = self.engine.client()?;
         client.reduce(0..u64::MAX)?;
         self.repeat(client.as_mut(), |client, random| {

@@ -9,7 +9,7 @@ use crate::workload::Workload;
 
 /// Returns everything as Markdown, from second-level headings down.
 pub(crate) fn markdown(summary: &Summary) -> String {
-    let mut text = circumstances(summary);
+    let mut text = environment(summary);
     if !summary.targets.is_empty() {
         text += &targets(&summary.targets);
     }
@@ -37,7 +37,7 @@ fn line(text: &mut String, line: &str) {
     writeln!(text, "{line}").expect("a string takes everything");
 }
 
-fn circumstances(summary: &Summary) -> String {
+fn environment(summary: &Summary) -> String {
     let machine = &summary.machine;
     let memory = machine
         .memory_bytes
@@ -71,8 +71,12 @@ fn targets(targets: &[Target]) -> String {
     const HEAD: &str = "## Targets\n\n| workload | | wanted | measured | by median latencies | |\n|---|---|---:|---:|---:|---|\n";
     let mut text = HEAD.to_owned();
     for target in targets {
-        let kind = if target.must { "must" } else { "aim" };
-        let verdict = match (target.reached, target.must) {
+        let kind = if target.required {
+            "required"
+        } else {
+            "stretch"
+        };
+        let verdict = match (target.reached, target.required) {
             (true, _) => "reached",
             (false, true) => "**missed**",
             (false, false) => "not reached",
@@ -224,10 +228,10 @@ mod tests {
 
     #[test]
     fn targets_that_were_missed_stand_out() {
-        let target = |must, reached| Target {
+        let target = |required, reached| Target {
             workload: "get".to_owned(),
             measure: "x raw".to_owned(),
-            must,
+            required,
             wanted: 2.0,
             measured: 1.5,
             by_latency: Some(1.75),
@@ -238,7 +242,7 @@ mod tests {
             target(true, false),
             target(false, false),
         ]);
-        assert!(text.contains("| get | must: x raw | 2.00 | 1.50 | 1.75 | **missed** |"));
+        assert!(text.contains("| get | required: x raw | 2.00 | 1.50 | 1.75 | **missed** |"));
         assert_eq!(text.matches("reached").count(), 2);
     }
 }

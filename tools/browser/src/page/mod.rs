@@ -3,7 +3,7 @@
 //! A failing test panics, which aborts the WebAssembly program. The page then reloads, and fetches the remaining tests
 //! from the host.
 
-mod world;
+mod fixture;
 
 use std::collections::BTreeMap;
 use std::panic;
@@ -12,7 +12,7 @@ use std::pin::Pin;
 use js_sys::futures::spawn_local;
 use web_sys::XmlHttpRequest;
 
-use self::world::Browser;
+use self::fixture::Browser;
 
 /// Runs a behaviour in a world.
 type Behaviour = fn(Browser) -> Pin<Box<dyn Future<Output = ()>>>;
@@ -20,7 +20,7 @@ type Behaviour = fn(Browser) -> Pin<Box<dyn Future<Output = ()>>>;
 /// Runs the behaviours that the host wants.
 pub fn start() {
     panic::set_hook(Box::new(|panic| {
-        tell("failed", panic.to_string().as_bytes());
+        call_host("failed", panic.to_string().as_bytes());
         let window = web_sys::window().expect("a page has a window");
         window
             .location()
@@ -29,15 +29,15 @@ pub fn start() {
     }));
     let behaviours = behaviours();
     let names = behaviours.keys().map(String::as_str).collect::<Vec<_>>();
-    let wanted = tell("begin", names.join("\n").as_bytes());
+    let wanted = call_host("begin", names.join("\n").as_bytes());
     spawn_local(async move {
         for name in wanted.lines() {
-            tell("run", name.as_bytes());
+            call_host("run", name.as_bytes());
             let (behaviour, browser) = behaviours[name];
             behaviour(browser).await;
-            tell("passed", name.as_bytes());
+            call_host("passed", name.as_bytes());
         }
-        tell("over", b"");
+        call_host("over", b"");
     });
 }
 
@@ -59,11 +59,11 @@ fn behaviours() -> BTreeMap<String, (Behaviour, Browser)> {
 }
 
 /// Tells the host something, and returns its answer. Nothing else runs until it is there.
-fn tell(what: &str, content: &[u8]) -> String {
-    let answer = XmlHttpRequest::new().and_then(|request| {
+fn call_host(what: &str, content: &[u8]) -> String {
+    let response = XmlHttpRequest::new().and_then(|request| {
         request.open_with_async("POST", what, false)?;
         request.send_with_opt_u8_array(Some(content))?;
         request.response_text()
     });
-    answer.ok().flatten().expect("the host answers")
+    response.ok().flatten().expect("the host answers")
 }

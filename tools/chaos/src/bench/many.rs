@@ -100,9 +100,9 @@ async fn write_all(
     writers: usize,
 ) -> Result<()> {
     let inserts = databases.iter().cloned().map(|database| async move {
-        let (asked, mut failed) = (Instant::now(), 0_u32);
+        let (sent_at, mut failed) = (Instant::now(), 0_u32);
         while let Err(error) = Document::insert(database.clone(), VALUE_BYTES).await {
-            if asked.elapsed() > 2 * RETRY_TIMEOUT {
+            if sent_at.elapsed() > 2 * RETRY_TIMEOUT {
                 return Err(error);
             }
             failed += 1;

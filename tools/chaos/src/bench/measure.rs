@@ -67,13 +67,13 @@ pub async fn measure(
         let (key, mut client) = ready?;
         let mut latencies = Vec::new();
         while begin.elapsed() < time {
-            let asked = Instant::now();
+            let sent_at = Instant::now();
             if is_reading {
                 client.read(key).await?;
             } else {
                 client.insert().await?;
             }
-            latencies.push(asked.elapsed());
+            latencies.push(sent_at.elapsed());
         }
         anyhow::Ok(latencies)
     });

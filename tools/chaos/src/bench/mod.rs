@@ -161,10 +161,10 @@ fn measure_syncs(folder: &Path) -> Result<Sample> {
     let mut file = tempfile::NamedTempFile::new_in(folder)?;
     let (begin, mut latencies) = (Instant::now(), Vec::new());
     while begin.elapsed() < Duration::from_millis(200) {
-        let asked = Instant::now();
+        let sent_at = Instant::now();
         file.write_all(&[b'x'; VALUE_BYTES])?;
         file.as_file().sync_data()?;
-        latencies.push(asked.elapsed());
+        latencies.push(sent_at.elapsed());
     }
     Sample::new(latencies, begin.elapsed())
 }

@@ -154,12 +154,12 @@ impl FaultyFolder {
     #[must_use]
     pub fn restart(&self, seed: u64) -> Self {
         self.power_off();
-        self.as_found(seed)
+        self.crash_image(seed)
     }
 
     /// Returns the folder as it would be found if the power failed now.
     #[must_use]
-    pub fn as_found(&self, seed: u64) -> Self {
+    pub fn crash_image(&self, seed: u64) -> Self {
         Self::on(self.disk().after_power_loss(seed))
     }
 

@@ -34,10 +34,10 @@ mod behaviours_async {
     use bonsaidb_core::connection::AsyncConnection;
 
     use super::*;
-    use crate::suite::{AsyncWorld, at_once_async, basic_async, tagged_notes_async};
+    use crate::suite::{AsyncFixture, basic_async, concurrently_async, tagged_notes_async};
 
-    pub async fn no_update_returns_the_stale_index<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn no_update_returns_the_stale_index<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         assert_eq!(db.view::<ByRating>().query().await.unwrap().len(), 4);
         let mut note = Note::get_async(&4, &db).await.unwrap().unwrap();
         note.contents.rating = 40;
@@ -61,8 +61,8 @@ mod behaviours_async {
         assert_eq!(keys(&now.query().await.unwrap()), [-1, 2, 3, 40, 50]);
     }
 
-    pub async fn update_after_returns_the_stale_index<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn update_after_returns_the_stale_index<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         assert_eq!(db.view::<ByRating>().query().await.unwrap().len(), 4);
         Note::push_async(Note::new("five").rated(50), &db)
             .await
@@ -93,12 +93,12 @@ mod behaviours_async {
         (queried, db.view::<ByTag>().reduce().await.unwrap())
     }
 
-    pub async fn concurrent_queries_of_an_outdated_view_agree<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn concurrent_queries_of_an_outdated_view_agree<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         for round in 1..=3 {
             let notes = (0..100).map(|_| Note::new("x").tagged(&["a"]));
             Note::push_all_async(notes, &db).await.unwrap();
-            let counts = at_once_async(4, &db, count_tags::<W::Database>).await;
+            let counts = concurrently_async(4, &db, count_tags::<W::Database>).await;
             assert_eq!(
                 counts,
                 [(round * 100, 100 * u32::try_from(round).unwrap()); 4]
@@ -129,8 +129,8 @@ mod behaviours_async {
         found
     }
 
-    pub async fn no_update_returns_documents_as_they_were_indexed<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn no_update_returns_documents_as_they_were_indexed<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         assert!(found_async(&db, AccessPolicy::NoUpdate).await.is_empty());
         assert_eq!(db.view::<ByRating>().query().await.unwrap().len(), 4);
         let before = found_async(&db, AccessPolicy::NoUpdate).await;
@@ -148,10 +148,10 @@ mod behaviours_async {
         assert_eq!(now.documents, fresh.documents);
     }
 
-    pub async fn update_after_returns_documents_that_match_their_mappings<W: AsyncWorld>(
-        world: &W,
+    pub async fn update_after_returns_documents_that_match_their_mappings<W: AsyncFixture>(
+        fixture: &W,
     ) {
-        let db = tagged_notes_async(world).await;
+        let db = tagged_notes_async(fixture).await;
         // Without an index there is nothing to answer from.
         let first = found_async(&db, AccessPolicy::UpdateAfter).await;
         assert_eq!(ratings(&first), [-1, 0, 2, 3]);
@@ -171,8 +171,8 @@ mod behaviours_async {
         }
     }
 
-    pub async fn compaction_preserves_query_results<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn compaction_preserves_query_results<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         found_async(&db, AccessPolicy::UpdateAfter).await;
         change_async(&db).await;
         db.compact().await.unwrap();
@@ -209,11 +209,11 @@ mod behaviours_async {
         }
     }
 
-    pub async fn each_mapping_matches_its_document_under_concurrent_writes<W: AsyncWorld>(
-        world: &W,
+    pub async fn each_mapping_matches_its_document_under_concurrent_writes<W: AsyncFixture>(
+        fixture: &W,
     ) {
-        let db = tagged_notes_async(world).await;
-        at_once_async(4, &db, write_or_read::<W::Database>).await;
+        let db = tagged_notes_async(fixture).await;
+        concurrently_async(4, &db, write_or_read::<W::Database>).await;
         let found = found_async(&db, AccessPolicy::UpdateBefore).await;
         assert_eq!(found.len(), 4);
     }

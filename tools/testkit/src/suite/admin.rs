@@ -42,7 +42,7 @@ mod behaviours_async {
     use bonsaidb_core::connection::AsyncStorageConnection;
 
     use super::*;
-    use crate::suite::{AsyncWorld, Schemas};
+    use crate::suite::{AsyncFixture, Schemas};
 
     async fn user<S: AsyncStorageConnection>(storage: &S, name: &str) -> User {
         let user = User::load_async(name, &storage.admin().await)
@@ -51,8 +51,8 @@ mod behaviours_async {
         user.unwrap().contents
     }
 
-    pub async fn users_have_ids_and_names<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn users_have_ids_and_names<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let ada = storage.create_user("ada").await.unwrap();
         let bo = storage.create_user("bo").await.unwrap();
         assert_ne!(ada, bo);
@@ -72,8 +72,8 @@ mod behaviours_async {
         assert!(User::load_async("cy", &admin).await.unwrap().is_none());
     }
 
-    pub async fn usernames_are_unique<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn usernames_are_unique<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         storage.create_user("ada").await.unwrap();
         let stored = User::load_async("ada", &storage.admin().await)
             .await
@@ -88,8 +88,8 @@ mod behaviours_async {
         storage.create_user("ada").await.unwrap();
     }
 
-    pub async fn users_are_deleted_by_name_or_id<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn users_are_deleted_by_name_or_id<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let ids = [
             storage.create_user("ada").await.unwrap(),
             storage.create_user("bo").await.unwrap(),
@@ -108,8 +108,8 @@ mod behaviours_async {
         assert_error!(storage.delete_user("never").await, Error::UserNotFound);
     }
 
-    pub async fn groups_are_joined_and_left<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn groups_are_joined_and_left<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
         let one = group("one", LIST).push_into_async(&admin).await.unwrap();
@@ -137,8 +137,8 @@ mod behaviours_async {
         assert!(user(&storage, "ada").await.groups.is_empty());
     }
 
-    pub async fn roles_are_assigned_and_removed<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn roles_are_assigned_and_removed<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
         // A group takes the id that the first role has: they must not be mixed up.
@@ -163,8 +163,8 @@ mod behaviours_async {
         assert!(user(&storage, "ada").await.groups.is_empty());
     }
 
-    pub async fn linking_twice_changes_nothing<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn linking_twice_changes_nothing<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         storage.create_user("ada").await.unwrap();
         group("one", LIST).push_into_async(&admin).await.unwrap();
@@ -189,8 +189,8 @@ mod behaviours_async {
         assert!(ada.groups.is_empty() && ada.roles.is_empty());
     }
 
-    pub async fn unknown_users_groups_and_roles_are_not_found<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn unknown_users_groups_and_roles_are_not_found<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
         group("one", LIST).push_into_async(&admin).await.unwrap();
@@ -217,8 +217,8 @@ mod behaviours_async {
         assert!(ada.groups.is_empty() && ada.roles.is_empty());
     }
 
-    pub async fn identities_are_assumed<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn identities_are_assumed<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
         let role = Role::named("role").push_into_async(&admin).await.unwrap();
@@ -249,8 +249,8 @@ mod behaviours_async {
         assert!(storage.session().and_then(Session::identity).is_none());
     }
 
-    pub async fn unknown_identities_have_invalid_credentials<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn unknown_identities_have_invalid_credentials<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let ada = storage.create_user("ada").await.unwrap();
         for reference in [
             IdentityReference::user("bo").unwrap(),
@@ -263,8 +263,8 @@ mod behaviours_async {
         }
     }
 
-    pub async fn permissions_come_from_groups_and_roles<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn permissions_come_from_groups_and_roles<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         storage.create_user("ada").await.unwrap();
         group("lists", LIST).push_into_async(&admin).await.unwrap();
@@ -300,8 +300,8 @@ mod behaviours_async {
         ada.list_available_schemas().await.unwrap();
     }
 
-    pub async fn live_sessions_follow_permission_changes<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn live_sessions_follow_permission_changes<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         storage.create_user("ada").await.unwrap();
         let mut lists = group("lists", LIST).push_into_async(&admin).await.unwrap();
@@ -332,8 +332,8 @@ mod behaviours_async {
         assert_error!(all, Error::PermissionDenied(_));
     }
 
-    pub async fn a_deleted_user_may_do_nothing<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn a_deleted_user_may_do_nothing<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let all =
             PermissionGroup::named("all").with_group_ids([Statement::allow_all_for_any_resource()]);
@@ -356,14 +356,14 @@ mod behaviours_async {
         assert_error!(ada.list_databases().await, Error::PermissionDenied(_));
     }
 
-    pub async fn assuming_an_identity_needs_permission<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn assuming_an_identity_needs_permission<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let ada = storage.create_user("ada").await.unwrap();
         storage.create_user("bo").await.unwrap();
         let assume = BonsaiAction::Server(ServerAction::AssumeIdentity);
         let resource = bonsaidb_core::permissions::bonsai::user_resource_name(ada);
         let statement = Statement::for_resource(resource).allowing(&assume);
-        let restricted = world.restricted(&storage, statement.into()).await;
+        let restricted = fixture.restricted(&storage, statement.into()).await;
         let assumed = User::assume_identity_async("ada", &restricted)
             .await
             .unwrap();
@@ -375,8 +375,8 @@ mod behaviours_async {
         assert_error!(refused, Error::PermissionDenied(_));
     }
 
-    pub async fn entries_are_inserted_or_updated_by_name<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn entries_are_inserted_or_updated_by_name<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         #[only(async)]
         let absent = Role::entry_async("role", &admin).await.unwrap();

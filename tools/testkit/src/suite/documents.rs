@@ -69,15 +69,15 @@ mod behaviours_async {
     use bonsaidb_core::connection::{AsyncConnection, AsyncLowLevelConnection};
 
     use super::*;
-    use crate::suite::{AsyncWorld, at_once_async, basic_async};
+    use crate::suite::{AsyncFixture, basic_async, concurrently_async};
 
     async fn five_notes<D: AsyncConnection>(db: &D) -> Vec<CollectionDocument<Note>> {
         let notes = ["one", "two", "three", "four", "five"].map(Note::new);
         Note::push_all_async(notes, db).await.unwrap()
     }
 
-    pub async fn pushed_documents_are_read_back<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn pushed_documents_are_read_back<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let note = Note::new("first").tagged(&["a", "b"]).rated(-7);
         let pushed = Note::push_async(note.clone(), &db).await.unwrap();
         assert_eq!(pushed.contents, note);
@@ -92,8 +92,8 @@ mod behaviours_async {
         assert_eq!(raw.header, pushed.header().unwrap());
     }
 
-    pub async fn an_absent_document_is_none<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn an_absent_document_is_none<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         assert!(Note::get_async(&1, &db).await.unwrap().is_none());
         Note::push_async(Note::new("a"), &db).await.unwrap();
         assert!(Note::get_async(&0, &db).await.unwrap().is_none());
@@ -101,8 +101,8 @@ mod behaviours_async {
         assert!(Note::get_async(&1, &db).await.unwrap().is_some());
     }
 
-    pub async fn inserted_documents_have_the_given_id<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn inserted_documents_have_the_given_id<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         for id in [0, 7, u64::MAX] {
             let inserted = Note::insert_async(&id, Note::new("a"), &db).await.unwrap();
             assert_eq!(inserted.header.id, id);
@@ -112,8 +112,8 @@ mod behaviours_async {
         }
     }
 
-    pub async fn an_id_in_use_is_a_conflict_with_the_stored_header<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn an_id_in_use_is_a_conflict_with_the_stored_header<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut stored = Note::insert_async(&3, Note::new("a"), &db).await.unwrap();
         stored.contents.text = String::from("b");
         stored.update_async(&db).await.unwrap();
@@ -129,8 +129,8 @@ mod behaviours_async {
         assert_eq!(read, Some(stored));
     }
 
-    pub async fn failed_inserts_give_the_contents_back<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn failed_inserts_give_the_contents_back<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let ada = Account::of("Ada").with(1);
         Account::push_async(ada.clone(), &db).await.unwrap();
         let another = Account::of("Ada").with(2);
@@ -152,8 +152,8 @@ mod behaviours_async {
         assert_eq!(accounts[0].contents, ada);
     }
 
-    pub async fn contents_push_insert_and_overwrite_themselves<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn contents_push_insert_and_overwrite_themselves<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let pushed = Note::new("pushed").push_into_async(&db).await.unwrap();
         assert_eq!(pushed.header.id, 1);
         let inserted = Note::new("inserted")
@@ -170,8 +170,8 @@ mod behaviours_async {
         assert_eq!(stored, [pushed, over]);
     }
 
-    pub async fn push_all_stores_everything_in_order_or_nothing<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn push_all_stores_everything_in_order_or_nothing<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let notes = five_notes(&db).await;
         assert_eq!(ids(&notes), [1, 2, 3, 4, 5]);
         assert_eq!(notes[3].contents.text, "four");
@@ -183,8 +183,8 @@ mod behaviours_async {
         assert_eq!(Account::all_async(&db).count().await.unwrap(), 0);
     }
 
-    pub async fn overwriting_creates_and_replaces<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn overwriting_creates_and_replaces<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let first = Note::overwrite_async(&2, Note::new("a"), &db)
             .await
             .unwrap();
@@ -201,8 +201,8 @@ mod behaviours_async {
         assert_error!(stale.update_async(&db).await, Error::DocumentConflict(..));
     }
 
-    pub async fn updating_needs_the_stored_revision<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn updating_needs_the_stored_revision<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut ours = Note::push_async(Note::new("a"), &db).await.unwrap();
         let mut theirs = ours.clone();
         let first = ours.header;
@@ -234,8 +234,8 @@ mod behaviours_async {
         assert_eq!(theirs.header.revision.id, 2);
     }
 
-    pub async fn updating_an_absent_document_fails<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn updating_an_absent_document_fails<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         note.delete_async(&db).await.unwrap();
         note.contents.text = String::from("b");
@@ -247,8 +247,8 @@ mod behaviours_async {
         assert!(Note::get_async(&1, &db).await.unwrap().is_none());
     }
 
-    pub async fn identical_contents_keep_the_header<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn identical_contents_keep_the_header<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let header = note.header;
         note.update_async(&db).await.unwrap();
@@ -261,8 +261,8 @@ mod behaviours_async {
         assert_eq!(read.header, header);
     }
 
-    pub async fn modify_retries_from_the_stored_document<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn modify_retries_from_the_stored_document<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let mut stale = note.clone();
         note.contents.rating = 10;
@@ -285,8 +285,8 @@ mod behaviours_async {
         assert_eq!(read, Some(stale));
     }
 
-    pub async fn modify_and_refresh_fail_once_the_document_is_gone<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn modify_and_refresh_fail_once_the_document_is_gone<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         note.clone().delete_async(&db).await.unwrap();
         let modified = note
@@ -305,17 +305,17 @@ mod behaviours_async {
         }
     }
 
-    pub async fn concurrent_modifications_lose_no_update<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn concurrent_modifications_lose_no_update<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Note::push_async(Note::new("counter"), &db).await.unwrap();
-        at_once_async(4, &db, add_ten::<W::Database>).await;
+        concurrently_async(4, &db, add_ten::<W::Database>).await;
         let note = Note::get_async(&1, &db).await.unwrap().unwrap();
         assert_eq!(note.contents.rating, 40);
         assert_eq!(note.header.revision.id, 40);
     }
 
-    pub async fn deleting_needs_the_stored_revision<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn deleting_needs_the_stored_revision<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let stale = note.clone();
         note.contents.text = String::from("b");
@@ -331,8 +331,8 @@ mod behaviours_async {
         assert_error!(note.delete_async(&db).await, Error::DocumentNotFound(..));
     }
 
-    pub async fn a_deleted_document_can_be_inserted_as_new<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_deleted_document_can_be_inserted_as_new<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut note = Note::insert_async(&4, Note::new("a"), &db).await.unwrap();
         note.contents.text = String::from("b");
         note.update_async(&db).await.unwrap();
@@ -342,8 +342,8 @@ mod behaviours_async {
         assert_eq!(Note::get_async(&4, &db).await.unwrap(), Some(again));
     }
 
-    pub async fn get_multiple_skips_absent_documents<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn get_multiple_skips_absent_documents<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         five_notes(&db).await;
         let mut found = Note::get_multiple_async(&[4, 9, 2, 0], &db).await.unwrap();
         found.sort_by_key(|note| note.header.id);
@@ -369,8 +369,8 @@ mod behaviours_async {
         assert_eq!(raw_ids(&raw), [5]);
     }
 
-    pub async fn lists_follow_ranges<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn lists_follow_ranges<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         five_notes(&db).await;
         let all = Note::list_async(.., &db).query().await.unwrap();
         assert_eq!(ids(&all), [1, 2, 3, 4, 5]);
@@ -396,8 +396,8 @@ mod behaviours_async {
         assert!(found.is_empty());
     }
 
-    pub async fn a_range_that_ends_before_it_starts_is_empty<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_range_that_ends_before_it_starts_is_empty<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         five_notes(&db).await;
         #[allow(clippy::reversed_empty_ranges)] // that is the point
         let backwards = 4..=2;
@@ -417,8 +417,8 @@ mod behaviours_async {
         assert!(found.unwrap().is_empty());
     }
 
-    pub async fn lists_follow_order_and_limit<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn lists_follow_order_and_limit<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         five_notes(&db).await;
         let found = Note::all_async(&db).descending().query().await.unwrap();
         assert_eq!(ids(&found), [5, 4, 3, 2, 1]);
@@ -441,8 +441,8 @@ mod behaviours_async {
         assert_eq!(raw_ids(&raw.unwrap()), [5, 4, 3]);
     }
 
-    pub async fn counts_obey_ranges_and_limits<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn counts_obey_ranges_and_limits<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 0);
         let notes = five_notes(&db).await;
         let count = Note::all_async(&db).limit(1).descending().count().await;
@@ -454,8 +454,8 @@ mod behaviours_async {
         assert_eq!(Note::list_async(2..4, &db).count().await.unwrap(), 1);
     }
 
-    pub async fn headers_are_those_of_the_documents<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn headers_are_those_of_the_documents<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut notes = five_notes(&db).await;
         notes[1].contents.text = String::from("zwei");
         notes[1].update_async(&db).await.unwrap();
@@ -483,8 +483,8 @@ mod behaviours_async {
         assert_eq!(raw.unwrap(), expected.collect::<Vec<_>>());
     }
 
-    pub async fn prefixes_select_ids<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn prefixes_select_ids<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let names = [
             "a",
             "ab",
@@ -537,8 +537,8 @@ mod behaviours_async {
         assert_eq!(raw.list_with_prefix("ab").query().await.unwrap().len(), 2);
     }
 
-    pub async fn raw_builders_store_bytes<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn raw_builders_store_bytes<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let lines = db.collection::<Line>();
         let pushed = lines.push_bytes(b"any \xff bytes".to_vec()).await.unwrap();
         assert_eq!(pushed.id, 1);
@@ -564,8 +564,8 @@ mod behaviours_async {
         assert_eq!(stored[1].contents.as_slice(), b"given");
     }
 
-    pub async fn documents_may_be_empty_or_large<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn documents_may_be_empty_or_large<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let lines = db.collection::<Line>();
         let large: Vec<u8> = (0..3_000_000_u32)
             .flat_map(u32::to_le_bytes)
@@ -585,8 +585,8 @@ mod behaviours_async {
         assert_eq!(read.contents.as_slice(), b"small");
     }
 
-    pub async fn the_collection_builder_supports_all_operations<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn the_collection_builder_supports_all_operations<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let notes = db.collection::<Note>();
         let pushed = notes.push(&Note::new("a")).await.unwrap();
         let inserted = notes.insert(&8, &Note::new("b")).await.unwrap();
@@ -624,8 +624,8 @@ mod behaviours_async {
         assert_eq!(left[0].contents, Note::new("e"));
     }
 
-    pub async fn collection_lists_return_raw_documents<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn collection_lists_return_raw_documents<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         five_notes(&db).await;
         let notes = db.collection::<Note>();
         #[only(async)]
@@ -642,8 +642,8 @@ mod behaviours_async {
         assert_eq!(Document::<Note>::contents(&found[0]).unwrap().text, "one");
     }
 
-    pub async fn encoded_ids_are_accepted_as_keys<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn encoded_ids_are_accepted_as_keys<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let id = DocumentId::from_u64(6);
         let inserted = Note::insert_async(&id, Note::new("a"), &db).await.unwrap();
         assert_eq!(inserted.header.id, 6);
@@ -655,8 +655,8 @@ mod behaviours_async {
         assert_eq!(raw.unwrap().unwrap().header.id, id);
     }
 
-    pub async fn ids_have_a_length_limit<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn ids_have_a_length_limit<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let long = "x".repeat(DocumentId::MAX_LENGTH);
         Named::push_async(Named::new(&long), &db).await.unwrap();
         Named::push_async(Named::new("y"), &db).await.unwrap();
@@ -673,8 +673,8 @@ mod behaviours_async {
         assert_error!(Err::<(), _>(refused.error), Error::DocumentIdTooLong);
     }
 
-    pub async fn collections_are_isolated<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn collections_are_isolated<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let account = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         assert_eq!((note.header.id, account.header.id), (1, 1));
@@ -684,8 +684,8 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 0);
     }
 
-    pub async fn an_unknown_collection_is_not_found<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn an_unknown_collection_is_not_found<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let pushed = Number::push_async(Number(1), &db).await;
         assert_error!(pushed.map_err(Error::from), Error::CollectionNotFound);
         let read = Number::get_async(&1, &db).await;

@@ -22,7 +22,7 @@ mod behaviours_async {
     use bonsaidb_core::connection::AsyncConnection;
 
     use super::*;
-    use crate::suite::{AsyncWorld, at_once_async, basic_async, succeeds_async};
+    use crate::suite::{AsyncFixture, basic_async, concurrently_async, succeeds_async};
 
     async fn tags<D: AsyncConnection>(db: &D) -> Vec<(String, u64)> {
         let view = db
@@ -42,8 +42,8 @@ mod behaviours_async {
         tags.collect()
     }
 
-    pub async fn writes_are_visible_without_an_index_update<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn writes_are_visible_without_an_index_update<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         assert!(tags(&db).await.is_empty());
         let mut note = Note::push_async(Note::new("x").tagged(&["a", "b"]), &db)
             .await
@@ -74,8 +74,8 @@ mod behaviours_async {
         assert_eq!(tags(&db).await, expected(&[("d", 1), ("e", 4)]));
     }
 
-    pub async fn reduce_is_current_without_updating<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn reduce_is_current_without_updating<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let notes = (0..20).map(|_| Note::new("x").tagged(&["a", "b"]));
         let notes = Note::push_all_async(notes, &db).await.unwrap();
         let view = || {
@@ -94,8 +94,8 @@ mod behaviours_async {
         assert_eq!(groups, [("a", 19), ("b", 19)]);
     }
 
-    pub async fn sources_have_the_current_revision<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn sources_have_the_current_revision<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("x").tagged(&["a"]), &db)
             .await
             .unwrap();
@@ -109,8 +109,8 @@ mod behaviours_async {
         assert_eq!(found.documents[&1], note);
     }
 
-    pub async fn a_failing_map_fails_the_transaction<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_failing_map_fails_the_transaction<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut good = EagerlyTroubled::push_async(EagerlyTroubled::new("a"), &db)
             .await
             .unwrap();
@@ -146,12 +146,12 @@ mod behaviours_async {
         succeeds_async(pushed).await
     }
 
-    pub async fn a_panicking_map_fails_that_call_only<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_panicking_map_fails_that_call_only<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         EagerlyTroubled::push_async(EagerlyTroubled::new("a"), &db)
             .await
             .unwrap();
-        let pushed = at_once_async(3, &db, push_panicking::<W::Database>).await;
+        let pushed = concurrently_async(3, &db, push_panicking::<W::Database>).await;
         assert_eq!(pushed, [false; 3]);
         EagerlyTroubled::push_async(EagerlyTroubled::new("b"), &db)
             .await
@@ -171,9 +171,9 @@ mod behaviours_async {
         }
     }
 
-    pub async fn concurrent_writers_are_all_indexed<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
-        at_once_async(4, &db, push_ten::<W::Database>).await;
+    pub async fn concurrent_writers_are_all_indexed<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
+        concurrently_async(4, &db, push_ten::<W::Database>).await;
         let view = db
             .view::<TagsEagerly>()
             .with_access_policy(AccessPolicy::NoUpdate);

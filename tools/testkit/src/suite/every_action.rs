@@ -103,7 +103,7 @@ fn resource(action: BonsaiAction, on: &Targets, wanted: bool) -> ResourceName<'s
 }
 
 /// Subscribing needs a subscriber.
-fn besides(action: BonsaiAction) -> Option<Statement> {
+fn prerequisite(action: BonsaiAction) -> Option<Statement> {
     let create = DatabaseAction::PubSub(PubSubAction::CreateSuscriber);
     let is_subscriber = matches!(
         action,
@@ -134,7 +134,7 @@ mod behaviours_async {
 
     use super::*;
     use crate::suite::schema::{Basic, Other};
-    use crate::suite::{AsyncWorld, Schemas};
+    use crate::suite::{AsyncFixture, Schemas};
 
     /// Recreates the target of an action, which the previous one may have removed.
     async fn prepare<S: AsyncStorageConnection>(storage: &S) -> Targets {
@@ -173,7 +173,7 @@ mod behaviours_async {
 
     /// Tries an action. The match has a row for each.
     #[allow(clippy::too_many_lines)] // a table
-    async fn try_it<W: AsyncWorld>(
+    async fn attempt<W: AsyncFixture>(
         action: BonsaiAction,
         storage: &W::Storage,
         on: &Targets,
@@ -295,8 +295,8 @@ mod behaviours_async {
         group.update_async(&admin).await.unwrap();
     }
 
-    pub async fn every_action_needs_its_permission<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn every_action_needs_its_permission<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         storage
             .create_database::<Other>("other", false)
             .await
@@ -351,10 +351,10 @@ mod behaviours_async {
                     Permission::Other => Some(allow(resource(action, &on, false))),
                     Permission::Any => Some(Statement::for_any().allowing(&action)),
                 };
-                let statements = besides(action).into_iter().chain(statement);
+                let statements = prerequisite(action).into_iter().chain(statement);
                 grant(&storage, group, statements.collect()).await;
                 let is_allowed = matches!(permission, Permission::Own | Permission::Any);
-                match try_it::<W>(action, &session, &on).await {
+                match attempt::<W>(action, &session, &on).await {
                     Ok(()) if is_allowed => {}
                     Err(Error::PermissionDenied(denied)) if !is_allowed => {
                         assert_eq!(denied.action.to_string(), name);

@@ -18,10 +18,10 @@ mod behaviours_async {
     use bonsaidb_core::connection::AsyncConnection;
 
     use super::*;
-    use crate::suite::{AsyncWorld, at_once_async, basic_async, succeeds_async};
+    use crate::suite::{AsyncFixture, basic_async, concurrently_async, succeeds_async};
 
-    pub async fn a_failing_map_fails_its_queries_only<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_failing_map_fails_its_queries_only<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Troubled::push_async(Troubled::new("a"), &db).await.unwrap();
         assert_eq!(db.view::<Failing>().query().await.unwrap().len(), 1);
         let bad = Troubled::push_async(Troubled::new("fail"), &db)
@@ -55,12 +55,12 @@ mod behaviours_async {
         succeeds_async(answer).await
     }
 
-    pub async fn a_panicking_map_fails_its_calls_only<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_panicking_map_fails_its_calls_only<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let bad = Troubled::push_async(Troubled::new("panic"), &db)
             .await
             .unwrap();
-        let answered = at_once_async(3, &db, query_panicking::<W::Database>).await;
+        let answered = concurrently_async(3, &db, query_panicking::<W::Database>).await;
         assert_eq!(answered, [false; 3]);
         assert_eq!(db.view::<Healthy>().query().await.unwrap().len(), 1);
         assert_eq!(db.view::<Failing>().query().await.unwrap().len(), 1);
@@ -82,8 +82,10 @@ mod behaviours_async {
         succeeds_async(answer).await
     }
 
-    pub async fn a_failing_or_panicking_reduce_leaves_the_rest_usable<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_failing_or_panicking_reduce_leaves_the_rest_usable<W: AsyncFixture>(
+        fixture: &W,
+    ) {
+        let db = basic_async(fixture).await;
         let fails = Troubled::push_async(Troubled::new("fail reduce"), &db)
             .await
             .unwrap();

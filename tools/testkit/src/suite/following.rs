@@ -25,7 +25,7 @@ mod behaviours_async {
 
     use super::*;
     use crate::suite::schema::Basic;
-    use crate::suite::{AsyncWorld, at_once_async, basic_async};
+    use crate::suite::{AsyncFixture, basic_async, concurrently_async};
 
     const WRITERS: u32 = 3;
     const EACH: u32 = 60;
@@ -57,15 +57,15 @@ mod behaviours_async {
         db.last_transaction_id().await.unwrap().unwrap()
     }
 
-    pub async fn changes_come_once_and_in_order<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
-        let seen = at_once_async(WRITERS + 1, &db, write_or_follow::<W::Database>).await;
+    pub async fn changes_come_once_and_in_order<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
+        let seen = concurrently_async(WRITERS + 1, &db, write_or_follow::<W::Database>).await;
         let distinct = seen[0].iter().collect::<BTreeSet<_>>();
         assert_eq!((seen[0].len(), distinct.len()), (180, 180));
     }
 
-    pub async fn changes_of_one_collection_omit_the_others<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn changes_of_one_collection_omit_the_others<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut notes = db.changes_after(0).of::<Note>();
         for name in ["a", "b", "c"] {
             Account::push_async(Account::of(name), &db).await.unwrap();
@@ -82,8 +82,8 @@ mod behaviours_async {
         assert_eq!(all.next_change().await.unwrap().id, third + 2);
     }
 
-    pub async fn a_new_feed_omits_past_changes<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_new_feed_omits_past_changes<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Note::push_async(Note::new("past"), &db).await.unwrap();
         let mut changes = db.changes().await.unwrap();
         let past = last_id(&db).await;
@@ -92,8 +92,8 @@ mod behaviours_async {
         assert_eq!(changes.next_change().await.unwrap().id, past + 1);
     }
 
-    pub async fn a_future_position_is_an_error<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_future_position_is_an_error<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Note::push_async(Note::new("x"), &db).await.unwrap();
         let last = last_id(&db).await;
         let ahead = db.changes_after(last + 6).next_change().await;
@@ -104,9 +104,9 @@ mod behaviours_async {
         );
     }
 
-    pub async fn the_change_feed_needs_a_permission<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
-        let limited = world
+    pub async fn the_change_feed_needs_a_permission<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
+        let limited = fixture
             .restricted(&db.storage(), Permissions::default())
             .await;
         let limited = limited.database::<Basic>("basic").await.unwrap();

@@ -101,7 +101,7 @@ mod behaviours_async {
     use bonsaidb_core::transaction::{Operation, Transaction};
 
     use crate::suite::schema::{Basic, Note};
-    use crate::suite::{AsyncWorld, Schemas, at_once_async, basic_async};
+    use crate::suite::{AsyncFixture, Schemas, basic_async, concurrently_async};
 
     async fn run<D: AsyncKeyValue>(db: &D, key: &str, command: Command) -> Output {
         let operation = operation(key, command);
@@ -112,8 +112,8 @@ mod behaviours_async {
         value(run(db, key, GET).await)
     }
 
-    pub async fn a_key_is_set_read_and_deleted<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_key_is_set_read_and_deleted<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         assert_eq!(read(&db, "a").await, None);
         let first = run(&db, "a", Command::Set(set(bytes(b"1")))).await;
         assert_eq!(status(first), KeyStatus::Inserted);
@@ -133,8 +133,8 @@ mod behaviours_async {
         assert_eq!(read(&db, "a").await, None);
     }
 
-    pub async fn namespaces_are_isolated<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn namespaces_are_isolated<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let names = [None, Some("a"), Some("a\0b"), Some("b"), Some("a\0")];
         let of = |namespace: Option<&str>, key: &str, command| KeyOperation {
             namespace: namespace.map(str::to_owned),
@@ -163,8 +163,8 @@ mod behaviours_async {
         assert_eq!(value(read.unwrap()), Some(number(0_u64)));
     }
 
-    pub async fn conditions_decide_whether_a_key_is_set<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn conditions_decide_whether_a_key_is_set<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let only_if = |check, value| {
             Command::Set(SetCommand {
                 check: Some(check),
@@ -184,8 +184,8 @@ mod behaviours_async {
         assert_eq!(read(&db, "a").await, Some(bytes(b"2")));
     }
 
-    pub async fn the_previous_value_is_returned<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn the_previous_value_is_returned<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let returning = |value, check| {
             Command::Set(SetCommand {
                 check,
@@ -201,8 +201,8 @@ mod behaviours_async {
         assert_eq!(status(run(&db, "a", refused).await), KeyStatus::NotChanged);
     }
 
-    pub async fn numbers_take_the_type_of_the_amount<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn numbers_take_the_type_of_the_amount<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         for (command, expected) in [
             (increment(3_u64, true), number(3_u64)),
             (decrement(5_i64, true), number(-2_i64)),
@@ -214,8 +214,8 @@ mod behaviours_async {
         }
     }
 
-    pub async fn numbers_saturate_or_wrap<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn numbers_saturate_or_wrap<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         for (start, command, expected) in [
             (number(u64::MAX), increment(2_u64, true), number(u64::MAX)),
             (number(u64::MAX), increment(2_u64, false), number(1_u64)),
@@ -229,8 +229,8 @@ mod behaviours_async {
         }
     }
 
-    pub async fn incrementing_a_non_number_changes_nothing<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn incrementing_a_non_number_changes_nothing<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         run(&db, "bytes", Command::Set(set(bytes(b"7")))).await;
         let counted = operation("bytes", increment(1_u64, true));
         assert_error!(db.execute_key_operation(counted).await, Error::Other { .. });
@@ -247,15 +247,15 @@ mod behaviours_async {
         assert_eq!(read(&db, "n").await, Some(number(f64::INFINITY)));
     }
 
-    pub async fn concurrent_increments_lose_no_update<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
-        at_once_async(8, &db, count_up::<W::Database>).await;
+    pub async fn concurrent_increments_lose_no_update<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
+        concurrently_async(8, &db, count_up::<W::Database>).await;
         assert_eq!(read(&db, "all").await, Some(number(200_u64)));
         assert_eq!(read(&db, "half").await, Some(number(100_u64)));
     }
 
-    pub async fn an_expired_key_is_absent<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn an_expired_key_is_absent<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let until = |expiration: Timestamp, value| {
             Command::Set(SetCommand {
                 expiration: Some(expiration),
@@ -287,8 +287,8 @@ mod behaviours_async {
         assert_eq!(read(&db, "later").await, Some(number(2_u64)));
     }
 
-    pub async fn a_set_replaces_or_keeps_the_expiration<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_set_replaces_or_keeps_the_expiration<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let command = |expiration, keep_existing_expiration| {
             Command::Set(SetCommand {
                 expiration,
@@ -318,8 +318,8 @@ mod behaviours_async {
         assert_eq!(read(&db, "vacant").await, None);
     }
 
-    pub async fn changed_keys_are_recorded<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn changed_keys_are_recorded<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         run(&db, "a", Command::Set(set(bytes(b"1")))).await;
         db.compact_key_value_store().await.unwrap();
         run(&db, "a", Command::Delete).await;
@@ -334,8 +334,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn each_key_has_a_permission_of_its_own<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn each_key_has_a_permission_of_its_own<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         storage
             .create_database::<Basic>("basic", false)
             .await
@@ -344,15 +344,15 @@ mod behaviours_async {
         let action = bonsaidb_core::permissions::bonsai::BonsaiAction::Database(action);
         let own = keyvalue_key_resource_name("basic", None, "own").to_owned();
         let permissions = Permissions::from(Statement::for_resource(own).allowing(&action));
-        let restricted = world.restricted(&storage, permissions).await;
+        let restricted = fixture.restricted(&storage, permissions).await;
         let db = restricted.database::<Basic>("basic").await.unwrap();
         run(&db, "own", Command::Set(set(bytes(b"1")))).await;
         let other = db.execute_key_operation(operation("other", GET)).await;
         assert_error!(other, Error::PermissionDenied(_));
     }
 
-    pub async fn keys_may_have_half_a_mebibyte<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn keys_may_have_half_a_mebibyte<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let longest = "k".repeat(1 << 19);
         run(&db, &longest, Command::Set(set(bytes(b"1")))).await;
         assert_eq!(read(&db, &longest).await, Some(bytes(b"1")));
@@ -363,8 +363,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn kv_transactions_are_atomic<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn kv_transactions_are_atomic<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let sale = || {
             KeyTransaction::new()
                 .only_if("stock", Some(5_u64))
@@ -392,14 +392,14 @@ mod behaviours_async {
         assert_eq!(values, [Some(number(4_u64)), Some(bytes(b"x")), None]);
     }
 
-    pub async fn kv_transactions_are_isolated<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
-        at_once_async(6, &db, change_or_read_both::<W::Database>).await;
+    pub async fn kv_transactions_are_isolated<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
+        concurrently_async(6, &db, change_or_read_both::<W::Database>).await;
         assert_eq!(read(&db, "a").await, Some(number(300_u64)));
     }
 
-    pub async fn a_key_is_compared_and_set<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_key_is_compared_and_set<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let namespaced = db.with_key_namespace("tasks");
         let early = namespaced
             .set_key("a", &"Ada")
@@ -415,12 +415,12 @@ mod behaviours_async {
         let owner = namespaced.get_key("a").into::<String>().await.unwrap();
         assert_eq!(owner.as_deref(), Some("Ada"));
         // Each of the tasks wins once.
-        at_once_async(4, &db, compare_and_count::<W::Database>).await;
+        concurrently_async(4, &db, compare_and_count::<W::Database>).await;
         assert_eq!(read(&db, "n").await, Some(number(80_u64)));
     }
 
-    pub async fn keys_are_listed_by_prefix<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn keys_are_listed_by_prefix<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         for key in ["b2", "b1", "a", "b", "c", "b3", "gone", "b\u{10ffff}"] {
             db.set_numeric_key(key, 1_u64).execute().await.unwrap();
         }
@@ -468,8 +468,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn documents_and_kv_entries_change_atomically<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn documents_and_kv_entries_change_atomically<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let push = |count: usize| {
             let collection = Note::collection_name();
             let note = Note::serialize(&Note::new("x")).unwrap();
@@ -502,15 +502,15 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 2);
         assert_eq!(read(&db, "notes").await, Some(number(7_u64)));
         // Many at once, while the key changes alone as well.
-        at_once_async(4, &db, note_and_count::<W::Database>).await;
+        concurrently_async(4, &db, note_and_count::<W::Database>).await;
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 62);
         assert_eq!(read(&db, "notes").await, Some(number(87_u64)));
     }
 
-    pub async fn changes_of_documents_and_keys_are_recorded_one_after_the_other<W: AsyncWorld>(
-        world: &W,
+    pub async fn changes_of_documents_and_keys_are_recorded_one_after_the_other<W: AsyncFixture>(
+        fixture: &W,
     ) {
-        let db = basic_async(world).await;
+        let db = basic_async(fixture).await;
         let note = Operation::push_serialized::<Note>(&Note::new("x")).unwrap();
         let note = Transaction::new().with(note);
         let keys = KeyTransaction::new().set("a", 1_u64).delete("missing");

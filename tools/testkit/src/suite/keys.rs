@@ -14,7 +14,7 @@ use bonsaidb_core::key::time::{Seconds, TimestampAsNanoseconds};
 use bonsaidb_core::schema::view::map::ViewMappings;
 use bonsaidb_macros::twin;
 
-use super::World;
+use super::Fixture;
 use super::schema::{ByKey, Color, CompositeKey, Keyed, SampleKey, Shape, Version};
 
 behaviours! { $ keys:
@@ -25,8 +25,8 @@ behaviours! { $ keys:
 }
 
 /// Checks each type of key. It is no part of the suite: keys are encoded before they reach a connection, so one kind is enough.
-pub fn every_type_is_sorted<W: World>(world: &W) {
-    let db = super::keys(world);
+pub fn every_type_is_sorted<W: Fixture>(fixture: &W) {
+    let db = super::keys(fixture);
     behaviours::is_sorted::<u8, _>(&db);
     behaviours::is_sorted::<u16, _>(&db);
     behaviours::is_sorted::<u32, _>(&db);
@@ -105,7 +105,7 @@ mod behaviours_async {
     use bonsaidb_core::connection::AsyncConnection;
 
     use super::*;
-    use crate::suite::{AsyncWorld, keys_async};
+    use crate::suite::{AsyncFixture, keys_async};
 
     /// Stores a document under each sample, found in the view by that sample.
     async fn store<K: SampleKey, D: AsyncConnection>(db: &D) {
@@ -198,20 +198,20 @@ mod behaviours_async {
         view_keys_are_sorted::<K, D>(db).await;
     }
 
-    pub async fn integers<W: AsyncWorld>(world: &W) {
-        is_sorted::<i32, _>(&keys_async(world).await).await;
+    pub async fn integers<W: AsyncFixture>(fixture: &W) {
+        is_sorted::<i32, _>(&keys_async(fixture).await).await;
     }
 
-    pub async fn the_empty_key<W: AsyncWorld>(world: &W) {
-        is_sorted::<(), _>(&keys_async(world).await).await;
+    pub async fn the_empty_key<W: AsyncFixture>(fixture: &W) {
+        is_sorted::<(), _>(&keys_async(fixture).await).await;
     }
 
-    pub async fn tuples<W: AsyncWorld>(world: &W) {
-        is_sorted::<(String, i32), _>(&keys_async(world).await).await;
+    pub async fn tuples<W: AsyncFixture>(fixture: &W) {
+        is_sorted::<(String, i32), _>(&keys_async(fixture).await).await;
     }
 
-    pub async fn prefixes_of_bytes<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
+    pub async fn prefixes_of_bytes<W: AsyncFixture>(fixture: &W) {
+        let db = keys_async(fixture).await;
         store::<Vec<u8>, _>(&db).await;
         for prefix in Vec::<u8>::samples() {
             let samples = Vec::<u8>::samples().into_iter();

@@ -59,10 +59,12 @@ mod behaviours_async {
     };
 
     use super::*;
-    use crate::suite::{AsyncWorld, Schemas, basic_async, tagged_notes_async};
+    use crate::suite::{AsyncFixture, Schemas, basic_async, tagged_notes_async};
 
-    pub async fn an_unfiltered_query_returns_all_mappings_in_key_order<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn an_unfiltered_query_returns_all_mappings_in_key_order<W: AsyncFixture>(
+        fixture: &W,
+    ) {
+        let db = tagged_notes_async(fixture).await;
         let all = db.view::<ByTag>().query().await.unwrap();
         let expected = [("a", 1), ("ab", 3), ("b", 1), ("b", 2), ("c", 3)];
         assert_eq!(sorted_tags(&all), expected);
@@ -74,8 +76,8 @@ mod behaviours_async {
         assert_eq!(all[0].source, note.header);
     }
 
-    pub async fn a_key_selects_its_mappings<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn a_key_selects_its_mappings<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let found = db.view::<ByTag>().with_key("b").query().await.unwrap();
         assert_eq!(sorted_tags(&found), [("b", 1), ("b", 2)]);
         let found = db.view::<ByTag>().with_key("ab").query().await.unwrap();
@@ -86,8 +88,8 @@ mod behaviours_async {
         assert_eq!(keys(&found), [-1]);
     }
 
-    pub async fn query_keys_are_deduplicated_and_sorted<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn query_keys_are_deduplicated_and_sorted<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let listed = ["c", "none", "a", "c"];
         let found = db.view::<ByTag>().with_keys(listed).query().await.unwrap();
         assert_eq!(tags(&found), [("a", 1), ("c", 3)]);
@@ -103,8 +105,8 @@ mod behaviours_async {
         assert!(found.is_empty());
     }
 
-    pub async fn ranges_select_keys<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn ranges_select_keys<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let found = db
             .view::<ByRating>()
             .with_key_range(-1..2)
@@ -162,8 +164,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn prefixes_select_keys<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn prefixes_select_keys<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let found = db
             .view::<ByTag>()
             .with_key_prefix("a")
@@ -194,8 +196,8 @@ mod behaviours_async {
         assert!(found.is_empty());
     }
 
-    pub async fn order_and_limit_hold_for_every_filter<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn order_and_limit_hold_for_every_filter<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let found = db.view::<ByRating>().descending().query().await.unwrap();
         assert_eq!(keys(&found), [3, 2, 0, -1]);
         let found = db
@@ -239,8 +241,8 @@ mod behaviours_async {
         assert!(none.is_empty());
     }
 
-    pub async fn limits_count_mappings<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn limits_count_mappings<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let notes = (0..5).map(|_| Note::new("x").tagged(&["a", "b"]));
         Note::push_all_async(notes, &db).await.unwrap();
         let found = db.view::<ByTag>().limit(3).query().await.unwrap();
@@ -274,8 +276,8 @@ mod behaviours_async {
         assert_eq!((found.len(), found.documents.len()), (3, 3));
     }
 
-    pub async fn a_later_filter_replaces_an_earlier_one<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn a_later_filter_replaces_an_earlier_one<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let found = db
             .view::<ByTag>()
             .with_key("a")
@@ -291,8 +293,8 @@ mod behaviours_async {
         assert_eq!(tags(&found.query().await.unwrap()), [("ab", 3)]);
     }
 
-    pub async fn queries_with_documents_hold_each_document_once<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn queries_with_documents_hold_each_document_once<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let found = db.view::<ByTag>().query_with_docs().await.unwrap();
         assert_eq!(found.len(), 5);
         assert_eq!(found.documents.keys().collect::<Vec<_>>(), [&1, &2, &3]);
@@ -310,8 +312,8 @@ mod behaviours_async {
         assert!(found.documents.is_empty());
     }
 
-    pub async fn queries_return_typed_documents<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn queries_return_typed_documents<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let range = db.view::<ByRating>().with_key_range(0..).descending();
         let found = range.query_with_collection_docs().await.unwrap();
         let texts: Vec<_> = found
@@ -325,8 +327,8 @@ mod behaviours_async {
         assert!(found.get(3).is_none());
     }
 
-    pub async fn updates_move_mappings<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn updates_move_mappings<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         assert_eq!(db.view::<ByTag>().query().await.unwrap().len(), 5);
         let mut note = Note::get_async(&1, &db).await.unwrap().unwrap();
         note.contents = Note::new("one").tagged(&["b", "z"]).rated(-9);
@@ -344,8 +346,8 @@ mod behaviours_async {
         assert_eq!(sorted_tags(&all), [("ab", 3), ("b", 2), ("c", 3)]);
     }
 
-    pub async fn sources_have_the_current_revision<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn sources_have_the_current_revision<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         db.view::<ByTag>().query().await.unwrap();
         // The key and the value stay as they are.
         let mut note = Note::get_async(&1, &db).await.unwrap().unwrap();
@@ -356,8 +358,8 @@ mod behaviours_async {
         assert_eq!(found[0].source.revision.id, 1);
     }
 
-    pub async fn deleted_documents_leave_the_view<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn deleted_documents_leave_the_view<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         db.view::<ByTag>().query().await.unwrap();
         let note = Note::get_async(&1, &db).await.unwrap().unwrap();
         note.delete_async(&db).await.unwrap();
@@ -379,8 +381,8 @@ mod behaviours_async {
         assert_eq!(tags(&found), [("again", 1)]);
     }
 
-    pub async fn a_key_emitted_twice_has_both_values<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_key_emitted_twice_has_both_values<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let note = Note::new("x").tagged(&["a", "b", "a"]);
         let mut note = Note::push_async(note, &db).await.unwrap();
         let found = db.view::<TagPositions>().query().await.unwrap();
@@ -403,8 +405,8 @@ mod behaviours_async {
         assert!(db.view::<TagPositions>().query().await.unwrap().is_empty());
     }
 
-    pub async fn a_document_may_emit_nothing_or_many_keys<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_document_may_emit_nothing_or_many_keys<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let many: Vec<_> = (0..300).map(|number| format!("{number:03}")).collect();
         let many: Vec<_> = many.iter().map(String::as_str).collect();
         let mut note = Note::push_async(Note::new("x").tagged(&many), &db)
@@ -418,8 +420,8 @@ mod behaviours_async {
         assert!(db.view::<TagPositions>().query().await.unwrap().is_empty());
     }
 
-    pub async fn documents_share_keys<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn documents_share_keys<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let notes = (0..50).map(|_| Note::new("x").tagged(&["shared"]));
         Note::push_all_async(notes, &db).await.unwrap();
         let found = db.view::<ByTag>().with_key("shared").query().await.unwrap();
@@ -440,8 +442,8 @@ mod behaviours_async {
         assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 49);
     }
 
-    pub async fn many_documents_are_all_indexed<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn many_documents_are_all_indexed<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         for _ in 0..2 {
             let notes = (0..9_000).map(|number| Note::new(format!("{number};")).rated(number));
             Note::push_all_async(notes, &db).await.unwrap();
@@ -467,8 +469,8 @@ mod behaviours_async {
         assert!(reduced == "-".repeat(5_000));
     }
 
-    pub async fn a_view_may_define_its_functions_on_another_type<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn a_view_may_define_its_functions_on_another_type<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let db = storage
             .create_database::<Other>("other", false)
             .await
@@ -489,8 +491,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_view_of_another_schema_is_not_found<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_view_of_another_schema_is_not_found<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         assert_error!(db.view::<ByRemainder>().query().await, Error::ViewNotFound);
         assert_error!(
             db.view::<ByRemainder>().query_with_docs().await,
@@ -517,8 +519,8 @@ mod behaviours_async {
         assert_error!(deleted, Error::ViewNotFound);
     }
 
-    pub async fn views_list_their_entries_themselves<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn views_list_their_entries_themselves<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let found = ByRating::entries_async(&db)
             .with_key(&2)
             .query()
@@ -538,8 +540,8 @@ mod behaviours_async {
         assert_eq!(raw[0].source, note.header().unwrap());
     }
 
-    pub async fn deleting_by_view_deletes_each_document_once<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn deleting_by_view_deletes_each_document_once<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         assert_eq!(
             db.view::<ByTag>()
                 .with_key("none")

@@ -26,7 +26,7 @@ mod behaviours_async {
     use bonsaidb_core::connection::AsyncStorageConnection;
 
     use super::*;
-    use crate::suite::{AsyncWorld, Schemas};
+    use crate::suite::{AsyncFixture, Schemas};
 
     /// Creates the user `ada` with a password, who may list databases.
     async fn ada_async<S: AsyncStorageConnection>(storage: &S) -> u64 {
@@ -45,8 +45,8 @@ mod behaviours_async {
         ada
     }
 
-    pub async fn a_password_authenticates_a_user<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn a_password_authenticates_a_user<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let ada = ada_async(&storage).await;
         for login in [
             storage
@@ -72,8 +72,8 @@ mod behaviours_async {
         assert!(storage.session().and_then(Session::identity).is_none());
     }
 
-    pub async fn a_password_can_be_changed<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn a_password_can_be_changed<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let ada = ada_async(&storage).await;
         storage
             .set_user_password(ada, "other".into())
@@ -103,8 +103,8 @@ mod behaviours_async {
         Ok((token.header.id, token.contents.clone()))
     }
 
-    pub async fn a_token_authenticates_its_identity<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn a_token_authenticates_its_identity<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = ada_async(&storage).await;
         let role = Role::named("role").push_into_async(&admin).await.unwrap();
@@ -147,8 +147,8 @@ mod behaviours_async {
         assert_error!(unknown, Error::InvalidCredentials);
     }
 
-    pub async fn a_challenge_can_be_answered_once<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn a_challenge_can_be_answered_once<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         ada_async(&storage).await;
         let user = IdentityReference::user("ada").unwrap();
         let (id, AuthenticationToken { token, .. }) =
@@ -192,8 +192,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_failed_login_does_not_reveal_its_reason<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn a_failed_login_does_not_reveal_its_reason<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         ada_async(&storage).await;
         storage.create_user("without-password").await.unwrap();
         for name in ["ada", "bo", "without-password"] {
@@ -203,7 +203,7 @@ mod behaviours_async {
             assert_error!(login, Error::InvalidCredentials);
         }
         // A session that may not authenticate others cannot enumerate users.
-        let limited = world.restricted(&storage, Permissions::default()).await;
+        let limited = fixture.restricted(&storage, Permissions::default()).await;
         for name in ["ada", "bo"] {
             let login = limited
                 .authenticate_with_password(name, "secret".into())
@@ -215,8 +215,8 @@ mod behaviours_async {
         }
     }
 
-    pub async fn session_ids_are_unique<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn session_ids_are_unique<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         ada_async(&storage).await;
         let mut ids = Vec::new();
         for _ in 0..4 {

@@ -19,8 +19,8 @@ macro_rules! behaviours {
         #[allow(missing_docs)] // their names say it
         pub mod blocking {
             $(
-                pub fn $name<W: $crate::suite::World>(world: &W) {
-                    super::behaviours::$name(world);
+                pub fn $name<W: $crate::suite::Fixture>(fixture: &W) {
+                    super::behaviours::$name(fixture);
                 }
             )*
         }
@@ -29,8 +29,8 @@ macro_rules! behaviours {
         #[allow(missing_docs)] // their names say it
         pub mod asynchronous {
             $(
-                pub async fn $name<W: $crate::suite::AsyncWorld>(world: &W) {
-                    super::behaviours_async::$name(world).await;
+                pub async fn $name<W: $crate::suite::AsyncFixture>(fixture: &W) {
+                    super::behaviours_async::$name(fixture).await;
                 }
             )*
         }
@@ -38,8 +38,8 @@ macro_rules! behaviours {
         #[doc(hidden)]
         #[macro_export]
         macro_rules! $topic {
-            ($dollar how:ident, $dollar world:expr) => {
-                $crate::behaviour_tests! { $dollar how, $dollar world, $topic, $($name)* }
+            ($dollar how:ident, $dollar fixture:expr) => {
+                $crate::behaviour_tests! { $dollar how, $dollar fixture, $topic, $($name)* }
             };
         }
     };
@@ -49,41 +49,41 @@ macro_rules! behaviours {
 #[doc(hidden)]
 #[macro_export]
 macro_rules! behaviour_tests {
-    (blocking, $world:expr, $topic:ident, $($name:ident)*) => {
+    (blocking, $fixture:expr, $topic:ident, $($name:ident)*) => {
         mod $topic {
             $(
                 #[test]
                 fn $name() {
-                    $crate::suite::$topic::blocking::$name(&$world);
+                    $crate::suite::$topic::blocking::$name(&$fixture);
                 }
             )*
         }
     };
-    (blocking_by_topic, $world:expr, $topic:ident, $($name:ident)*) => {
+    (blocking_by_topic, $fixture:expr, $topic:ident, $($name:ident)*) => {
         #[test]
         fn $topic() {
-            let world = $world;
+            let fixture = $fixture;
             $(
                 println!("behaviour {}", stringify!($name));
-                $crate::suite::$topic::blocking::$name(&world);
+                $crate::suite::$topic::blocking::$name(&fixture);
             )*
         }
     };
-    (asynchronous, $world:expr, $topic:ident, $($name:ident)*) => {
+    (asynchronous, $fixture:expr, $topic:ident, $($name:ident)*) => {
         mod $topic {
             $(
                 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
                 async fn $name() {
-                    $crate::suite::$topic::asynchronous::$name(&$world).await;
+                    $crate::suite::$topic::asynchronous::$name(&$fixture).await;
                 }
             )*
         }
     };
     (listed, $tests:expr, $topic:ident, $($name:ident)*) => {
         $(
-            $tests.push((concat!(stringify!($topic), "::", stringify!($name)), |world| {
+            $tests.push((concat!(stringify!($topic), "::", stringify!($name)), |fixture| {
                 Box::pin(async move {
-                    $crate::suite::$topic::asynchronous::$name(&world).await;
+                    $crate::suite::$topic::asynchronous::$name(&fixture).await;
                 })
             }));
         )*
@@ -100,30 +100,30 @@ macro_rules! behaviour_tests {
 /// The function takes a world.
 #[macro_export]
 macro_rules! conformance {
-    ($how:ident, $world:expr) => {
-        $crate::documents! { $how, $world }
-        $crate::transactions! { $how, $world }
-        $crate::versions! { $how, $world }
-        $crate::ids! { $how, $world }
-        $crate::keys! { $how, $world }
-        $crate::lazy_views! { $how, $world }
-        $crate::reducing! { $how, $world }
-        $crate::access_policies! { $how, $world }
-        $crate::failing_views! { $how, $world }
-        $crate::eager_views! { $how, $world }
-        $crate::unique_views! { $how, $world }
-        $crate::streaming! { $how, $world }
-        $crate::options! { $how, $world }
-        $crate::executed! { $how, $world }
-        $crate::following! { $how, $world }
-        $crate::key_value! { $how, $world }
-        $crate::publishing! { $how, $world }
-        $crate::files! { $how, $world }
-        $crate::storage! { $how, $world }
-        $crate::admin! { $how, $world }
-        $crate::permissions! { $how, $world }
-        $crate::logins! { $how, $world }
-        $crate::every_action! { $how, $world }
+    ($how:ident, $fixture:expr) => {
+        $crate::documents! { $how, $fixture }
+        $crate::transactions! { $how, $fixture }
+        $crate::versions! { $how, $fixture }
+        $crate::ids! { $how, $fixture }
+        $crate::keys! { $how, $fixture }
+        $crate::lazy_views! { $how, $fixture }
+        $crate::reducing! { $how, $fixture }
+        $crate::access_policies! { $how, $fixture }
+        $crate::failing_views! { $how, $fixture }
+        $crate::eager_views! { $how, $fixture }
+        $crate::unique_views! { $how, $fixture }
+        $crate::streaming! { $how, $fixture }
+        $crate::options! { $how, $fixture }
+        $crate::executed! { $how, $fixture }
+        $crate::following! { $how, $fixture }
+        $crate::key_value! { $how, $fixture }
+        $crate::publishing! { $how, $fixture }
+        $crate::files! { $how, $fixture }
+        $crate::storage! { $how, $fixture }
+        $crate::admin! { $how, $fixture }
+        $crate::permissions! { $how, $fixture }
+        $crate::logins! { $how, $fixture }
+        $crate::every_action! { $how, $fixture }
     };
 }
 
@@ -132,8 +132,8 @@ macro_rules! conformance {
 /// concurrency, sessions and messages from the server.
 #[macro_export]
 macro_rules! sample {
-    ($how:ident, $world:expr) => {
-        $crate::sample! { $how, $world,
+    ($how:ident, $fixture:expr) => {
+        $crate::sample! { $how, $fixture,
             documents: pushed_documents_are_read_back documents_may_be_empty_or_large concurrent_modifications_lose_no_update;
             transactions: a_conflict_carries_the_stored_header many_operations_fit compaction_keeps_everything;
             versions: a_migration_converts_each_document_once;
@@ -157,15 +157,15 @@ macro_rules! sample {
             logins: a_password_authenticates_a_user a_token_authenticates_its_identity;
         }
     };
-    ($how:ident, $world:expr, $($topic:ident: $($name:ident)*;)*) => {
-        $($crate::behaviour_tests! { $how, $world, $topic, $($name)* })*
+    ($how:ident, $fixture:expr, $($topic:ident: $($name:ident)*;)*) => {
+        $($crate::behaviour_tests! { $how, $fixture, $topic, $($name)* })*
     };
 }
 
 /// One test for everything that must outlive the storage's handles. Called like [`conformance!`](crate::conformance).
 #[macro_export]
 macro_rules! durability {
-    ($how:ident, $world:expr) => {
-        $crate::reopening! { $how, $world }
+    ($how:ident, $fixture:expr) => {
+        $crate::reopening! { $how, $fixture }
     };
 }

@@ -1,7 +1,7 @@
 //! The conformance suite: tests that every kind of connection (embedded, client, cluster) must pass.
 //!
-//! A test, or *behaviour*, is an async function over the fixture [`AsyncWorld`]. `#[twin]` generates its blocking form
-//! over [`World`]. Each topic is a file with a module of behaviours and a list of their names. The compiler reports an
+//! A test, or *behaviour*, is an async function over the fixture [`AsyncFixture`]. `#[twin]` generates its blocking form
+//! over [`Fixture`]. Each topic is a file with a module of behaviours and a list of their names. The compiler reports an
 //! unlisted behaviour as dead code.
 //!
 //! A kind of connection implements one of the two fixtures, and calls [`conformance!`](crate::conformance) to generate
@@ -27,6 +27,7 @@ pub mod every_action;
 pub mod executed;
 pub mod failing_views;
 pub mod files;
+mod fixture;
 pub mod following;
 pub mod ids;
 pub mod key_value;
@@ -44,10 +45,9 @@ pub mod streaming;
 pub mod transactions;
 pub mod unique_views;
 pub mod versions;
-mod world;
 
-pub use world::{AsyncWorld, Registry, Schemas, World};
-pub(crate) use world::{
-    at_once, at_once_async, basic, basic_async, keys, keys_async, pause, pause_async, succeeds,
-    succeeds_async, tagged_notes, tagged_notes_async,
+pub use fixture::{AsyncFixture, Fixture, Registry, Schemas};
+pub(crate) use fixture::{
+    basic, basic_async, concurrently, concurrently_async, keys, keys_async, pause, pause_async,
+    succeeds, succeeds_async, tagged_notes, tagged_notes_async,
 };

@@ -121,7 +121,7 @@ mod behaviours_async {
     use bonsaidb_core::connection::{AsyncConnection, AsyncView};
 
     use super::*;
-    use crate::suite::{AsyncWorld, basic_async};
+    use crate::suite::{AsyncFixture, basic_async};
 
     async fn fill<D: AsyncConnection>(db: &D) {
         let mut transaction = bonsaidb_core::transaction::Transaction::new();
@@ -161,8 +161,8 @@ mod behaviours_async {
         stream.token()
     }
 
-    pub async fn each_option_of_a_view_holds_for_each_read<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn each_option_of_a_view_holds_for_each_read<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         fill(&db).await;
         for options in Options::all(&[
             Keys::All,
@@ -217,8 +217,8 @@ mod behaviours_async {
         }
     }
 
-    pub async fn each_option_of_a_view_holds_for_deleting<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn each_option_of_a_view_holds_for_deleting<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         for options in Options::all(&[Keys::Range]) {
             fill(&db).await;
             let doomed = distinct_ids(&options.select(options.matching()));
@@ -234,8 +234,8 @@ mod behaviours_async {
         }
     }
 
-    pub async fn each_option_of_a_list_holds_for_each_read<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn each_option_of_a_list_holds_for_each_read<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         fill(&db).await;
         for options in Options::all(&[Keys::All]) {
             let unlimited = Options {

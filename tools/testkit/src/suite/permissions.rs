@@ -116,14 +116,14 @@ mod behaviours_async {
     use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
 
     use super::*;
-    use crate::suite::{AsyncWorld, Schemas, basic_async};
+    use crate::suite::{AsyncFixture, Schemas, basic_async};
 
-    async fn restricted<W: AsyncWorld>(
-        world: &W,
+    async fn restricted<W: AsyncFixture>(
+        fixture: &W,
         db: &W::Database,
         statements: Vec<Statement>,
     ) -> W::Database {
-        let storage = world
+        let storage = fixture
             .restricted(&db.storage(), Permissions::from(statements))
             .await;
         let db = storage.database::<Basic>(DATABASE).await.unwrap();
@@ -133,29 +133,29 @@ mod behaviours_async {
 
     /// Calls as a handle that may do everything but `$action`, then as one that may do `$action` on `$resource` alone.
     macro_rules! needs {
-        ($world:expr, $db:expr, $action:expr, $resource:expr, |$as:ident| $call:expr) => {{
+        ($fixture:expr, $db:expr, $action:expr, $resource:expr, |$as:ident| $call:expr) => {{
             let action = $action;
-            let $as = restricted($world, &$db, vec![all_but(action)]).await;
+            let $as = restricted($fixture, &$db, vec![all_but(action)]).await;
             assert_refused($call, action);
-            let $as = restricted($world, &$db, vec![allow($resource, action)]).await;
+            let $as = restricted($fixture, &$db, vec![allow($resource, action)]).await;
             $call.unwrap()
         }};
     }
 
     macro_rules! storage_needs {
-        ($world:expr, $storage:expr, $action:expr, $resource:expr, |$as:ident| $call:expr) => {{
+        ($fixture:expr, $storage:expr, $action:expr, $resource:expr, |$as:ident| $call:expr) => {{
             let action = BonsaiAction::Server($action);
-            let $as = $world.restricted(&$storage, all_but(action).into()).await;
+            let $as = $fixture.restricted(&$storage, all_but(action).into()).await;
             assert_refused($call, action);
             let statement = allow($resource, action);
-            let $as = $world.restricted(&$storage, statement.into()).await;
+            let $as = $fixture.restricted(&$storage, statement.into()).await;
             $call.unwrap()
         }};
     }
 
-    pub async fn a_handle_without_session_may_do_everything<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
-        if !world.is_remote() {
+    pub async fn a_handle_without_session_may_do_everything<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
+        if !fixture.is_remote() {
             assert!(db.session().is_none());
             assert!(db.storage().session().is_none());
             assert!(db.allowed_to(the_collection(), &document(DocumentAction::List)));
@@ -163,9 +163,9 @@ mod behaviours_async {
         Note::push_async(Note::new("a"), &db).await.unwrap();
     }
 
-    pub async fn a_handle_with_all_permissions_may_do_everything<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
-        let storage = world
+    pub async fn a_handle_with_all_permissions_may_do_everything<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
+        let storage = fixture
             .restricted(&db.storage(), Permissions::allow_all())
             .await;
         assert!(storage.session().is_some());
@@ -180,11 +180,11 @@ mod behaviours_async {
         storage.delete_database(DATABASE).await.unwrap();
     }
 
-    pub async fn storage_administration_needs_its_actions<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn storage_administration_needs_its_actions<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let all = bonsaidb_resource_name;
         storage_needs!(
-            world,
+            fixture,
             storage,
             ServerAction::CreateDatabase,
             database_resource_name("a"),
@@ -193,14 +193,14 @@ mod behaviours_async {
                 .await
         );
         storage_needs!(
-            world,
+            fixture,
             storage,
             ServerAction::CreateDatabase,
             database_resource_name("b"),
             |limited| limited.create_database::<Basic>("b", true).await
         );
         let listed = storage_needs!(
-            world,
+            fixture,
             storage,
             ServerAction::ListDatabases,
             all(),
@@ -208,7 +208,7 @@ mod behaviours_async {
         );
         assert_eq!(listed.len(), 3);
         let schemas = storage_needs!(
-            world,
+            fixture,
             storage,
             ServerAction::ListAvailableSchemas,
             all(),
@@ -216,7 +216,7 @@ mod behaviours_async {
         );
         assert!(schemas.len() > 3);
         storage_needs!(
-            world,
+            fixture,
             storage,
             ServerAction::DeleteDatabase,
             database_resource_name("a"),
@@ -227,7 +227,7 @@ mod behaviours_async {
             database_resource_name("c"),
             BonsaiAction::Server(ServerAction::DeleteDatabase),
         );
-        let limited = world.restricted(&storage, other.into()).await;
+        let limited = fixture.restricted(&storage, other.into()).await;
         assert_error!(
             limited.delete_database("b").await,
             Error::PermissionDenied(_)
@@ -235,8 +235,8 @@ mod behaviours_async {
         storage.database::<Basic>("b").await.unwrap();
     }
 
-    pub async fn user_administration_needs_its_actions<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn user_administration_needs_its_actions<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let all = bonsaidb_resource_name;
         PermissionGroup::named("group")
@@ -246,32 +246,36 @@ mod behaviours_async {
         Role::named("filler").push_into_async(&admin).await.unwrap();
         let role = Role::named("role").push_into_async(&admin).await.unwrap();
         let role = role.header.id;
-        let ada = storage_needs!(world, storage, ServerAction::CreateUser, all(), |limited| {
-            limited.create_user("ada").await
-        });
+        let ada = storage_needs!(
+            fixture,
+            storage,
+            ServerAction::CreateUser,
+            all(),
+            |limited| { limited.create_user("ada").await }
+        );
         let on_ada = || user_resource_name(ada);
         let groups = ServerAction::ModifyUserPermissionGroups;
-        storage_needs!(world, storage, groups, on_ada(), |limited| {
+        storage_needs!(fixture, storage, groups, on_ada(), |limited| {
             limited.add_permission_group_to_user("ada", "group").await
         });
-        storage_needs!(world, storage, groups, on_ada(), |limited| {
+        storage_needs!(fixture, storage, groups, on_ada(), |limited| {
             limited
                 .remove_permission_group_from_user(ada, "group")
                 .await
         });
         let roles = ServerAction::ModifyUserRoles;
-        storage_needs!(world, storage, roles, on_ada(), |limited| {
+        storage_needs!(fixture, storage, roles, on_ada(), |limited| {
             limited.add_role_to_user("ada", "role").await
         });
-        storage_needs!(world, storage, roles, on_ada(), |limited| {
+        storage_needs!(fixture, storage, roles, on_ada(), |limited| {
             limited.remove_role_from_user(ada, role).await
         });
         let assume = ServerAction::AssumeIdentity;
-        storage_needs!(world, storage, assume, on_ada(), |limited| {
+        storage_needs!(fixture, storage, assume, on_ada(), |limited| {
             User::assume_identity_async("ada", &limited).await
         });
         storage_needs!(
-            world,
+            fixture,
             storage,
             assume,
             role_resource_name(role),
@@ -281,7 +285,7 @@ mod behaviours_async {
             }
         );
         storage_needs!(
-            world,
+            fixture,
             storage,
             ServerAction::DeleteUser,
             on_ada(),
@@ -290,17 +294,17 @@ mod behaviours_async {
         assert_eq!(User::all_async(&admin).count().await.unwrap(), 0);
     }
 
-    async fn three_notes<W: AsyncWorld>(world: &W) -> W::Database {
-        let db = basic_async(world).await;
+    async fn three_notes<W: AsyncFixture>(fixture: &W) -> W::Database {
+        let db = basic_async(fixture).await;
         let notes = [1, 2, 3].map(|rating| Note::new("a").tagged(&["t"]).rated(rating));
         Note::push_all_async(notes, &db).await.unwrap();
         db
     }
 
-    pub async fn reading_documents_needs_its_actions<W: AsyncWorld>(world: &W) {
-        let db = three_notes(world).await;
+    pub async fn reading_documents_needs_its_actions<W: AsyncFixture>(fixture: &W) {
+        let db = three_notes(fixture).await;
         let found = needs!(
-            world,
+            fixture,
             db,
             document(DocumentAction::Get),
             the_document(1),
@@ -308,7 +312,7 @@ mod behaviours_async {
         );
         assert!(found.is_some());
         let listed = needs!(
-            world,
+            fixture,
             db,
             document(DocumentAction::List),
             the_collection(),
@@ -316,7 +320,7 @@ mod behaviours_async {
         );
         assert_eq!(listed.len(), 3);
         let headers = needs!(
-            world,
+            fixture,
             db,
             document(DocumentAction::ListHeaders),
             the_collection(),
@@ -324,7 +328,7 @@ mod behaviours_async {
         );
         assert_eq!(headers.len(), 3);
         let count = needs!(
-            world,
+            fixture,
             db,
             document(DocumentAction::Count),
             the_collection(),
@@ -332,18 +336,18 @@ mod behaviours_async {
         );
         assert_eq!(count, 3);
         // A missing document is indistinguishable from a forbidden one.
-        let limited = restricted(world, &db, Vec::new()).await;
+        let limited = restricted(fixture, &db, Vec::new()).await;
         assert_refused(
             Note::get_async(&9, &limited).await,
             document(DocumentAction::Get),
         );
     }
 
-    pub async fn each_of_several_documents_needs_get<W: AsyncWorld>(world: &W) {
-        let db = three_notes(world).await;
+    pub async fn each_of_several_documents_needs_get<W: AsyncFixture>(fixture: &W) {
+        let db = three_notes(fixture).await;
         let get = document(DocumentAction::Get);
         let limited = restricted(
-            world,
+            fixture,
             &db,
             vec![allow(the_document(1), get), allow(the_document(3), get)],
         )
@@ -354,10 +358,10 @@ mod behaviours_async {
         assert_refused(refused, get);
     }
 
-    pub async fn writing_documents_needs_its_actions<W: AsyncWorld>(world: &W) {
-        let db = three_notes(world).await;
+    pub async fn writing_documents_needs_its_actions<W: AsyncFixture>(fixture: &W) {
+        let db = three_notes(fixture).await;
         let pushed = needs!(
-            world,
+            fixture,
             db,
             document(DocumentAction::Insert),
             the_collection(),
@@ -367,7 +371,7 @@ mod behaviours_async {
         );
         assert_eq!(pushed.header.id, 4);
         needs!(
-            world,
+            fixture,
             db,
             document(DocumentAction::Insert),
             the_collection(),
@@ -378,14 +382,14 @@ mod behaviours_async {
         let mut note = Note::get_async(&1, &db).await.unwrap().unwrap();
         note.contents.text = String::from("changed");
         needs!(
-            world,
+            fixture,
             db,
             document(DocumentAction::Update),
             the_document(1),
             |limited| note.update_async(&limited).await
         );
         let over = needs!(
-            world,
+            fixture,
             db,
             document(DocumentAction::Overwrite),
             the_document(1),
@@ -395,7 +399,7 @@ mod behaviours_async {
         );
         assert_eq!(over.header.revision.id, 2);
         needs!(
-            world,
+            fixture,
             db,
             document(DocumentAction::Delete),
             the_document(1),
@@ -405,10 +409,10 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 4);
     }
 
-    pub async fn every_operation_of_a_transaction_is_checked_first<W: AsyncWorld>(world: &W) {
-        let db = three_notes(world).await;
+    pub async fn every_operation_of_a_transaction_is_checked_first<W: AsyncFixture>(fixture: &W) {
+        let db = three_notes(fixture).await;
         let insert = document(DocumentAction::Insert);
-        let limited = restricted(world, &db, vec![allow(the_collection(), insert)]).await;
+        let limited = restricted(fixture, &db, vec![allow(the_collection(), insert)]).await;
         // The insert would fail, the overwrite may not be tried: what is not allowed comes first.
         let transaction = Transaction::new()
             .with(Operation::insert_serialized::<Note>(Some(&1), &Note::new("taken")).unwrap())
@@ -420,7 +424,7 @@ mod behaviours_async {
         let refused = Transaction::from(check.clone()).apply_async(&limited).await;
         assert_refused(refused, document(DocumentAction::Get));
         needs!(
-            world,
+            fixture,
             db,
             document(DocumentAction::Get),
             the_document(1),
@@ -428,8 +432,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_permission_may_be_for_one_document<W: AsyncWorld>(world: &W) {
-        let db = three_notes(world).await;
+    pub async fn a_permission_may_be_for_one_document<W: AsyncFixture>(fixture: &W) {
+        let db = three_notes(fixture).await;
         let actions = [
             DocumentAction::Get,
             DocumentAction::Update,
@@ -439,7 +443,7 @@ mod behaviours_async {
             Statement::for_resource(the_document(2)),
             Statement::allowing,
         );
-        let limited = restricted(world, &db, vec![statement]).await;
+        let limited = restricted(fixture, &db, vec![statement]).await;
         let mut mine = Note::get_async(&2, &limited).await.unwrap().unwrap();
         mine.contents.text = String::from("mine");
         mine.update_async(&limited).await.unwrap();
@@ -455,10 +459,10 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 2);
     }
 
-    pub async fn views_need_their_actions<W: AsyncWorld>(world: &W) {
-        let db = three_notes(world).await;
+    pub async fn views_need_their_actions<W: AsyncFixture>(fixture: &W) {
+        let db = three_notes(fixture).await;
         let found = needs!(
-            world,
+            fixture,
             db,
             view(ViewAction::Query),
             the_view(&ByTag),
@@ -466,7 +470,7 @@ mod behaviours_async {
         );
         assert_eq!(found.len(), 3);
         let sum = needs!(
-            world,
+            fixture,
             db,
             view(ViewAction::Reduce),
             the_view(&ByTag),
@@ -474,7 +478,7 @@ mod behaviours_async {
         );
         assert_eq!(sum, 3);
         let groups = needs!(
-            world,
+            fixture,
             db,
             view(ViewAction::Reduce),
             the_view(&ByTag),
@@ -482,7 +486,7 @@ mod behaviours_async {
         );
         assert_eq!(groups.len(), 1);
         let other = allow(the_view(&ByRating), view(ViewAction::Query));
-        let limited = restricted(world, &db, vec![other]).await;
+        let limited = restricted(fixture, &db, vec![other]).await;
         assert_refused(
             limited.view::<ByTag>().query().await,
             view(ViewAction::Query),
@@ -490,11 +494,11 @@ mod behaviours_async {
         limited.view::<ByRating>().query().await.unwrap();
     }
 
-    pub async fn documents_of_a_view_need_their_actions<W: AsyncWorld>(world: &W) {
-        let db = three_notes(world).await;
+    pub async fn documents_of_a_view_need_their_actions<W: AsyncFixture>(fixture: &W) {
+        let db = three_notes(fixture).await;
         let query = allow(the_view(&ByRating), view(ViewAction::Query));
         let get = document(DocumentAction::Get);
-        let limited = restricted(world, &db, vec![query, allow(the_document(2), get)]).await;
+        let limited = restricted(fixture, &db, vec![query, allow(the_document(2), get)]).await;
         let found = limited
             .view::<ByRating>()
             .with_key(&2)
@@ -513,22 +517,22 @@ mod behaviours_async {
 
         let by_view = allow(the_view(&ByRating), view(ViewAction::DeleteDocs));
         let delete = document(DocumentAction::Delete);
-        let limited = restricted(world, &db, vec![by_view, allow(the_document(2), delete)]).await;
+        let limited = restricted(fixture, &db, vec![by_view, allow(the_document(2), delete)]).await;
         let refused = limited.view::<ByRating>().delete_docs().await;
         assert_refused(refused, delete);
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 3);
         let deleted = limited.view::<ByRating>().with_key(&2).delete_docs().await;
         assert_eq!(deleted.unwrap(), 1);
-        let limited = restricted(world, &db, vec![allow(the_document(3), delete)]).await;
+        let limited = restricted(fixture, &db, vec![allow(the_document(3), delete)]).await;
         let refused = limited.view::<ByRating>().with_key(&3).delete_docs().await;
         assert_refused(refused, view(ViewAction::DeleteDocs));
     }
 
-    pub async fn transactions_are_listed_with_their_actions<W: AsyncWorld>(world: &W) {
-        let db = three_notes(world).await;
+    pub async fn transactions_are_listed_with_their_actions<W: AsyncFixture>(fixture: &W) {
+        let db = three_notes(fixture).await;
         let list = DatabaseAction::Transaction(TransactionAction::ListExecuted);
         let listed = needs!(
-            world,
+            fixture,
             db,
             BonsaiAction::Database(list),
             database_resource_name(DATABASE),
@@ -537,7 +541,7 @@ mod behaviours_async {
         assert_eq!(listed.len(), 1);
         let get_last = DatabaseAction::Transaction(TransactionAction::GetLastId);
         let newest = needs!(
-            world,
+            fixture,
             db,
             BonsaiAction::Database(get_last),
             database_resource_name(DATABASE),
@@ -546,32 +550,36 @@ mod behaviours_async {
         assert!(newest.is_some());
     }
 
-    pub async fn compaction_needs_its_action<W: AsyncWorld>(world: &W) {
-        let db = three_notes(world).await;
+    pub async fn compaction_needs_its_action<W: AsyncFixture>(fixture: &W) {
+        let db = three_notes(fixture).await;
         let compact = BonsaiAction::Database(DatabaseAction::Compact);
         needs!(
-            world,
+            fixture,
             db,
             compact,
             database_resource_name(DATABASE),
             |limited| limited.compact().await
         );
-        needs!(world, db, compact, the_collection(), |limited| {
+        needs!(fixture, db, compact, the_collection(), |limited| {
             limited.compact_collection::<Note>().await
         });
-        needs!(world, db, compact, kv_resource_name(DATABASE), |limited| {
-            limited.compact_key_value_store().await
-        });
+        needs!(
+            fixture,
+            db,
+            compact,
+            kv_resource_name(DATABASE),
+            |limited| { limited.compact_key_value_store().await }
+        );
         let only_notes = vec![allow(the_collection(), compact)];
-        let limited = restricted(world, &db, only_notes).await;
+        let limited = restricted(fixture, &db, only_notes).await;
         assert_refused(limited.compact().await, compact);
         assert_refused(limited.compact_key_value_store().await, compact);
     }
 
-    pub async fn the_administration_database_is_restricted_too<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn the_administration_database_is_restricted_too<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         storage.create_user("ada").await.unwrap();
-        let limited = world.restricted(&storage, Permissions::default()).await;
+        let limited = fixture.restricted(&storage, Permissions::default()).await;
         let admin = limited.admin().await;
         assert!(admin.session().is_some());
         let refused = User::all_async(&admin).query().await;
@@ -582,10 +590,10 @@ mod behaviours_async {
         assert_refused(refused, document(DocumentAction::Insert));
     }
 
-    pub async fn the_storage_of_a_restricted_database_is_restricted<W: AsyncWorld>(world: &W) {
-        let db = three_notes(world).await;
+    pub async fn the_storage_of_a_restricted_database_is_restricted<W: AsyncFixture>(fixture: &W) {
+        let db = three_notes(fixture).await;
         let get = vec![allow(the_document(1), document(DocumentAction::Get))];
-        let limited = restricted(world, &db, get).await;
+        let limited = restricted(fixture, &db, get).await;
         let storage = limited.storage();
         assert!(storage.session().is_some());
         let list = BonsaiAction::Server(ServerAction::ListDatabases);

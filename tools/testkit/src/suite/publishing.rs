@@ -44,10 +44,10 @@ mod behaviours_async {
 
     use super::*;
     use crate::suite::schema::{Basic, Keys};
-    use crate::suite::{AsyncWorld, at_once_async, basic_async, pause_async};
+    use crate::suite::{AsyncFixture, basic_async, concurrently_async, pause_async};
 
-    pub async fn a_message_reaches_the_subscribers_of_its_topic<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_message_reaches_the_subscribers_of_its_topic<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         db.publish(&"a", &"to no subscriber").await.unwrap();
         let first = db.create_subscriber().await.unwrap();
         let second = db.create_subscriber().await.unwrap();
@@ -77,8 +77,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn equal_topics_share_one_subscription<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn equal_topics_share_one_subscription<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         subscriber.subscribe_to(&String::from("1")).await.unwrap();
         db.publish(&"1", &"text").await.unwrap();
@@ -89,8 +89,8 @@ mod behaviours_async {
         assert!(texts_async(subscriber.receiver()).await.is_empty());
     }
 
-    pub async fn a_message_to_several_topics_comes_once_for_each<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_message_to_several_topics_comes_once_for_each<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         for topic in ["a", "b"] {
             subscriber.subscribe_to(&topic).await.unwrap();
@@ -113,11 +113,11 @@ mod behaviours_async {
         }
     }
 
-    pub async fn messages_come_in_the_order_of_their_publisher<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn messages_come_in_the_order_of_their_publisher<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         subscriber.subscribe_to(&"t").await.unwrap();
-        at_once_async(4, &db, publish_many::<W::Database>).await;
+        concurrently_async(4, &db, publish_many::<W::Database>).await;
         let mut next = [0; 4];
         for _ in 0..800 {
             let message = subscriber.receiver().receive_async().await.unwrap();
@@ -129,8 +129,8 @@ mod behaviours_async {
         assert_eq!(subscriber.receiver().lost(), 0);
     }
 
-    pub async fn topics_belong_to_one_database<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn topics_belong_to_one_database<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let storage = db.storage();
         let other = storage
             .create_database::<Keys>("other", false)
@@ -145,8 +145,8 @@ mod behaviours_async {
         assert_eq!(texts_async(subscriber.receiver()).await, ["same"]);
     }
 
-    pub async fn unsubscribing_ends_a_topic<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn unsubscribing_ends_a_topic<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         for topic in ["a", "b"] {
             subscriber.subscribe_to(&topic).await.unwrap();
@@ -158,10 +158,10 @@ mod behaviours_async {
         assert_eq!(texts_async(subscriber.receiver()).await, ["x"]);
     }
 
-    pub async fn receivers_keep_queued_messages_after_the_subscriber_is_dropped<W: AsyncWorld>(
-        world: &W,
+    pub async fn receivers_keep_queued_messages_after_the_subscriber_is_dropped<W: AsyncFixture>(
+        fixture: &W,
     ) {
-        let db = basic_async(world).await;
+        let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         subscriber.subscribe_to(&"t").await.unwrap();
         db.publish(&"t", &"before").await.unwrap();
@@ -177,8 +177,8 @@ mod behaviours_async {
         assert_eq!(receiver.into_iter().count(), 0);
     }
 
-    pub async fn clones_of_a_receiver_share_the_messages<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn clones_of_a_receiver_share_the_messages<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         subscriber.subscribe_to(&"t").await.unwrap();
         let (first, second) = (subscriber.receiver().clone(), subscriber.receiver().clone());
@@ -191,8 +191,8 @@ mod behaviours_async {
         assert_eq!(texts_async(&second).await, ["2", "3"]);
     }
 
-    pub async fn each_topic_has_a_permission_of_its_own<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn each_topic_has_a_permission_of_its_own<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let action = |action| BonsaiAction::Database(DatabaseAction::PubSub(action));
         let topic = |topic: &str| {
             let message = Message::new(topic, "").unwrap();
@@ -204,7 +204,7 @@ mod behaviours_async {
             Statement::for_resource(topic("heard")).allowing(&action(PubSubAction::SubscribeTo)),
             Statement::for_resource(topic("said")).allowing(&action(PubSubAction::Publish)),
         ]);
-        let storage = world.restricted(&db.storage(), permissions).await;
+        let storage = fixture.restricted(&db.storage(), permissions).await;
         let limited = storage.database::<Basic>("basic").await.unwrap();
         let subscriber = limited.create_subscriber().await.unwrap();
         subscriber.subscribe_to(&"heard").await.unwrap();
@@ -221,7 +221,7 @@ mod behaviours_async {
         db.publish(&"heard", &"y").await.unwrap();
         db.publish(&"heard", &"end").await.unwrap();
         assert_eq!(texts_async(subscriber.receiver()).await, ["y"]);
-        let nothing = world
+        let nothing = fixture
             .restricted(&db.storage(), Permissions::default())
             .await;
         let nothing = nothing.database::<Basic>("basic").await.unwrap();
@@ -231,9 +231,9 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_subscriber_ends_with_its_session<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
-        let storage = world
+    pub async fn a_subscriber_ends_with_its_session<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
+        let storage = fixture
             .restricted(&db.storage(), Permissions::allow_all())
             .await;
         let limited = storage.database::<Basic>("basic").await.unwrap();
@@ -250,8 +250,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn revoking_a_permission_ends_its_subscriptions<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn revoking_a_permission_ends_its_subscriptions<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let storage = db.storage();
         let everything = vec![Statement::allow_all_for_any_resource()];
         let group = PermissionGroup::named("all").with_group_ids(everything);

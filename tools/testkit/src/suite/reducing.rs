@@ -23,10 +23,10 @@ mod behaviours_async {
     use bonsaidb_core::connection::AsyncConnection;
 
     use super::*;
-    use crate::suite::{AsyncWorld, basic_async, tagged_notes_async};
+    use crate::suite::{AsyncFixture, basic_async, tagged_notes_async};
 
-    pub async fn reduce_covers_exactly_the_matching_keys<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn reduce_covers_exactly_the_matching_keys<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 5);
         assert_eq!(db.view::<ByTag>().with_key("b").reduce().await.unwrap(), 2);
         assert_eq!(
@@ -50,8 +50,8 @@ mod behaviours_async {
         assert_eq!(range.reduce().await.unwrap(), 3);
     }
 
-    pub async fn reduce_joins_keys_in_order<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn reduce_joins_keys_in_order<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let notes = (0..200)
             .rev()
             .map(|number| Note::new(format!("{number};")).rated(number - 100));
@@ -78,8 +78,8 @@ mod behaviours_async {
         assert_eq!(some.unwrap(), "50;100;150;");
     }
 
-    pub async fn an_empty_reduction_calls_the_reduce_function<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn an_empty_reduction_calls_the_reduce_function<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let nothing = "nothing, rereduce = true";
         assert_eq!(db.view::<TextsByRating>().reduce().await.unwrap(), nothing);
         assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 0);
@@ -99,8 +99,8 @@ mod behaviours_async {
         assert_eq!(db.view::<TextsByRating>().reduce().await.unwrap(), nothing);
     }
 
-    pub async fn grouped_reduce_returns_a_value_per_key<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn grouped_reduce_returns_a_value_per_key<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let group = |key: &str, value| MappedValue::new(key.to_owned(), value);
         let groups = db.view::<ByTag>().reduce_grouped().await.unwrap();
         let expected = [group("a", 1), group("ab", 1), group("b", 2), group("c", 1)];
@@ -123,8 +123,8 @@ mod behaviours_async {
         assert!(groups.unwrap().is_empty());
     }
 
-    pub async fn reduce_follows_changes<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn reduce_follows_changes<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         assert_eq!(db.view::<ByTag>().with_key("b").reduce().await.unwrap(), 2);
         let mut note = Note::get_async(&2, &db).await.unwrap().unwrap();
         note.contents.tags = vec![String::from("a")];
@@ -139,8 +139,8 @@ mod behaviours_async {
         assert_eq!(db.view::<ByTag>().reduce_grouped().await.unwrap().len(), 2);
     }
 
-    pub async fn a_limited_selection_is_reduced_in_ascending_order<W: AsyncWorld>(world: &W) {
-        let db = tagged_notes_async(world).await;
+    pub async fn a_limited_selection_is_reduced_in_ascending_order<W: AsyncFixture>(fixture: &W) {
+        let db = tagged_notes_async(fixture).await;
         let expected = db.view::<TextsByRating>().reduce().await.unwrap();
         assert_eq!(expected, "twofourthreeone");
         let reduced = db
@@ -160,8 +160,8 @@ mod behaviours_async {
         assert_eq!(keys, [3, 2]);
     }
 
-    pub async fn a_view_without_reduce_returns_an_error<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_view_without_reduce_returns_an_error<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         assert_error!(
             db.view::<ByRating>().reduce().await,
             Error::ReduceUnimplemented
@@ -186,8 +186,8 @@ mod behaviours_async {
         assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 1);
     }
 
-    pub async fn borrowed_keys_are_borrowed<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn borrowed_keys_are_borrowed<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let lines = db.collection::<Line>();
         lines
             .push_bytes(b"the quick the lazy".to_vec())

@@ -39,16 +39,16 @@ mod behaviours_async {
     use bonsaidb_core::keyvalue::AsyncKeyValue;
 
     use super::*;
-    use crate::suite::{AsyncWorld, Schemas, basic_async};
+    use crate::suite::{AsyncFixture, Schemas, basic_async};
 
     /// Opens the storage again and returns the database of [`basic_async`].
-    async fn again<W: AsyncWorld>(world: &W) -> W::Database {
-        let storage = world.open(Schemas::Current).await;
+    async fn reopen<W: AsyncFixture>(fixture: &W) -> W::Database {
+        let storage = fixture.open(Schemas::Current).await;
         storage.database::<Basic>("basic").await.unwrap()
     }
 
-    pub async fn documents_and_revisions_persist<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn documents_and_revisions_persist<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let notes = Note::push_all_async(["a", "b", "c"].map(Note::new), &db)
             .await
             .unwrap();
@@ -58,7 +58,7 @@ mod behaviours_async {
         notes[2].delete_async(&db).await.unwrap();
         drop(db);
 
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         let mut stored = Note::all_async(&db).query().await.unwrap();
         assert_eq!(stored, [notes[0].clone(), over]);
         stored[1].contents.text = String::from("later");
@@ -68,12 +68,12 @@ mod behaviours_async {
         stale.contents.text = String::from("stale");
         assert_error!(stale.update_async(&db).await, Error::DocumentConflict(..));
         drop(db);
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         assert_eq!(Note::all_async(&db).query().await.unwrap(), stored);
     }
 
-    pub async fn large_documents_persist<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn large_documents_persist<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let large: Vec<u8> = (0..500_000_u32).flat_map(u32::to_le_bytes).collect();
         db.collection::<Line>()
             .push_bytes(large.clone())
@@ -84,34 +84,34 @@ mod behaviours_async {
             .await
             .unwrap();
         drop(db);
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         let stored = db.collection::<Line>().all().query().await.unwrap();
         assert!(stored[0].contents.as_slice() == large);
         assert!(stored[1].contents.is_empty());
     }
 
-    pub async fn a_deleted_greatest_id_is_still_not_reused<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_deleted_greatest_id_is_still_not_reused<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Note::push_async(Note::new("a"), &db).await.unwrap();
         let last = Note::insert_async(&7, Note::new("b"), &db).await.unwrap();
         last.delete_async(&db).await.unwrap();
         let only = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         only.delete_async(&db).await.unwrap();
         drop(db);
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         let next = Note::push_async(Note::new("c"), &db).await.unwrap();
         assert_eq!(next.header.id, 8);
         let next = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         assert_eq!(next.header.id, 2);
     }
 
-    pub async fn views_persist<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn views_persist<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let notes = (0..10).map(|_| Note::new("x").tagged(&["a", "b"]));
         Note::push_all_async(notes, &db).await.unwrap();
         assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 20);
         drop(db);
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         let eager = db
             .view::<TagsEagerly>()
             .with_access_policy(AccessPolicy::NoUpdate);
@@ -127,8 +127,8 @@ mod behaviours_async {
         assert_eq!(db.view::<TagsEagerly>().reduce().await.unwrap(), 18);
     }
 
-    pub async fn pending_changes_of_a_view_are_indexed_later<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn pending_changes_of_a_view_are_indexed_later<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let tagged = Note::new("x").tagged(&["a"]);
         Note::push_async(tagged.clone(), &db).await.unwrap();
         let gone = Note::push_async(tagged.clone(), &db).await.unwrap();
@@ -139,7 +139,7 @@ mod behaviours_async {
             .unwrap();
         Note::push_async(tagged, &db).await.unwrap();
         drop(db);
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         let found = db.view::<ByTag>().query().await.unwrap();
         let found: Vec<_> = found
             .iter()
@@ -148,11 +148,11 @@ mod behaviours_async {
         assert_eq!(found, [("a", 3), ("b", 1)]);
     }
 
-    pub async fn unique_keys_stay_taken<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn unique_keys_stay_taken<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Account::push_async(Account::of("Ada"), &db).await.unwrap();
         drop(db);
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         let refused = Account::push_async(Account::of("Ada"), &db)
             .await
             .unwrap_err();
@@ -160,13 +160,13 @@ mod behaviours_async {
         Account::push_async(Account::of("Bo"), &db).await.unwrap();
     }
 
-    pub async fn executed_transactions_persist<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn executed_transactions_persist<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Note::push_async(Note::new("a"), &db).await.unwrap();
         Note::push_async(Note::new("b"), &db).await.unwrap();
         let before = db.list_executed_transactions(None, None).await.unwrap();
         drop(db);
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         let after = db.list_executed_transactions(None, None).await.unwrap();
         let ids = |list: &[bonsaidb_core::transaction::Executed]| -> Vec<u64> {
             list.iter().map(|executed| executed.id).collect()
@@ -179,8 +179,8 @@ mod behaviours_async {
         assert!(more[2].id > before[1].id);
     }
 
-    pub async fn keys_and_their_expirations_persist<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn keys_and_their_expirations_persist<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let moment = SystemTime::now() + Duration::from_millis(300);
         db.set_key("text", &"x").execute().await.unwrap();
         db.increment_key_by("number", 3_u64)
@@ -204,7 +204,7 @@ mod behaviours_async {
             .unwrap();
         db.delete_key("deleted").await.unwrap();
         drop(db);
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         let text: Option<String> = db.get_key("text").into().await.unwrap();
         assert_eq!(text.as_deref(), Some("x"));
         assert_eq!(
@@ -223,7 +223,7 @@ mod behaviours_async {
         );
         assert_eq!(db.get_key("soon").query().await.unwrap(), None);
         drop(db);
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         assert_eq!(
             db.list_keys("").query().await.unwrap(),
             ["later", "number", "text"]
@@ -231,14 +231,14 @@ mod behaviours_async {
         assert_eq!(db.get_key("number").into_u64().await.unwrap(), Some(4));
     }
 
-    pub async fn databases_and_their_schemas_persist<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn databases_and_their_schemas_persist<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         db.storage()
             .create_database::<Other>("other", false)
             .await
             .unwrap();
         drop(db);
-        let storage = world.open(Schemas::Current).await;
+        let storage = fixture.open(Schemas::Current).await;
         assert_eq!(storage.list_databases().await.unwrap().len(), 3);
         let refused = storage.database::<Basic>("other").await;
         assert_error!(refused, Error::SchemaMismatch { .. });
@@ -247,14 +247,14 @@ mod behaviours_async {
         storage.database::<Other>("other").await.unwrap();
     }
 
-    pub async fn deleted_databases_stay_deleted<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn deleted_databases_stay_deleted<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Note::push_async(Note::new("a"), &db).await.unwrap();
         let storage = db.storage();
         drop(db);
         storage.delete_database("basic").await.unwrap();
         drop(storage);
-        let storage = world.open(Schemas::Current).await;
+        let storage = fixture.open(Schemas::Current).await;
         let refused = storage.database::<Basic>("basic").await;
         assert_error!(refused, Error::DatabaseNotFound(_));
         let db = storage
@@ -264,8 +264,8 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 0);
     }
 
-    pub async fn users_groups_and_roles_persist<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn users_groups_and_roles_persist<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
         let all = Statement::allow_all_for_any_resource();
@@ -276,7 +276,7 @@ mod behaviours_async {
         storage.add_role_to_user(ada, "role").await.unwrap();
         drop((admin, storage));
 
-        let storage = world.open(Schemas::Current).await;
+        let storage = fixture.open(Schemas::Current).await;
         let user = User::load_async("ada", &storage.admin().await)
             .await
             .unwrap()
@@ -291,11 +291,11 @@ mod behaviours_async {
         assert_ne!(bo, ada);
     }
 
-    pub async fn many_reopenings_lose_nothing<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn many_reopenings_lose_nothing<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         drop(db);
         for round in 1..=8 {
-            let db = again(world).await;
+            let db = reopen(fixture).await;
             let pushed = Note::push_async(Note::new("x").tagged(&["a"]), &db)
                 .await
                 .unwrap();
@@ -304,14 +304,14 @@ mod behaviours_async {
                 assert_eq!(u64::from(db.view::<ByTag>().reduce().await.unwrap()), round);
             }
         }
-        let db = again(world).await;
+        let db = reopen(fixture).await;
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 8);
         assert_eq!(db.view::<TagsEagerly>().reduce().await.unwrap(), 8);
     }
 
     /// Two entries in a database of the earlier schema, both views indexed; then the later schema.
-    async fn evolved<W: AsyncWorld>(world: &W, titles: &[&str]) -> W::Database {
-        let storage = world.open(Schemas::Current).await;
+    async fn evolved<W: AsyncFixture>(fixture: &W, titles: &[&str]) -> W::Database {
+        let storage = fixture.open(Schemas::Current).await;
         let db = storage
             .create_database::<Evolving>("evolving", false)
             .await
@@ -328,7 +328,7 @@ mod behaviours_async {
             titles.len()
         );
         drop((db, storage));
-        let storage = world.open(Schemas::Later).await;
+        let storage = fixture.open(Schemas::Later).await;
         storage.database::<Evolved>("evolving").await.unwrap()
     }
 
@@ -341,8 +341,8 @@ mod behaviours_async {
         mappings.into_iter().map(|mapping| mapping.key).collect()
     }
 
-    pub async fn a_changed_version_rebuilds_a_lazy_view<W: AsyncWorld>(world: &W) {
-        let db = evolved(world, &["a", "b"]).await;
+    pub async fn a_changed_version_rebuilds_a_lazy_view<W: AsyncFixture>(fixture: &W) {
+        let db = evolved(fixture, &["a", "b"]).await;
         assert_eq!(keys::<later::ByTitle, _>(&db).await, ["A", "B"]);
         let title = String::from("c");
         EvolvedEntry { title }.push_into_async(&db).await.unwrap();
@@ -350,13 +350,13 @@ mod behaviours_async {
         entry.delete_async(&db).await.unwrap();
         assert_eq!(keys::<later::ByTitle, _>(&db).await, ["B", "C"]);
         drop(db);
-        let storage = world.open(Schemas::Later).await;
+        let storage = fixture.open(Schemas::Later).await;
         let db = storage.database::<Evolved>("evolving").await.unwrap();
         assert_eq!(keys::<later::ByTitle, _>(&db).await, ["B", "C"]);
     }
 
-    pub async fn a_changed_version_rebuilds_an_eager_view<W: AsyncWorld>(world: &W) {
-        let db = evolved(world, &["a", "b"]).await;
+    pub async fn a_changed_version_rebuilds_an_eager_view<W: AsyncFixture>(fixture: &W) {
+        let db = evolved(fixture, &["a", "b"]).await;
         let title = String::from("c");
         EvolvedEntry { title }.push_into_async(&db).await.unwrap();
         let entry = EvolvedEntry::get_async(&1, &db).await.unwrap().unwrap();
@@ -368,8 +368,8 @@ mod behaviours_async {
         assert_eq!(current.query().await.unwrap().len(), 2);
     }
 
-    pub async fn a_new_view_covers_old_documents<W: AsyncWorld>(world: &W) {
-        let db = evolved(world, &["a", "bbb"]).await;
+    pub async fn a_new_view_covers_old_documents<W: AsyncFixture>(fixture: &W) {
+        let db = evolved(fixture, &["a", "bbb"]).await;
         let found = db.view::<BySize>().query().await.unwrap();
         let found: Vec<_> = found
             .iter()
@@ -378,14 +378,14 @@ mod behaviours_async {
         assert_eq!(found, [(1, 1), (3, 2)]);
         // And back: the earlier program still works.
         drop(db);
-        let storage = world.open(Schemas::Current).await;
+        let storage = fixture.open(Schemas::Current).await;
         let db = storage.database::<Evolving>("evolving").await.unwrap();
         assert_eq!(keys::<ByTitle, _>(&db).await, ["a", "bbb"]);
         assert_eq!(keys::<Titles, _>(&db).await, ["a", "bbb"]);
     }
 
-    pub async fn a_new_unique_view_holds_for_old_documents<W: AsyncWorld>(world: &W) {
-        let db = evolved(world, &["a", "b"]).await;
+    pub async fn a_new_unique_view_holds_for_old_documents<W: AsyncFixture>(fixture: &W) {
+        let db = evolved(fixture, &["a", "b"]).await;
         let title = String::from("a");
         let refused = EvolvedEntry { title }
             .push_into_async(&db)

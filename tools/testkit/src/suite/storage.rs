@@ -35,7 +35,7 @@ mod behaviours_async {
     use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection, HasSchema};
 
     use super::*;
-    use crate::suite::{AsyncWorld, Schemas, at_once_async, basic_async};
+    use crate::suite::{AsyncFixture, Schemas, basic_async, concurrently_async};
 
     /// Opens a database and sends a request, because a client detects a wrong name only then.
     async fn opened_async<DB: Schema, S: AsyncStorageConnection>(
@@ -47,8 +47,8 @@ mod behaviours_async {
         Ok(db)
     }
 
-    pub async fn databases_are_isolated<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn databases_are_isolated<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let one = storage
             .create_database::<Basic>("one", false)
             .await
@@ -68,8 +68,8 @@ mod behaviours_async {
         assert_eq!(read, Some(note));
     }
 
-    pub async fn databases_of_several_schemas_share_a_storage<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn databases_of_several_schemas_share_a_storage<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let basic = storage
             .create_database::<Basic>("basic", false)
             .await
@@ -84,8 +84,8 @@ mod behaviours_async {
         assert_error!(refused.map_err(Error::from), Error::CollectionNotFound);
     }
 
-    pub async fn every_handle_sees_the_same_data<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn every_handle_sees_the_same_data<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let first = storage
             .create_database::<Basic>("basic", false)
             .await
@@ -105,8 +105,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_connection_returns_its_storage<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_connection_returns_its_storage<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Note::push_async(Note::new("a"), &db).await.unwrap();
         let storage = db.storage();
         drop(db);
@@ -114,8 +114,8 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&again).count().await.unwrap(), 1);
     }
 
-    pub async fn a_connection_knows_its_schema<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_connection_knows_its_schema<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         assert_eq!(db.schematic().name, Basic::schema_name());
         assert!(db.schematic().contains_collection::<Note>());
         assert!(!db.schematic().contains_collection::<Number>());
@@ -123,8 +123,8 @@ mod behaviours_async {
         assert_eq!(admin.schematic().name, Admin::schema_name());
     }
 
-    pub async fn only_if_needed_returns_an_existing_database<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn only_if_needed_returns_an_existing_database<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let first = storage
             .create_database::<Basic>("basic", true)
             .await
@@ -136,7 +136,7 @@ mod behaviours_async {
             .unwrap();
         assert_eq!(Note::all_async(&second).count().await.unwrap(), 1);
         let other = storage.create_database::<Other>("basic", true).await;
-        if world.is_remote() {
+        if fixture.is_remote() {
             return;
         }
         assert_error!(
@@ -148,8 +148,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn creating_checks_name_then_schema_then_existence<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn creating_checks_name_then_schema_then_existence<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         storage
             .create_database::<Basic>("basic", false)
             .await
@@ -176,8 +176,8 @@ mod behaviours_async {
         assert_eq!(storage.list_databases().await.unwrap().len(), 2);
     }
 
-    pub async fn opening_checks_existence_and_schema<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn opening_checks_existence_and_schema<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         storage
             .create_database::<Basic>("basic", false)
             .await
@@ -185,7 +185,7 @@ mod behaviours_async {
         let refused = opened_async::<Basic, _>(&storage, "absent").await;
         assert_error!(refused, Error::DatabaseNotFound(name) if name == "absent");
         storage.database::<Basic>("basic").await.unwrap();
-        if world.is_remote() {
+        if fixture.is_remote() {
             return;
         }
         let refused = storage.database::<Other>("basic").await;
@@ -198,8 +198,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn creating_by_name_does_not_compare_schemas<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn creating_by_name_does_not_compare_schemas<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let create = storage.create_database_with_schema("a", Basic::schema_name(), false);
         create.await.unwrap();
         let create = storage.create_database_with_schema("a", Other::schema_name(), true);
@@ -212,8 +212,8 @@ mod behaviours_async {
         storage.database::<Basic>("a").await.unwrap();
     }
 
-    pub async fn names_follow_the_rules<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn names_follow_the_rules<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         for name in GOOD_NAMES {
             let db = storage.create_database::<Basic>(name, false).await.unwrap();
             Note::push_async(Note::new(name), &db).await.unwrap();
@@ -233,8 +233,8 @@ mod behaviours_async {
         assert_eq!(databases.len(), GOOD_NAMES.len() + 1);
     }
 
-    pub async fn names_that_differ_in_case_alone_are_refused<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn names_that_differ_in_case_alone_are_refused<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         storage
             .create_database::<Basic>("name", false)
             .await
@@ -248,8 +248,8 @@ mod behaviours_async {
         assert_eq!(storage.list_databases().await.unwrap().len(), 2);
     }
 
-    pub async fn databases_are_listed_with_their_schemas<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn databases_are_listed_with_their_schemas<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         storage.create_database::<Basic>("b", false).await.unwrap();
         storage.create_database::<Other>("a", false).await.unwrap();
         let mut databases = storage.list_databases().await.unwrap();
@@ -266,8 +266,8 @@ mod behaviours_async {
         assert_eq!(databases, expected);
     }
 
-    pub async fn a_deleted_database_is_gone<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn a_deleted_database_is_gone<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let db = storage
             .create_database::<Basic>("basic", false)
             .await
@@ -306,8 +306,8 @@ mod behaviours_async {
             .unwrap();
     }
 
-    pub async fn all_registered_schemas_are_available<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn all_registered_schemas_are_available<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let available = storage.list_available_schemas().await.unwrap();
         for name in [
             Admin::schema_name(),
@@ -322,8 +322,8 @@ mod behaviours_async {
         assert!(available.iter().all(|schema| schema.name != unregistered));
     }
 
-    pub async fn a_summary_describes_collections_and_views<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
+    pub async fn a_summary_describes_collections_and_views<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
         let available = storage.list_available_schemas().await.unwrap();
         let schema = available
             .iter()
@@ -344,9 +344,9 @@ mod behaviours_async {
         }
     }
 
-    pub async fn one_of_many_racing_creators_wins<W: AsyncWorld>(world: &W) {
-        let storage = world.open(Schemas::Current).await;
-        let created = at_once_async(4, &storage, create::<W::Storage>).await;
+    pub async fn one_of_many_racing_creators_wins<W: AsyncFixture>(fixture: &W) {
+        let storage = fixture.open(Schemas::Current).await;
+        let created = concurrently_async(4, &storage, create::<W::Storage>).await;
         assert_eq!(created.iter().filter(|created| **created).count(), 1);
         assert_eq!(storage.list_databases().await.unwrap().len(), 2);
     }

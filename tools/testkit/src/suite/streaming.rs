@@ -65,11 +65,11 @@ mod behaviours_async {
 
     use super::*;
     use crate::suite::schema::Basic;
-    use crate::suite::{AsyncWorld, basic_async};
+    use crate::suite::{AsyncFixture, basic_async};
 
     /// Returns a database with many notes. All have the tag `all`, every third one `third` before it.
-    async fn many_notes_async<W: AsyncWorld>(world: &W) -> W::Database {
-        let db = basic_async(world).await;
+    async fn many_notes_async<W: AsyncFixture>(fixture: &W) -> W::Database {
+        let db = basic_async(fixture).await;
         let notes = (0..MANY).map(|number| {
             let tags = if number % 3 == 0 {
                 &["third", "all"][..]
@@ -86,8 +86,8 @@ mod behaviours_async {
         db
     }
 
-    pub async fn a_stream_of_a_list_yields_what_its_query_returns<W: AsyncWorld>(world: &W) {
-        let db = many_notes_async(world).await;
+    pub async fn a_stream_of_a_list_yields_what_its_query_returns<W: AsyncFixture>(fixture: &W) {
+        let db = many_notes_async(fixture).await;
         let mut all = Note::all_async(&db).stream().await.unwrap();
         let expected = Note::all_async(&db).query().await.unwrap();
         assert_eq!(take_async(&mut all, usize::MAX).await, expected);
@@ -108,8 +108,8 @@ mod behaviours_async {
         assert!(none.next().await.is_none());
     }
 
-    pub async fn a_stream_of_a_view_yields_what_its_query_returns<W: AsyncWorld>(world: &W) {
-        let db = many_notes_async(world).await;
+    pub async fn a_stream_of_a_view_yields_what_its_query_returns<W: AsyncFixture>(fixture: &W) {
+        let db = many_notes_async(fixture).await;
         let mut all = db.view::<ByTag>().stream().await.unwrap();
         let expected = db.view::<ByTag>().query().await.unwrap();
         assert_eq!(expected.len(), 400);
@@ -120,8 +120,8 @@ mod behaviours_async {
         assert_eq!(take_async(&mut some, usize::MAX).await, expected);
     }
 
-    pub async fn mappings_come_with_their_documents<W: AsyncWorld>(world: &W) {
-        let db = many_notes_async(world).await;
+    pub async fn mappings_come_with_their_documents<W: AsyncFixture>(fixture: &W) {
+        let db = many_notes_async(fixture).await;
         let mut found = db
             .view::<ByTag>()
             .stream_with_collection_docs()
@@ -147,8 +147,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_stream_does_not_see_later_writes<W: AsyncWorld>(world: &W) {
-        let db = many_notes_async(world).await;
+    pub async fn a_stream_does_not_see_later_writes<W: AsyncFixture>(fixture: &W) {
+        let db = many_notes_async(fixture).await;
         let mut notes = Note::all_async(&db).stream().await.unwrap();
         let mut mappings = db.view::<ByTag>().stream().await.unwrap();
         let expected = Note::all_async(&db).query().await.unwrap();
@@ -168,8 +168,8 @@ mod behaviours_async {
         assert_eq!(take_async(&mut mappings, usize::MAX).await.len(), 400);
     }
 
-    pub async fn a_list_resumes_after_a_token<W: AsyncWorld>(world: &W) {
-        let db = many_notes_async(world).await;
+    pub async fn a_list_resumes_after_a_token<W: AsyncFixture>(fixture: &W) {
+        let db = many_notes_async(fixture).await;
         for is_descending in [false, true] {
             let list = |token: &str| {
                 let list = Note::all_async(&db).after(token);
@@ -206,8 +206,8 @@ mod behaviours_async {
         assert_eq!(list.query().await.unwrap()[0].header.id, 101);
     }
 
-    pub async fn a_view_resumes_after_a_token_within_a_key<W: AsyncWorld>(world: &W) {
-        let db = many_notes_async(world).await;
+    pub async fn a_view_resumes_after_a_token_within_a_key<W: AsyncFixture>(fixture: &W) {
+        let db = many_notes_async(fixture).await;
         for is_descending in [false, true] {
             let view = |token: &str| {
                 let view = db.view::<ByTag>().after(token);
@@ -243,8 +243,8 @@ mod behaviours_async {
         assert_eq!((rest.len(), rest[0].source.id), (150, 151));
     }
 
-    pub async fn a_unique_view_resumes_after_a_token<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_unique_view_resumes_after_a_token<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         for emails in [["b", "c"], ["a", "d"]] {
             let account = Account {
                 emails: emails.map(ToOwned::to_owned).to_vec(),
@@ -263,8 +263,8 @@ mod behaviours_async {
         assert_eq!(emails(&before), ["a"]);
     }
 
-    pub async fn a_token_cannot_widen_its_query<W: AsyncWorld>(world: &W) {
-        let db = many_notes_async(world).await;
+    pub async fn a_token_cannot_widen_its_query<W: AsyncFixture>(fixture: &W) {
+        let db = many_notes_async(fixture).await;
         let mut notes = Note::all_async(&db).stream().await.unwrap();
         take_async(&mut notes, 5).await;
         let token = notes.token();
@@ -278,8 +278,8 @@ mod behaviours_async {
         assert_eq!(third.len(), 100);
     }
 
-    pub async fn a_malformed_token_is_an_error<W: AsyncWorld>(world: &W) {
-        let db = many_notes_async(world).await;
+    pub async fn a_malformed_token_is_an_error<W: AsyncFixture>(fixture: &W) {
+        let db = many_notes_async(fixture).await;
         let mut notes = Note::all_async(&db).stream().await.unwrap();
         take_async(&mut notes, 1).await;
         let (list, view) = (Note::all_async(&db), db.view::<ByTag>());
@@ -293,8 +293,8 @@ mod behaviours_async {
         );
     }
 
-    pub async fn filters_look_at_contents<W: AsyncWorld>(world: &W) {
-        let db = many_notes_async(world).await;
+    pub async fn filters_look_at_contents<W: AsyncFixture>(fixture: &W) {
+        let db = many_notes_async(fixture).await;
         let wanted = [7, 250];
         let notes = Note::all_async(&db).stream().await.unwrap();
         let mut notes = notes.filter(|note| wanted.contains(&note.contents.rating));
@@ -310,14 +310,14 @@ mod behaviours_async {
         assert!(after.query().await.unwrap().is_empty());
     }
 
-    pub async fn an_unreadable_document_is_one_error<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn an_unreadable_document_is_one_error<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         for name in ["a", "c"] {
             Named::push_async(Named::new(name), &db).await.unwrap();
         }
         let named = db.collection::<Named>();
         let stored = named.insert_bytes("broken", vec![0xff; 9]).await;
-        if world.is_remote() {
+        if fixture.is_remote() {
             return assert_error!(stored, Error::InvalidDocument { .. });
         }
         stored.unwrap();
@@ -336,21 +336,21 @@ mod behaviours_async {
         assert!(documents.next().await.is_none());
     }
 
-    pub async fn a_stream_borrows_nothing<W: AsyncWorld>(world: &W) {
+    pub async fn a_stream_borrows_nothing<W: AsyncFixture>(fixture: &W) {
         fn movable<T: Send + 'static>(value: T) -> T {
             value
         }
-        let db = many_notes_async(world).await;
+        let db = many_notes_async(fixture).await;
         let mut notes = movable(Note::all_async(&db).stream().await.unwrap());
         drop(db);
         let taken = take_async(&mut notes, usize::MAX).await;
         assert_eq!(taken.len(), MANY as usize);
     }
 
-    pub async fn a_stream_needs_the_permissions_of_its_query<W: AsyncWorld>(world: &W) {
-        let db = many_notes_async(world).await;
+    pub async fn a_stream_needs_the_permissions_of_its_query<W: AsyncFixture>(fixture: &W) {
+        let db = many_notes_async(fixture).await;
         let storage = db.storage();
-        let nothing = world.restricted(&storage, Permissions::default()).await;
+        let nothing = fixture.restricted(&storage, Permissions::default()).await;
         let nothing = nothing.database::<Basic>("basic").await.unwrap();
         let list = Note::all_async(&nothing);
         assert_error!(list.stream().await, Error::PermissionDenied(_));
@@ -359,7 +359,7 @@ mod behaviours_async {
 
         let query = DatabaseAction::View(ViewAction::Query);
         let list = DatabaseAction::Document(DocumentAction::List);
-        let some = world.restricted(&storage, allowing(&[query, list])).await;
+        let some = fixture.restricted(&storage, allowing(&[query, list])).await;
         let some = some.database::<Basic>("basic").await.unwrap();
         assert!(Note::all_async(&some).stream().await.is_ok());
         assert!(some.view::<ByTag>().stream().await.is_ok());

@@ -101,7 +101,7 @@ mod behaviours_async {
     use bonsaidb_core::connection::AsyncConnection;
 
     use super::*;
-    use crate::suite::{AsyncWorld, at_once_async, basic_async};
+    use crate::suite::{AsyncFixture, basic_async, concurrently_async};
 
     async fn contents<D: AsyncConnection>(db: &D) -> Vec<(u64, String)> {
         let documents = db.collection::<Line>().all().query().await.unwrap();
@@ -112,8 +112,8 @@ mod behaviours_async {
         contents.collect()
     }
 
-    pub async fn results_come_in_the_order_of_operations<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn results_come_in_the_order_of_operations<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let first = header(5, 0, "five");
         let results = lines([insert(5, "five"), push("six"), overwrite(2, "two")])
             .apply_async(&db)
@@ -144,8 +144,8 @@ mod behaviours_async {
         assert_eq!(contents(&db).await, expected);
     }
 
-    pub async fn documents_add_themselves_to_transactions<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn documents_add_themselves_to_transactions<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut kept = Note::push_async(Note::new("kept"), &db).await.unwrap();
         let gone = Note::push_async(Note::new("gone"), &db).await.unwrap();
         kept.contents.text = String::from("changed");
@@ -178,14 +178,14 @@ mod behaviours_async {
         assert_eq!(Account::all_async(&db).count().await.unwrap(), 1);
     }
 
-    pub async fn an_empty_transaction_succeeds<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn an_empty_transaction_succeeds<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let results = Transaction::new().apply_async(&db).await.unwrap();
         assert!(results.is_empty());
     }
 
-    pub async fn the_first_failure_undoes_everything<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn the_first_failure_undoes_everything<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let tagged = Note::new("a").tagged(&["x"]);
         Note::push_async(tagged.clone(), &db).await.unwrap();
         Account::push_async(Account::of("Ada"), &db).await.unwrap();
@@ -223,8 +223,8 @@ mod behaviours_async {
         assert_eq!(next.header.id, 2);
     }
 
-    pub async fn each_operation_sees_the_earlier_ones<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn each_operation_sees_the_earlier_ones<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let results = lines([
             insert(1, "a"),
             check_current(&header(1, 0, "a")),
@@ -257,8 +257,8 @@ mod behaviours_async {
         assert_eq!(contents(&db).await, expected);
     }
 
-    pub async fn an_unknown_collection_fails_before_any_operation<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn an_unknown_collection_fails_before_any_operation<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         lines([insert(1, "a")]).apply_async(&db).await.unwrap();
         let unknown = Operation::push_serialized::<Number>(&Number(1)).unwrap();
         let refused = lines([insert(1, "conflict"), unknown.clone()])
@@ -273,8 +273,8 @@ mod behaviours_async {
         assert_eq!(contents(&db).await, [(1, String::from("a"))]);
     }
 
-    pub async fn a_conflict_carries_the_stored_header<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_conflict_carries_the_stored_header<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let stale = header(1, 0, "a");
         let stored = header(1, 1, "b");
         lines([insert(1, "a"), update(&stale, "b")])
@@ -295,8 +295,8 @@ mod behaviours_async {
         assert_eq!(contents(&db).await, [(1, String::from("b"))]);
     }
 
-    pub async fn a_revision_needs_number_and_digest<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_revision_needs_number_and_digest<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         lines([insert(1, "a")]).apply_async(&db).await.unwrap();
         for wrong in [header(1, 1, "a"), header(1, 0, "b")] {
             for operation in [update(&wrong, "c"), delete(&wrong), check_current(&wrong)] {
@@ -313,8 +313,8 @@ mod behaviours_async {
             .unwrap();
     }
 
-    pub async fn absent_documents_are_not_found<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn absent_documents_are_not_found<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let absent = header(4, 0, "a");
         for operation in [
             update(&absent, "b"),
@@ -332,8 +332,8 @@ mod behaviours_async {
         assert!(contents(&db).await.is_empty());
     }
 
-    pub async fn a_failed_check_rolls_back_the_transaction<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_failed_check_rolls_back_the_transaction<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let exists = Operation::check_document_exists::<Note>(&1).unwrap();
         let is_current = Operation::check_document_is_current::<Note, _>(&note).unwrap();
@@ -353,8 +353,10 @@ mod behaviours_async {
         assert_eq!(contents(&db).await.len(), 1);
     }
 
-    pub async fn identical_contents_are_a_success_with_the_stored_header<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn identical_contents_are_a_success_with_the_stored_header<W: AsyncFixture>(
+        fixture: &W,
+    ) {
+        let db = basic_async(fixture).await;
         let stored = header(1, 0, "a");
         let results = lines([insert(1, "a"), update(&stored, "a"), overwrite(1, "a")])
             .apply_async(&db)
@@ -365,8 +367,8 @@ mod behaviours_async {
         assert_eq!(read.header, stored);
     }
 
-    pub async fn a_deleted_id_starts_at_revision_zero<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_deleted_id_starts_at_revision_zero<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         lines([insert(1, "a"), overwrite(1, "b"), overwrite(1, "c")])
             .apply_async(&db)
             .await
@@ -383,8 +385,8 @@ mod behaviours_async {
         assert_eq!(outline(&results.unwrap())[1], updated(&header(1, 0, "d")));
     }
 
-    pub async fn many_operations_fit<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn many_operations_fit<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let many = lines((0..2_000).map(|number| push(&number.to_string())));
         let results = many.apply_async(&db).await.unwrap();
         assert_eq!(results.len(), 2_000);
@@ -393,7 +395,7 @@ mod behaviours_async {
     }
 
     /// Even numbers move money between the two accounts, odd ones look whether it is all there.
-    async fn transfer_or_look<D: AsyncConnection>(db: D, number: u32) {
+    async fn transfer_or_read<D: AsyncConnection>(db: D, number: u32) {
         for _ in 0..20 {
             let accounts = Account::all_async(&db).query().await.unwrap();
             let total: i64 = accounts
@@ -417,11 +419,11 @@ mod behaviours_async {
         }
     }
 
-    pub async fn readers_never_see_half_a_transaction<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn readers_never_see_half_a_transaction<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let accounts = [Account::of("Ada").with(100), Account::of("Bo")];
         Account::push_all_async(accounts, &db).await.unwrap();
-        at_once_async(4, &db, transfer_or_look::<W::Database>).await;
+        concurrently_async(4, &db, transfer_or_read::<W::Database>).await;
         let accounts = Account::all_async(&db).query().await.unwrap();
         assert!(accounts[0].header.revision.id > 0);
         assert_eq!(
@@ -439,17 +441,17 @@ mod behaviours_async {
         }
     }
 
-    pub async fn one_of_many_racing_inserts_wins<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
-        let won = at_once_async(6, &db, insert_as::<W::Database>).await;
+    pub async fn one_of_many_racing_inserts_wins<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
+        let won = concurrently_async(6, &db, insert_as::<W::Database>).await;
         let won: Vec<_> = won.into_iter().flatten().collect();
         assert_eq!(won.len(), 1);
         let stored = db.collection::<Line>().get(&1).await.unwrap().unwrap();
         assert_eq!(stored.header, won[0]);
     }
 
-    pub async fn compaction_keeps_everything<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn compaction_keeps_everything<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let many = lines((1..=100).map(|number| insert(number, "a")));
         many.apply_async(&db).await.unwrap();
         let fewer = lines((11..=100).map(|number| delete(&header(number, 0, "a"))));

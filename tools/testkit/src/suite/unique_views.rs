@@ -28,7 +28,7 @@ mod behaviours_async {
     use bonsaidb_core::connection::AsyncConnection;
 
     use super::*;
-    use crate::suite::{AsyncWorld, at_once_async, basic_async};
+    use crate::suite::{AsyncFixture, basic_async, concurrently_async};
 
     async fn holders<D: AsyncConnection>(db: &D) -> Vec<(String, u64)> {
         let view = db
@@ -48,8 +48,8 @@ mod behaviours_async {
         holders.collect()
     }
 
-    pub async fn a_key_of_another_document_is_a_violation<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_key_of_another_document_is_a_violation<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Account::push_async(Account::of("Ada"), &db).await.unwrap();
         let mut bo = Account::push_async(Account::of("Bo"), &db).await.unwrap();
         let again = Account::of("Ada").with(7);
@@ -82,8 +82,8 @@ mod behaviours_async {
         assert_eq!(next.header.id, 3);
     }
 
-    pub async fn a_violation_names_both_headers<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_violation_names_both_headers<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let ada = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         let mut bo = Account::push_async(Account::of("Bo"), &db).await.unwrap();
 
@@ -121,8 +121,8 @@ mod behaviours_async {
         assert_eq!(conflicting_document.revision, Revision::with_id(1, &bytes));
     }
 
-    pub async fn a_violation_identifies_its_view<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_violation_identifies_its_view<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let ada = Account::of("Ada").reached_at("a@b");
         Account::push_async(ada, &db).await.unwrap();
         let bo = Account::of("Bo").reached_at("a@b");
@@ -133,8 +133,8 @@ mod behaviours_async {
         assert!(refused.conflicting_document::<Account>().is_none());
     }
 
-    pub async fn a_document_may_keep_its_key<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_document_may_keep_its_key<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let ada = Account::of("Ada").reached_at("a@b").reached_at("a@b");
         let mut ada = Account::push_async(ada, &db).await.unwrap();
         ada.contents.balance = 5;
@@ -152,8 +152,8 @@ mod behaviours_async {
         assert!(db.view::<ByEmail>().query().await.unwrap().is_empty());
     }
 
-    pub async fn writes_are_visible_without_an_index_update<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn writes_are_visible_without_an_index_update<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut account = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         assert_eq!(holders(&db).await, expected(&[("Ada", 1)]));
         account.contents.holder = String::from("Bo");
@@ -175,8 +175,8 @@ mod behaviours_async {
         assert!(holders(&db).await.is_empty());
     }
 
-    pub async fn a_released_key_can_be_reused<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_released_key_can_be_reused<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut ada = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         ada.contents.holder = String::from("Eve");
         ada.update_async(&db).await.unwrap();
@@ -186,8 +186,8 @@ mod behaviours_async {
         assert_eq!(holders(&db).await, expected(&[("Ada", 2), ("Eve", 3)]));
     }
 
-    pub async fn a_key_moves_to_another_document_in_one_transaction<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_key_moves_to_another_document_in_one_transaction<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let ada = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         let mut transaction = Transaction::new();
         ada.delete_in_transaction(&mut transaction).unwrap();
@@ -209,8 +209,8 @@ mod behaviours_async {
         assert_eq!(holders(&db).await, expected(&[("Ada", 3), ("Bo", 2)]));
     }
 
-    pub async fn two_documents_of_one_transaction_cannot_share_a_key<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn two_documents_of_one_transaction_cannot_share_a_key<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let mut transaction = Transaction::new();
         Note::new("x")
             .push_in_transaction(&mut transaction)
@@ -231,8 +231,8 @@ mod behaviours_async {
         assert!(holders(&db).await.is_empty());
     }
 
-    pub async fn one_key_of_several_is_enough_to_violate<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn one_key_of_several_is_enough_to_violate<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let ada = Account::of("Ada").reached_at("a@b").reached_at("c@d");
         Account::push_async(ada, &db).await.unwrap();
         let bo = Account::of("Bo").reached_at("b@o").reached_at("c@d");
@@ -262,9 +262,9 @@ mod behaviours_async {
         won
     }
 
-    pub async fn one_of_many_racing_writers_wins<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
-        let won = at_once_async(6, &db, claim::<W::Database>).await;
+    pub async fn one_of_many_racing_writers_wins<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
+        let won = concurrently_async(6, &db, claim::<W::Database>).await;
         assert_eq!(won.iter().sum::<usize>(), 5);
         assert_eq!(Account::all_async(&db).count().await.unwrap(), 5);
         let holders = holders(&db).await;
@@ -272,8 +272,8 @@ mod behaviours_async {
         assert_eq!(holders, ["0", "1", "2", "3", "4"]);
     }
 
-    pub async fn mappings_match_their_documents<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn mappings_match_their_documents<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         Account::push_all_async(["Cy", "Ada", "Bo"].map(Account::of), &db)
             .await
             .unwrap();

@@ -23,11 +23,11 @@ mod behaviours_async {
     use bonsaidb_core::connection::AsyncConnection;
 
     use super::*;
-    use crate::suite::{AsyncWorld, at_once_async, basic_async};
+    use crate::suite::{AsyncFixture, basic_async, concurrently_async};
 
     /// A database with a document of each version, under the ids 1 to 3.
-    async fn memos_async<W: AsyncWorld>(world: &W) -> W::Database {
-        let db = basic_async(world).await;
+    async fn memos_async<W: AsyncFixture>(fixture: &W) -> W::Database {
+        let db = basic_async(fixture).await;
         let first = First(String::from("a"));
         first.push_into_async(&db).await.unwrap();
         let text = String::from("b");
@@ -46,8 +46,8 @@ mod behaviours_async {
         versions.collect()
     }
 
-    pub async fn earlier_documents_are_read_as_the_present_type<W: AsyncWorld>(world: &W) {
-        let db = memos_async(world).await;
+    pub async fn earlier_documents_are_read_as_the_present_type<W: AsyncFixture>(fixture: &W) {
+        let db = memos_async(fixture).await;
         let expected = [Memo::new("A", 0), Memo::new("B", 2), Memo::new("c", 3)];
         let listed = Memo::all_async(&db).query().await.unwrap();
         for ((id, listed), expected) in (1_u64..).zip(listed).zip(expected) {
@@ -58,8 +58,8 @@ mod behaviours_async {
         assert_eq!(stored_async(&db).await, [1, 2, 3]);
     }
 
-    pub async fn writes_use_the_current_version<W: AsyncWorld>(world: &W) {
-        let db = memos_async(world).await;
+    pub async fn writes_use_the_current_version<W: AsyncFixture>(fixture: &W) {
+        let db = memos_async(fixture).await;
         let mut first = Memo::get_async(&1, &db).await.unwrap().unwrap();
         first.contents.reads = 7;
         first.update_async(&db).await.unwrap();
@@ -81,8 +81,8 @@ mod behaviours_async {
         assert_eq!(read.contents, Memo::new("B", 3));
     }
 
-    pub async fn views_map_converted_documents<W: AsyncWorld>(world: &W) {
-        let db = memos_async(world).await;
+    pub async fn views_map_converted_documents<W: AsyncFixture>(fixture: &W) {
+        let db = memos_async(fixture).await;
         let found = db
             .view::<MemosByTitle>()
             .query_with_collection_docs()
@@ -105,8 +105,8 @@ mod behaviours_async {
         assert_eq!(found.len(), 1);
     }
 
-    pub async fn a_migration_converts_each_document_once<W: AsyncWorld>(world: &W) {
-        let db = memos_async(world).await;
+    pub async fn a_migration_converts_each_document_once<W: AsyncFixture>(fixture: &W) {
+        let db = memos_async(fixture).await;
         let before = Memo::all_async(&db).query().await.unwrap();
         let migrated = Memo::migrate_async(&db).run().await.unwrap();
         assert_eq!(
@@ -130,8 +130,8 @@ mod behaviours_async {
         assert_eq!(Memo::all_async(&db).query().await.unwrap(), after);
     }
 
-    pub async fn a_migration_may_end_after_any_step<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_migration_may_end_after_any_step<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let long = "-".repeat(20_000);
         let memos = (0..100).map(|number| First(format!("{number}{long}")));
         First::push_all_async(memos, &db).await.unwrap();
@@ -160,21 +160,21 @@ mod behaviours_async {
         }
     }
 
-    pub async fn a_migration_with_concurrent_writers_loses_no_update<W: AsyncWorld>(world: &W) {
-        let db = basic_async(world).await;
+    pub async fn a_migration_with_concurrent_writers_loses_no_update<W: AsyncFixture>(fixture: &W) {
+        let db = basic_async(fixture).await;
         let memos = (0..40).map(|number| First(number.to_string()));
         First::push_all_async(memos, &db).await.unwrap();
-        at_once_async(4, &db, read_or_migrate_async).await;
+        concurrently_async(4, &db, read_or_migrate_async).await;
         assert_eq!(stored_async(&db).await, [3; 40]);
         for memo in Memo::all_async(&db).query().await.unwrap() {
             assert_eq!(memo.contents.reads, 3);
         }
     }
 
-    pub async fn newer_versions_are_rejected_and_unchanged<W: AsyncWorld>(world: &W) {
-        let db = memos_async(world).await;
+    pub async fn newer_versions_are_rejected_and_unchanged<W: AsyncFixture>(fixture: &W) {
+        let db = memos_async(fixture).await;
         let later = Later(1).push_into_async(&db).await.map_err(Error::from);
-        if world.is_remote() {
+        if fixture.is_remote() {
             // The server is updated first.
             return assert_error!(later, Error::InvalidDocument { reason, .. } if reason.contains("version 4"));
         }

@@ -12,7 +12,7 @@ use crate::ours::database;
 pub const CONTENDER: Contender = Contender {
     name: "BonsaiDb",
     serve,
-    ask: client::ask,
+    run_clients: client::run_clients,
 };
 
 fn serve(runtime: &Runtime, folder: &Path, _: Cell) -> Outcome<String> {

@@ -14,7 +14,7 @@ use crate::client;
 pub const CONTENDER: Contender = Contender {
     name: "constant answer",
     serve,
-    ask: client::ask,
+    run_clients: client::run_clients,
 };
 
 fn serve(runtime: &Runtime, _: &Path, _: Cell) -> Outcome<String> {

@@ -28,7 +28,7 @@ const USER: u32 = 65_534;
 pub const CONTENDER: Contender = Contender {
     name: "PostgreSQL",
     serve,
-    ask: client::ask,
+    run_clients: client::run_clients,
 };
 
 #[derive(Debug, Serialize, Deserialize)]

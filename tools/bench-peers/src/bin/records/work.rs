@@ -182,25 +182,25 @@ fn load<R: Record, D: Database<R>>(
             .take(1_000)
             .map(|_| model.generate())
             .collect();
-        let begun = Instant::now();
+        let started = Instant::now();
         database.insert(first, batch)?;
-        time += begun.elapsed();
+        time += started.elapsed();
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     model.check_page(&mut database, 0)?;
     model.check_count(&mut database, (0, 0, 0)..(1, 0, 0))?;
-    time += begun.elapsed();
+    time += started.elapsed();
     database.close()?;
     Ok(time)
 }
 
 /// Returns how often a second `work` is done.
 fn rate(time: Duration, mut work: impl FnMut() -> Result) -> Result<f64> {
-    let (begun, mut count) = (Instant::now(), 0.);
+    let (started, mut count) = (Instant::now(), 0.);
     loop {
         work()?;
         count += 1.;
-        let elapsed = begun.elapsed();
+        let elapsed = started.elapsed();
         if elapsed >= time {
             return Ok(count / elapsed.as_secs_f64());
         }

@@ -7,21 +7,21 @@ use stateright::{Model, Property};
 
 use super::{SHARDS, check};
 
-const WHOLE: &str = "all parts are listed and have files, or none is listed";
-const GONE: &str = "no documents stay of a deleted database";
-const OWN: &str = "a handle does not write to the next database of its name";
+const ATOMIC: &str = "all parts are listed and have files, or none is listed";
+const NO_LEFTOVERS: &str = "no documents stay of a deleted database";
+const NO_STALE_HANDLE: &str = "a handle does not write to the next database of its name";
 
 #[test]
 fn creation_and_deletion_are_atomic_and_need_every_rule() {
     check(
         |without| Lifecycle { without },
         &[
-            (Rule::FilesBeforeList, WHOLE),
-            (Rule::ListTogether, WHOLE),
-            (Rule::UnlistTogether, WHOLE),
-            (Rule::MarkBeforeUnlist, GONE),
-            (Rule::UnmarkListed, WHOLE),
-            (Rule::HandlesCompareIds, OWN),
+            (Rule::FilesBeforeList, ATOMIC),
+            (Rule::ListTogether, ATOMIC),
+            (Rule::UnlistTogether, ATOMIC),
+            (Rule::MarkBeforeUnlist, NO_LEFTOVERS),
+            (Rule::UnmarkListed, ATOMIC),
+            (Rule::HandlesCompareIds, NO_STALE_HANDLE),
         ],
     );
 }
@@ -194,7 +194,7 @@ impl Model for Lifecycle {
             state.files.iter().flatten().filter_map(|file| file.writer)
         }
         vec![
-            Property::<Self>::always(WHOLE, |_, state| {
+            Property::<Self>::always(ATOMIC, |_, state| {
                 let has_files = state
                     .files
                     .iter()
@@ -203,10 +203,10 @@ impl Model for Lifecycle {
                     || state.list == [state.list[0]; PARTS]
                         && (has_files || state.list[0].is_none())
             }),
-            Property::<Self>::always(GONE, |_, state| {
+            Property::<Self>::always(NO_LEFTOVERS, |_, state| {
                 !state.steps.is_empty() || state.list[0].is_some() || writers(state).count() == 0
             }),
-            Property::<Self>::always(OWN, |_, state| {
+            Property::<Self>::always(NO_STALE_HANDLE, |_, state| {
                 state.list[0].is_none_or(|id| writers(state).all(|writer| writer == id))
             }),
             Property::<Self>::sometimes("a later database is written", |_, state| {

@@ -4,9 +4,9 @@ use bonsaidb_client::url::Url;
 use bonsaidb_client::{AsyncClient, AsyncRemoteDatabase};
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_testkit::suite::{AsyncWorld, Schemas};
+use bonsaidb_testkit::suite::{AsyncFixture, Schemas};
 
-use super::tell;
+use super::call_host;
 
 /// Where this page is.
 #[derive(Clone, Copy)]
@@ -22,7 +22,7 @@ impl Browser {
 }
 
 #[async_trait]
-impl AsyncWorld for Browser {
+impl AsyncFixture for Browser {
     type Storage = AsyncClient;
     type Database = AsyncRemoteDatabase;
 
@@ -32,7 +32,7 @@ impl AsyncWorld for Browser {
             Schemas::Current,
             "nothing is kept that could be opened again"
         );
-        client(&tell(
+        client(&call_host(
             if self.is_secure {
                 "open-secure"
             } else {
@@ -49,7 +49,7 @@ impl AsyncWorld for Browser {
     async fn restricted(&self, _: &AsyncClient, permissions: Permissions) -> AsyncClient {
         let permissions = bonsaidb_core::serialization::to_vec(&permissions)
             .expect("permissions can be serialized");
-        client(&tell("restrict", &permissions))
+        client(&call_host("restrict", &permissions))
     }
 }
 

@@ -17,11 +17,11 @@ use super::schema::{Album, Basic, Evolved, Evolving, Keys, Note, Other};
 
 /// A fixture that provides one storage.
 ///
-/// @async The blocking twin is [`World`].
-/// @blocking The asynchronous twin is [`AsyncWorld`].
+/// @async The blocking twin is [`Fixture`].
+/// @blocking The asynchronous twin is [`AsyncFixture`].
 #[twin]
 #[async_trait]
-pub trait AsyncWorld: Send + Sync + 'static {
+pub trait AsyncFixture: Send + Sync + 'static {
     /// The connections to the storage.
     type Storage: AsyncStorageConnection<Database = Self::Database, Authenticated = Self::Storage>
         + Clone
@@ -79,8 +79,8 @@ pub trait Registry {
 
 /// Returns a new database with the schema [`Basic`].
 #[twin]
-pub(crate) async fn basic_async<W: AsyncWorld>(world: &W) -> W::Database {
-    let storage = world.open(Schemas::Current).await;
+pub(crate) async fn basic_async<W: AsyncFixture>(fixture: &W) -> W::Database {
+    let storage = fixture.open(Schemas::Current).await;
     storage
         .create_database::<Basic>("basic", false)
         .await
@@ -89,8 +89,8 @@ pub(crate) async fn basic_async<W: AsyncWorld>(world: &W) -> W::Database {
 
 /// Returns a new database with the schema [`Keys`].
 #[twin]
-pub(crate) async fn keys_async<W: AsyncWorld>(world: &W) -> W::Database {
-    let storage = world.open(Schemas::Current).await;
+pub(crate) async fn keys_async<W: AsyncFixture>(fixture: &W) -> W::Database {
+    let storage = fixture.open(Schemas::Current).await;
     storage
         .create_database::<Keys>("keys", false)
         .await
@@ -100,8 +100,8 @@ pub(crate) async fn keys_async<W: AsyncWorld>(world: &W) -> W::Database {
 /// Returns a new database with four notes: `a` and `b` on the first, `b` on the second, `c` and `ab` on the third, nothing on
 /// the fourth.
 #[twin]
-pub(crate) async fn tagged_notes_async<W: AsyncWorld>(world: &W) -> W::Database {
-    let db = basic_async(world).await;
+pub(crate) async fn tagged_notes_async<W: AsyncFixture>(fixture: &W) -> W::Database {
+    let db = basic_async(fixture).await;
     let notes = [
         Note::new("one").tagged(&["a", "b"]).rated(3),
         Note::new("two").tagged(&["b"]).rated(-1),
@@ -114,7 +114,11 @@ pub(crate) async fn tagged_notes_async<W: AsyncWorld>(world: &W) -> W::Database 
 
 /// Runs `work` on its own task for each number below `count`, all at once, and returns what they return, by number.
 #[cfg(not(target_family = "wasm"))]
-pub(crate) async fn at_once_async<D, T, Work, Running>(count: u32, on: &D, work: Work) -> Vec<T>
+pub(crate) async fn concurrently_async<D, T, Work, Running>(
+    count: u32,
+    on: &D,
+    work: Work,
+) -> Vec<T>
 where
     D: Clone,
     T: Send + 'static,
@@ -133,7 +137,11 @@ where
 
 /// The same where there is one thread, and no runtime that has tasks: all are polled in turn.
 #[cfg(target_family = "wasm")]
-pub(crate) async fn at_once_async<D, T, Work, Running>(count: u32, on: &D, work: Work) -> Vec<T>
+pub(crate) async fn concurrently_async<D, T, Work, Running>(
+    count: u32,
+    on: &D,
+    work: Work,
+) -> Vec<T>
 where
     D: Clone,
     T: Send + 'static,
@@ -166,7 +174,7 @@ where
 }
 
 /// Runs `work` on its own thread for each number below `count`, all at once, and returns what they return, by number.
-pub(crate) fn at_once<D, T, Work>(count: u32, on: &D, work: Work) -> Vec<T>
+pub(crate) fn concurrently<D, T, Work>(count: u32, on: &D, work: Work) -> Vec<T>
 where
     D: Clone + Send,
     T: Send,
