@@ -2,12 +2,12 @@
 
 mod blocking_in_task;
 mod certificates;
+mod change_feed;
 mod conformance;
-mod following;
-mod large;
+mod large_messages;
 mod misbehaving_peers;
 mod nagle;
 mod reconnecting;
 mod remote;
-mod serving;
+mod server_hooks;
 mod streams;

@@ -1,5 +1,5 @@
 //! The integration tests of file (blob) storage, in one executable to save build time.
 
-mod accidents;
+mod crashes;
 mod generic;
-mod long_file;
+mod large_file;

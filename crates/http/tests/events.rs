@@ -6,7 +6,7 @@ use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_http::gateway::Method;
 use serde_json::{Value, json};
 
-use crate::streams::{CARTS, Fixture, ORDERS, request, stream};
+use crate::stream_fixture::{CARTS, Fixture, ORDERS, request, stream};
 
 const CHANGES: &str = "/db/shop/events?changes=orders";
 

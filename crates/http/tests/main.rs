@@ -2,13 +2,13 @@
 
 mod administration;
 mod events;
-mod gateway;
-mod live;
+mod json_api;
+mod live_queries;
 mod metrics;
-mod operations;
+mod monitoring;
 mod permissions;
 mod service;
-mod streams;
+mod stream_fixture;
 mod tasks;
 mod tunnel;
 mod values;

@@ -9,7 +9,7 @@ use bonsaidb_local::config::Builder;
 use bonsaidb_server::{DefaultPermissions, Server, ServerConfiguration};
 use serde::{Deserialize, Serialize};
 
-use crate::operations::get;
+use crate::monitoring::get;
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "notes")]

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Barrier, Mutex};
 use std::thread;
 
-use crate::backups::MemoryLocation;
+use crate::memory_location::MemoryLocation;
 use bonsaidb_core::Error as CoreError;
 use bonsaidb_core::admin::{PermissionGroup, User};
 use bonsaidb_core::connection::StorageConnection;

@@ -13,8 +13,6 @@ mod async_closing;
 #[cfg(feature = "full")]
 mod backup;
 #[cfg(feature = "full")]
-mod backups;
-#[cfg(feature = "full")]
 mod building_views;
 #[cfg(feature = "full")]
 mod compression;
@@ -25,15 +23,11 @@ mod damaged_documents;
 #[cfg(feature = "full")]
 mod damaged_pages;
 #[cfg(feature = "full")]
-mod duplicates;
-#[cfg(feature = "full")]
 mod encryption;
 #[cfg(feature = "full")]
 mod executed_transactions;
 #[cfg(feature = "full")]
 mod foreign_folders;
-#[cfg(feature = "full")]
-mod foreign_ids;
 #[cfg(feature = "full")]
 mod full_disk;
 #[cfg(feature = "full")]
@@ -41,17 +35,17 @@ mod golden;
 #[cfg(feature = "full")]
 mod idempotency;
 #[cfg(feature = "full")]
-mod keys;
+mod invalid_ids;
 #[cfg(feature = "full")]
 mod kill;
 #[cfg(feature = "full")]
-mod kill_keys;
+mod kill_kv;
+#[cfg(feature = "full")]
+mod kv;
+#[cfg(feature = "full")]
+mod large_documents;
 #[cfg(feature = "full")]
 mod large_views;
-#[cfg(feature = "full")]
-mod last_id;
-#[cfg(feature = "full")]
-mod long_documents;
 #[cfg(feature = "full")]
 mod lost_files;
 #[cfg(feature = "full")]
@@ -59,11 +53,13 @@ mod many_databases;
 #[cfg(feature = "full")]
 mod many_records;
 #[cfg(feature = "full")]
-mod pages;
+mod max_id;
+#[cfg(feature = "full")]
+mod memory_location;
+#[cfg(feature = "full")]
+mod pagination;
 #[cfg(feature = "full")]
 mod power_loss;
-#[cfg(feature = "full")]
-mod published_backup;
 #[cfg(feature = "full")]
 mod pubsub;
 #[cfg(feature = "full")]
@@ -87,11 +83,15 @@ mod syncs;
 #[cfg(feature = "full")]
 mod tampering;
 #[cfg(feature = "full")]
-mod unreadable;
+mod unique_duplicates;
+#[cfg(feature = "full")]
+mod unreadable_documents;
+#[cfg(feature = "full")]
+mod v05_backup;
 #[cfg(feature = "full")]
 mod values;
 #[cfg(feature = "full")]
-mod verifying;
+mod verify;
 mod versions;
 #[cfg(feature = "full")]
 mod view_consistency;

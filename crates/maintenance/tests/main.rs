@@ -1,13 +1,13 @@
 //! The integration tests, as one executable with a module for each behaviour.
 
-#[path = "../../local/tests/backups/mod.rs"]
-#[cfg(feature = "default")]
-mod backups;
 #[cfg(feature = "default")]
 mod damaged_source;
 #[cfg(feature = "default")]
 mod incremental;
 #[cfg(feature = "default")]
 mod inspection;
+#[path = "../../local/tests/memory_location.rs"]
+#[cfg(feature = "default")]
+mod memory_location;
 // This one also runs without features.
 mod recovery;

@@ -2,8 +2,8 @@
 
 mod bounds;
 mod changed_types;
+mod compatibility;
 mod dictionary;
-mod other_implementation;
 mod round_trips;
 
 use std::fmt::Debug;

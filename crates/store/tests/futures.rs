@@ -9,10 +9,10 @@ use std::time::Duration;
 use bonsaidb_store::{Database, Error, Pending, Store, TableId};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
-use crate::gate::{GateFolder, OpenOnDrop};
 use crate::support::{
     self, get, is_failed_commit, open_in, open_with, put, small, tiny, with_seeds,
 };
+use crate::sync_gate::{GateFolder, OpenOnDrop};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 

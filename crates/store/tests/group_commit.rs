@@ -10,8 +10,8 @@ use bonsaidb_store::{
     Database, Direction, Error, Folder, LogIndex, Options, Plan, Read, Store, TableId,
 };
 
-use crate::gate::{GateFolder, OpenOnDrop};
 use crate::support::{ALL, entries, get, is_failed_commit, put, small, try_put};
+use crate::sync_gate::{GateFolder, OpenOnDrop};
 use bonsaidb_testkit::disk::FaultyFolder;
 
 fn open(options: Options) -> (Arc<GateFolder>, Store, Database, TableId) {

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bonsaidb_store::{Direction, DiskFolder, Error, Folder, Lock, MemoryFolder, Read, Store};
 
-use crate::gate::OpenOnDrop;
 use crate::support::{ALL, get, open, open_in, put, small, try_put};
+use crate::sync_gate::OpenOnDrop;
 
 #[test]
 fn handles_of_one_name_are_one_database() {
@@ -86,7 +86,7 @@ fn all_operations_fail_after_close() {
 
 #[test]
 fn closing_waits_for_pending_commits() {
-    let folder = Arc::new(crate::gate::GateFolder::default());
+    let folder = Arc::new(crate::sync_gate::GateFolder::default());
     let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, small()).unwrap();
     let database = store.database("test").unwrap();
     let table = database.table("things").unwrap();
@@ -225,7 +225,7 @@ fn the_lock_is_held_until_the_first_close_completes() {
     let temporary = tempfile::tempdir().unwrap();
     let lock = Lock::acquire(temporary.path().join("lock"), Duration::ZERO, false).unwrap();
     let path = temporary.path().join("lock");
-    let folder = Arc::new(crate::gate::GateFolder::default());
+    let folder = Arc::new(crate::sync_gate::GateFolder::default());
     let (store, database) = crate::support::open_with(&folder, small().lock(lock)).unwrap();
     let table = database.table("things").unwrap();
     put(&database, table, b"a", b"1");

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use bonsaidb_store::{Database, Error, Folder, LogIndex, Options, Read, Store, TableId};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
-use crate::gate::{GateFolder, OpenOnDrop};
 use crate::support::{content, get, open_in, open_with, put, small, tiny, try_put, with_seeds};
+use crate::sync_gate::{GateFolder, OpenOnDrop};
 
 fn key(number: u32) -> Vec<u8> {
     number.to_be_bytes().to_vec()

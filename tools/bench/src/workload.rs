@@ -78,7 +78,7 @@ impl Workload {
             Self::ViewQuery => "view-query",
             Self::ViewReduce => "view-reduce",
             Self::ViewReduceSmall => "view-reduce-1k",
-            Self::ChangeThenQuery => "change-then-ask",
+            Self::ChangeThenQuery => "change-then-query",
             Self::OpenAfterKill => "open-after-kill",
         }
     }

@@ -107,8 +107,8 @@ impl Host {
         let (mut passed, mut failed) = (0, Vec::new());
         let (mut name, mut begun) = ("the page".to_owned(), Instant::now());
         loop {
-            let events = timeout(time_limit, self.events.recv()).await;
-            match events.with_context(|| format!("{name} takes more than {time_limit:?}"))? {
+            let event = timeout(time_limit, self.events.recv()).await;
+            match event.with_context(|| format!("{name} takes more than {time_limit:?}"))? {
                 Some(PageEvent::Run(next)) => (name, begun) = (next, Instant::now()),
                 Some(PageEvent::Passed) => {
                     println!("{name} ... ok, {} ms", begun.elapsed().as_millis());
@@ -152,7 +152,7 @@ impl HostState {
 
     async fn respond(&mut self, what: &str, content: &[u8]) -> anyhow::Result<String> {
         let text = || String::from_utf8_lossy(content).into_owned();
-        let events = match what {
+        let event = match what {
             "begin" => return Ok(self.left(&text())),
             "open" => return self.open(false).await,
             "open-secure" => return self.open(true).await,
@@ -172,7 +172,7 @@ impl HostState {
             "over" => PageEvent::Over,
             _ => bail!("the host knows nothing of `{what}`"),
         };
-        self.sender.send(events)?;
+        self.sender.send(event)?;
         Ok(String::new())
     }
 
@@ -228,9 +228,9 @@ async fn handle_request(
     extract::Path(what): extract::Path<String>,
     content: Bytes,
 ) -> Response {
-    let respond = state.lock().await.respond(&what, &content).await;
+    let response = state.lock().await.respond(&what, &content).await;
     let failed = |error: anyhow::Error| (StatusCode::INTERNAL_SERVER_ERROR, format!("{error:#}"));
-    respond.map_err(failed).into_response()
+    response.map_err(failed).into_response()
 }
 
 /// Has a client reach one of the servers.

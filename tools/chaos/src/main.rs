@@ -16,9 +16,9 @@ enum Command {
     /// Measure one node, three nodes and etcd
     Bench(bench::Options),
     /// Measure the move of a large database under load
-    Move(bench::moving::Options),
+    Move(bench::database_move::Options),
     /// Measure three nodes with many databases
-    Many(bench::many::Options),
+    Many(bench::many_databases::Options),
     /// Run a command of one server, such as `serve` or `cluster status`
     Node(node::Options),
 }
@@ -30,8 +30,8 @@ fn main() -> anyhow::Result<()> {
     match command {
         Command::Run(options) => run::run(&options, &runtime),
         Command::Bench(options) => bench::run(&options, &runtime),
-        Command::Move(options) => bench::moving::run(&options, &runtime),
-        Command::Many(options) => bench::many::run(&options, &runtime),
+        Command::Move(options) => bench::database_move::run(&options, &runtime),
+        Command::Many(options) => bench::many_databases::run(&options, &runtime),
         Command::Node(options) => runtime.block_on(node::run(options)),
     }
 }

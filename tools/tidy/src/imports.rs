@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use crate::code::{Token, code_of, tokens, without_tests};
+use crate::lexer::{Token, code_of, tokens, without_tests};
 use crate::modules::modules;
 
 /// One use of a top-level module by another.

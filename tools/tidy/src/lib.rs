@@ -4,11 +4,11 @@
 //! applies all rules to this repository. `cargo run -p bonsaidb-tidy` prints the findings, and the longest files for
 //! information.
 
-mod code;
 mod console;
 mod dependencies;
 mod imports;
 mod layers;
+mod lexer;
 mod links;
 mod modules;
 mod paths;

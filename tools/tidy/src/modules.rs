@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::Finding;
-use crate::code::{code_of, is_part_of_name};
+use crate::lexer::{code_of, is_part_of_name};
 use crate::workspace::Workspace;
 
 /// Looks for files that no target leads to.

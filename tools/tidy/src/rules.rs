@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 
 use crate::Finding;
-use crate::code::{code_of, is_part_of_name};
+use crate::lexer::{code_of, is_part_of_name};
 use crate::workspace::Workspace;
 
 /// Macros that are for work in progress.

@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use crate::Finding;
-use crate::code::{code_of, is_part_of_name, tokens};
+use crate::lexer::{code_of, is_part_of_name, tokens};
 
 const QUESTION_WORDS: [&str; 12] = [
     "What", "Whatever", "Who", "Whoever", "Whom", "Whose", "How", "Where", "Which", "When", "Why",

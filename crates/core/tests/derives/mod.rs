@@ -2,10 +2,10 @@
 
 mod actions;
 mod collections;
+mod compile_fail;
 mod dispatchers;
 mod hygiene;
 mod keys;
-mod messages;
 mod renamed;
 mod versions;
 mod views;

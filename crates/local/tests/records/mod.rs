@@ -1,8 +1,8 @@
 //! Storage-level tests of typed documents with `#[index]` indexes, and their shared schema.
 
-mod housekeeping;
+mod field_names;
 mod indexes;
-mod names;
+mod space_bounds;
 
 use std::fs;
 use std::ops::Range;

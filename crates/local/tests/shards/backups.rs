@@ -7,7 +7,7 @@ use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_local::RestoreOptions;
 use bonsaidb_maintenance::IncrementalBackups;
 
-use super::items::{Item, expect_filled, filled, in_memory, refused};
+use super::fixtures::{Item, expect_filled, filled, in_memory, refused};
 
 #[test]
 fn a_backup_is_restored_with_its_shards_or_into_any_other_number() {

@@ -13,7 +13,7 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 use serde::{Deserialize, Serialize};
 
-use super::items::{COUNT, Item, configuration, expect_filled, filled, in_memory, refused};
+use super::fixtures::{COUNT, Item, configuration, expect_filled, filled, in_memory, refused};
 
 #[test]
 fn users_see_no_shards_and_cannot_change_their_number() {

@@ -1,7 +1,7 @@
 //! Tests of hash-sharded databases in one embedded storage.
 
-mod answers;
 mod backups;
-mod items;
+mod fixtures;
 mod lifecycle;
+mod queries;
 mod writes;

@@ -9,7 +9,7 @@ use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
 
-use super::items::{COUNT, Item, Sum, expect_filled, filled, in_memory, insertions, refused};
+use super::fixtures::{COUNT, Item, Sum, expect_filled, filled, in_memory, insertions, refused};
 
 const fn token(number: u64) -> WriteToken {
     WriteToken {

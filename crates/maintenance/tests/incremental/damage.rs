@@ -9,7 +9,7 @@ use bonsaidb_maintenance::IncrementalBackups;
 
 use super::fixtures::{Office, note, open};
 use super::locations::path_of;
-use crate::backups::MemoryLocation;
+use crate::memory_location::MemoryLocation;
 
 #[test]
 fn verify_finds_damage_and_the_next_backup_repairs_it() {

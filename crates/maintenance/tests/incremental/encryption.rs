@@ -16,7 +16,7 @@ use bonsaidb_testkit::files::files_with;
 use super::contents::{contents, everything};
 use super::fixtures::{Office, configuration, note};
 use super::locations::path_of;
-use crate::backups::MemoryLocation;
+use crate::memory_location::MemoryLocation;
 
 #[test]
 fn backups_of_encrypted_storages_are_encrypted_by_default() {

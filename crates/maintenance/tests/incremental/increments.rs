@@ -11,7 +11,7 @@ use bonsaidb_testkit::disk::copy_folder;
 
 use super::contents::everything;
 use super::fixtures::{Note, Office, note, open, push_long};
-use crate::backups::MemoryLocation;
+use crate::memory_location::MemoryLocation;
 
 /// Returns how many bytes are stored while `act` does something.
 fn stored_by<T>(backups: &MemoryLocation, act: impl FnOnce() -> T) -> (usize, T) {

@@ -17,7 +17,7 @@ use bonsaidb_testkit::seeds::effort;
 
 use super::contents::everything;
 use super::fixtures::{Office, configuration, note, open, push_long};
-use crate::backups::MemoryLocation;
+use crate::memory_location::MemoryLocation;
 
 #[test]
 fn an_interrupted_backup_resumes_and_discards_partial_objects() {

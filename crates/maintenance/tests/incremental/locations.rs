@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use bonsaidb_maintenance::IncrementalBackups;
 
 use super::fixtures::open;
-use crate::backups::MemoryLocation;
+use crate::memory_location::MemoryLocation;
 
 /// Returns the path of a repository object in a folder.
 pub fn path_of(backups: &Path, container: &str, name: &str) -> PathBuf {

@@ -3,12 +3,12 @@
 //! Every client has its own connection. Every commit is synced before it is acknowledged.
 
 mod bonsai;
+pub mod database_move;
 mod etcd;
 mod etcd_client;
 mod latencies;
-pub mod many;
+pub mod many_databases;
 mod measure;
-pub mod moving;
 mod open_loop;
 mod scenario;
 mod table;

@@ -105,25 +105,25 @@ macro_rules! conformance {
         $crate::transactions! { $how, $fixture }
         $crate::versions! { $how, $fixture }
         $crate::ids! { $how, $fixture }
-        $crate::keys! { $how, $fixture }
+        $crate::key_order! { $how, $fixture }
         $crate::lazy_views! { $how, $fixture }
-        $crate::reducing! { $how, $fixture }
+        $crate::reductions! { $how, $fixture }
         $crate::access_policies! { $how, $fixture }
         $crate::failing_views! { $how, $fixture }
         $crate::eager_views! { $how, $fixture }
         $crate::unique_views! { $how, $fixture }
         $crate::streaming! { $how, $fixture }
-        $crate::options! { $how, $fixture }
-        $crate::executed! { $how, $fixture }
-        $crate::following! { $how, $fixture }
+        $crate::query_options! { $how, $fixture }
+        $crate::transaction_log! { $how, $fixture }
+        $crate::change_feed! { $how, $fixture }
         $crate::key_value! { $how, $fixture }
-        $crate::publishing! { $how, $fixture }
+        $crate::pubsub! { $how, $fixture }
         $crate::files! { $how, $fixture }
         $crate::storage! { $how, $fixture }
         $crate::admin! { $how, $fixture }
         $crate::permissions! { $how, $fixture }
         $crate::logins! { $how, $fixture }
-        $crate::every_action! { $how, $fixture }
+        $crate::permission_matrix! { $how, $fixture }
     };
 }
 
@@ -138,18 +138,18 @@ macro_rules! sample {
             transactions: a_conflict_carries_the_stored_header many_operations_fit compaction_keeps_everything;
             versions: a_migration_converts_each_document_once;
             ids: concurrent_pushes_never_share_an_id;
-            keys: tuples;
+            key_order: tuples;
             lazy_views: queries_with_documents_hold_each_document_once;
-            reducing: grouped_reduce_returns_a_value_per_key;
+            reductions: grouped_reduce_returns_a_value_per_key;
             access_policies: update_after_returns_the_stale_index;
             failing_views: a_panicking_map_fails_its_calls_only;
             eager_views: writes_are_visible_without_an_index_update;
             unique_views: a_violation_names_both_headers;
             streaming: a_stream_does_not_see_later_writes a_stream_borrows_nothing;
-            executed: changes_are_recorded_in_order;
-            following: changes_come_once_and_in_order;
+            transaction_log: changes_are_recorded_in_order;
+            change_feed: changes_come_once_and_in_order;
             key_value: keys_may_have_half_a_mebibyte documents_and_kv_entries_change_atomically;
-            publishing: messages_come_in_the_order_of_their_publisher a_subscriber_ends_with_its_session;
+            pubsub: messages_come_in_the_order_of_their_publisher a_subscriber_ends_with_its_session;
             files: any_part_of_a_file_can_be_read;
             storage: a_deleted_database_is_gone;
             admin: identities_are_assumed;

@@ -13,7 +13,7 @@ mod quake;
 mod record;
 mod sqlite;
 mod ticket;
-mod work;
+mod workloads;
 
 use std::env;
 use std::error::Error;
@@ -26,7 +26,7 @@ use self::native::{Modelled, Native};
 use self::quake::Quake;
 use self::sqlite::{Columns, Sqlite};
 use self::ticket::Ticket;
-use self::work::{Figures, ROWS, Scale, measure};
+use self::workloads::{Figures, ROWS, Scale, measure};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 

@@ -3,12 +3,12 @@
 mod accounts;
 mod album;
 mod evolving;
+mod failing;
 mod keyed;
 mod lines;
 pub mod memos;
 mod notes;
 mod numbers;
-mod troubled;
 
 use bonsaidb_core::schema::{Collection, Schema};
 use serde::{Deserialize, Serialize};
@@ -18,12 +18,12 @@ pub use album::{Album, Caption, Photos};
 pub use evolving::{
     BySize, ByTitle, Entry, Evolved, EvolvedEntry, Evolving, Titles, UniqueTitles, later,
 };
+pub use failing::{EagerlyTroubled, Failing, FailingEagerly, Healthy, Panicking, Troubled};
 pub use keyed::{ByKey, Color, CompositeKey, Keyed, Keys, SampleKey, Shape, Version};
 pub use lines::{ByWord, Line};
 pub use memos::{ByTitle as MemosByTitle, Memo};
 pub use notes::{ByRating, ByTag, Note, TagPositions, TagsEagerly, TextsByRating};
 pub use numbers::{ByRemainder, Number, Remainders};
-pub use troubled::{EagerlyTroubled, Failing, FailingEagerly, Healthy, Panicking, Troubled};
 
 /// The schema of most behaviours.
 #[derive(Debug, Schema)]

@@ -13,7 +13,7 @@ use bonsaidb_http::gateway::{Access, Method, respond};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use crate::streams::{CARTS, Fixture, ORDERS, TIMEOUT, stream};
+use crate::stream_fixture::{CARTS, Fixture, ORDERS, TIMEOUT, stream};
 
 const TOTAL: &str = "/db/shop/views/orders/by-status?reduce";
 

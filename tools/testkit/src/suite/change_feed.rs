@@ -10,7 +10,7 @@ use bonsaidb_macros::twin;
 
 use super::schema::{Account, Note};
 
-behaviours! { $ following:
+behaviours! { $ change_feed:
     changes_come_once_and_in_order,
     changes_of_one_collection_omit_the_others,
     a_new_feed_omits_past_changes,

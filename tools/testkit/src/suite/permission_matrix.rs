@@ -17,7 +17,7 @@ use bonsaidb_macros::twin;
 
 use super::schema::{ByTag, Note};
 
-behaviours! { $ every_action:
+behaviours! { $ permission_matrix:
     every_action_needs_its_permission,
 }
 

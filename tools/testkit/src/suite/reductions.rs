@@ -7,7 +7,7 @@ use bonsaidb_macros::twin;
 
 use super::schema::{ByRating, ByTag, ByWord, Line, Note, TagPositions, TextsByRating};
 
-behaviours! { $ reducing:
+behaviours! { $ reductions:
     reduce_covers_exactly_the_matching_keys,
     reduce_joins_keys_in_order,
     an_empty_reduction_calls_the_reduce_function,

@@ -17,7 +17,7 @@ use bonsaidb_macros::twin;
 use super::Fixture;
 use super::schema::{ByKey, Color, CompositeKey, Keyed, SampleKey, Shape, Version};
 
-behaviours! { $ keys:
+behaviours! { $ key_order:
     integers,
     the_empty_key,
     tuples,

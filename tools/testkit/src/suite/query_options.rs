@@ -6,7 +6,7 @@ use bonsaidb_macros::twin;
 
 use super::schema::{ByTag, Note};
 
-behaviours! { $ options:
+behaviours! { $ query_options:
     each_option_of_a_view_holds_for_each_read,
     each_option_of_a_view_holds_for_deleting,
     each_option_of_a_list_holds_for_each_read,

@@ -10,7 +10,7 @@ use bonsaidb_core::pubsub::{Disconnected, Message, Receiver, TryReceiveError};
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;
 
-behaviours! { $ publishing:
+behaviours! { $ pubsub:
     a_message_reaches_the_subscribers_of_its_topic,
     equal_topics_share_one_subscription,
     a_message_to_several_topics_comes_once_for_each,

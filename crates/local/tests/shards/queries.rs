@@ -18,7 +18,7 @@ use bonsaidb_local::{Database, DatabaseNonBlocking};
 use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::seeds::fault_points;
 
-use super::items::{Item, Joined, Min, Sum, filled, in_memory, refused};
+use super::fixtures::{Item, Joined, Min, Sum, filled, in_memory, refused};
 
 const IDS: u64 = 80;
 const NOW: AccessPolicy = AccessPolicy::UpdateBefore;

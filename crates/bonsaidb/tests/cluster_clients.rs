@@ -176,7 +176,7 @@ async fn a_client_keeps_its_session_and_subscriber_after_failover() {
 async fn a_replica_serves_apis_json_and_metrics() {
     let mut leader = TestNode::new(None).await;
     let replica = TestNode::new(Some(&leader)).await;
-    let (sender, mut told) = tokio::sync::mpsc::unbounded_channel();
+    let (sender, mut pushed) = tokio::sync::mpsc::unbounded_channel();
     let callback =
         ApiCallback::<Count>::new(move |count| std::future::ready(_ = sender.send(count)));
     let listener = AsyncClient::build(leader.url())
@@ -186,7 +186,7 @@ async fn a_replica_serves_apis_json_and_metrics() {
     listener.list_databases().await.unwrap();
     let client = AsyncClient::new(replica.url()).unwrap();
     assert_eq!(client.send_api_request(&Count).await.unwrap(), 1);
-    assert_eq!(told.recv().await, Some(1));
+    assert_eq!(pushed.recv().await, Some(1));
 
     assert!(
         replica

@@ -11,7 +11,7 @@ use bonsaidb_macros::twin;
 
 use super::schema::{Account, ByTag, Line, Note};
 
-behaviours! { $ executed:
+behaviours! { $ transaction_log:
     changes_are_recorded_in_order,
     ids_increase,
     listing_starts_at_the_given_id,
