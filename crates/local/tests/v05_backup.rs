@@ -40,11 +40,22 @@ enum Shape {
     Label(String),
 }
 
-#[derive(Debug, Clone, Eq, PartialEq, Ord, PartialOrd, Key)]
-struct Place {
+#[derive(Clone, Eq, PartialEq, Ord, PartialOrd, Key)]
+struct Address {
     country: String,
     number: i32,
     note: Option<u16>,
+}
+
+/// Prints the type name that the documents of the backup contain.
+impl std::fmt::Debug for Address {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Place")
+            .field("country", &self.country)
+            .field("number", &self.number)
+            .field("note", &self.note)
+            .finish()
+    }
 }
 
 #[derive(Debug, Clone, Eq, PartialEq, Ord, PartialOrd, Key)]
@@ -61,7 +72,7 @@ collections! {
     ByBytes "bytes" Vec<u8>;
     ByPair "pairs" (String, i64);
     ByThree "threes" (u8, String, Vec<u8>);
-    ByPlace "places" Place;
+    ByAddress "places" Address;
     ByRaw "raws" Raw;
     ByLevel "levels" Level;
     ByShape "shapes" Shape;
@@ -87,7 +98,7 @@ struct Thing {
 
 #[derive(Debug, Schema)]
 #[schema(name = "everything", collections = [
-    ByNumber, BySigned, ByText, ByBytes, ByPair, ByThree, ByPlace, ByRaw, ByLevel, ByShape, ByOption, ByTime,
+    ByNumber, BySigned, ByText, ByBytes, ByPair, ByThree, ByAddress, ByRaw, ByLevel, ByShape, ByOption, ByTime,
     ByVariable, ByNested, ByLong, Thing
 ])]
 struct Everything;
@@ -132,7 +143,7 @@ macro_rules! check {
 
 fn check(db: &Database) {
     check! {
-        db; BySigned 5 ByText 6 ByBytes 3 ByPair 3 ByThree 2 ByPlace 3 ByRaw 1 ByLevel 2 ByShape 3 ByOption 3 ByTime 1
+        db; BySigned 5 ByText 6 ByBytes 3 ByPair 3 ByThree 2 ByAddress 3 ByRaw 1 ByLevel 2 ByShape 3 ByOption 3 ByTime 1
         ByVariable 3 ByNested 2 ByLong 1
     }
     let signed = ids!(db, BySigned);

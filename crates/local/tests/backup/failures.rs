@@ -1,0 +1,194 @@
+//! Tests of full backups and restores with I/O errors, crashes and corrupt data.
+
+use super::*;
+
+#[test]
+fn a_location_failure_is_reported_and_leaves_no_partial_restore() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = MemoryLocation::default();
+    let storage = open(&folder.path().join("one"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    fill(&db);
+    let fail = |name: &str| match name {
+        "7$9" => Err(io::Error::other("no room")),
+        _ => Ok(()),
+    };
+    backup.set_hook(fail);
+    let check = |error: Error| {
+        let text = error.to_string();
+        assert!(matches!(error, Error::Backup(_)), "{text}");
+        assert!(
+            text.contains("`7$9` in `private.notes` of database `work`: no room"),
+            "{text}"
+        );
+    };
+    check(storage.backup(&backup).unwrap_err());
+    backup.clear_hook();
+    storage.backup(&backup).unwrap();
+
+    let other = open(&folder.path().join("other"));
+    backup.set_hook(fail);
+    check(other.restore(&backup).unwrap_err());
+    assert_eq!(other.list_databases().unwrap().len(), 1);
+    other.create_database::<Office>("work", false).unwrap();
+    check(other.restore(&backup).unwrap_err());
+    let db = other.database::<Office>("work").unwrap();
+    assert_eq!(Note::all(&db).count().unwrap(), 0);
+    backup.clear_hook();
+    other.restore(&backup).unwrap();
+    assert_eq!(texts(&db).len(), 10);
+}
+
+#[test]
+fn a_restore_is_atomic_even_across_a_crash() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = MemoryLocation::default();
+    let storage = open(&folder.path().join("one"));
+    fill(&storage.create_database::<Office>("work", false).unwrap());
+    storage.backup(&backup).unwrap();
+
+    let (path, crashed) = (folder.path().join("other"), folder.path().join("crashed"));
+    let other = open(&path);
+    let (handle, crash) = (other.clone(), crashed.clone());
+    backup.set_hook(move |name| {
+        if name == "7$9" {
+            let error = handle.database::<Office>("work").unwrap_err();
+            assert!(matches!(error, CoreError::DatabaseNotFound(_)), "{error}");
+            let error = handle.create_database::<Office>("work", true).unwrap_err();
+            assert!(
+                matches!(error, CoreError::DatabaseNameAlreadyTaken(_)),
+                "{error}"
+            );
+            copy_folder(&path, &crash)?;
+        }
+        Ok(())
+    });
+    other.restore(&backup).unwrap();
+    backup.clear_hook();
+    assert_eq!(texts(&other.database::<Office>("work").unwrap()).len(), 10);
+
+    let crashed = Storage::recover(configuration(&crashed)).unwrap();
+    assert_eq!(crashed.list_databases().unwrap().len(), 1);
+    crashed.restore(&backup).unwrap();
+    assert_eq!(
+        texts(&crashed.database::<Office>("work").unwrap()).len(),
+        10
+    );
+}
+
+#[test]
+fn an_interrupted_backup_keeps_the_previous_one_or_is_rejected() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = folder.path().join("backup");
+    let storage = open(&folder.path().join("one"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    fill(&db);
+    storage.backup(&backup).unwrap();
+    // A folder in the place of a file fails as a full disk does.
+    let blocked = backup.join("private.office/work/private.notes/7$9");
+    std::fs::remove_file(&blocked).unwrap();
+    std::fs::create_dir(&blocked).unwrap();
+    let error = storage.backup(&backup).unwrap_err();
+    assert!(error.to_string().contains("7$9"), "{error}");
+
+    let second = open(&folder.path().join("second"));
+    second.restore(&backup).unwrap();
+    assert_eq!(texts(&second.database::<Office>("work").unwrap()).len(), 10);
+
+    // A first backup has none before it.
+    let first = MemoryLocation::default();
+    first.set_hook(|name| {
+        if name.contains("7$9") {
+            Err(std::io::ErrorKind::StorageFull.into())
+        } else {
+            Ok(())
+        }
+    });
+    storage.backup(&first).unwrap_err();
+    let other = open(&folder.path().join("other"));
+    let error = other.restore(&first).unwrap_err();
+    assert!(matches!(error, Error::UnfinishedBackup), "{error}");
+    assert_eq!(other.list_databases().unwrap().len(), 1);
+    // Made again, it is whole.
+    std::fs::remove_dir(&blocked).unwrap();
+    storage.backup(&backup).unwrap();
+    let third = open(&folder.path().join("third"));
+    third.restore(&backup).unwrap();
+    assert_eq!(texts(&third.database::<Office>("work").unwrap()).len(), 10);
+}
+
+/// A damaged document or key must not keep the others from being copied, nor take the place of what an earlier backup has of it.
+#[test]
+fn damaged_data_is_skipped_and_reported() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("one");
+    let backup = MemoryLocation::default();
+    let storage = open(&path);
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    let marked = |mark: &str| format!("{mark}{}", "x".repeat(100));
+    for text in ["first", "DAMAGED-NOTE", "third"] {
+        note(&marked(text)).push_into(&db).unwrap();
+    }
+    for key in ["a", "b", "c"] {
+        let value = if key == "b" { "DAMAGED-VALUE" } else { key };
+        db.set_key(key, &marked(value)).execute().unwrap();
+    }
+    storage.backup(&backup).unwrap();
+    drop(db);
+    storage.close().unwrap();
+
+    let file = path.join("work/data.redb");
+    let mut bytes = std::fs::read(&file).unwrap();
+    for mark in [&b"DAMAGED-NOTE"[..], b"DAMAGED-VALUE"] {
+        let locations = 0..bytes.len() - mark.len();
+        let locations = locations.filter(|at| bytes[*at..].starts_with(mark));
+        let locations = locations.collect::<Vec<_>>();
+        assert!(!locations.is_empty());
+        for at in locations {
+            bytes[at] = b'd';
+        }
+    }
+    std::fs::write(&file, bytes).unwrap();
+    let storage = open(&path);
+    let error = storage.backup(&backup).unwrap_err();
+    assert!(
+        matches!(&error, Error::IncompleteBackup { count: 2, first } if first.contains('2')),
+        "{error}"
+    );
+    let other = open(&folder.path().join("other"));
+    other.restore(&backup).unwrap();
+    let db = other.database::<Office>("work").unwrap();
+    assert_eq!(texts(&db).len(), 3);
+    assert_eq!(db.list_keys("").query().unwrap(), ["a", "b", "c"]);
+}
+
+#[test]
+fn an_unopenable_database_does_not_stop_the_backup_of_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("one");
+    let backup = folder.path().join("backup");
+    let storage = open(&path);
+    for name in ["a", "b"] {
+        let db = storage.create_database::<Office>(name, false).unwrap();
+        note("before").push_into(&db).unwrap();
+    }
+    storage.backup(&backup).unwrap();
+    let db = storage.database::<Office>("b").unwrap();
+    note("after").push_into(&db).unwrap();
+    drop(db);
+    storage.close().unwrap();
+    std::fs::remove_file(path.join("a/data.redb")).unwrap();
+
+    let storage = open(&path);
+    let error = storage.backup(&backup).unwrap_err();
+    assert!(
+        matches!(error, Error::IncompleteBackup { count: 1, .. }),
+        "{error}"
+    );
+    let restored = open(&folder.path().join("other"));
+    restored.restore(&backup).unwrap();
+    for (name, expected) in [("a", &["before"][..]), ("b", &["before", "after"])] {
+        let db = restored.database::<Office>(name).unwrap();
+        assert_eq!(texts(&db), expected);
+    }
+}

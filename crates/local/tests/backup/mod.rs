@@ -1,0 +1,71 @@
+//! Tests of full backups and their restore, and the schema that they share.
+
+mod consistency;
+mod failures;
+mod restoring;
+mod round_trips;
+
+use std::io;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Barrier, Mutex};
+use std::thread;
+
+use crate::memory_location::MemoryLocation;
+use bonsaidb_core::Error as CoreError;
+use bonsaidb_core::admin::{PermissionGroup, User};
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
+use bonsaidb_core::permissions::Permissions;
+use bonsaidb_core::schema::{Collection, NamedCollection, Schema, SerializedCollection};
+use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_local::config::{Builder, KeyValuePersistence, StorageConfiguration};
+use bonsaidb_local::{BackupLocation, Database, Error, RestoreOptions, Storage};
+use bonsaidb_testkit::disk::copy_folder;
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "notes")]
+#[index(text, unique)]
+struct Note {
+    text: String,
+    #[serde(default)]
+    filling: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "tags", primary_key = String)]
+struct Tag(u64);
+
+#[derive(Debug, Schema)]
+#[schema(name = "office", collections = [Note, Tag])]
+struct Office;
+
+fn configuration(folder: &Path) -> StorageConfiguration {
+    let configuration = StorageConfiguration::new(folder).with_schema::<Office>();
+    configuration.unwrap().with_schema::<()>().unwrap()
+}
+
+fn open(folder: &Path) -> Storage {
+    Storage::open(configuration(folder)).unwrap()
+}
+
+fn note(text: &str) -> Note {
+    let (text, filling) = (text.to_owned(), String::new());
+    Note { text, filling }
+}
+
+/// The texts of all notes.
+fn texts(db: &Database) -> Vec<String> {
+    let notes = Note::all(db).query().unwrap().into_iter();
+    notes.map(|note| note.contents.text).collect()
+}
+
+/// More than is inserted at once.
+fn fill(db: &Database) {
+    for number in 0..10 {
+        let mut note = note(&number.to_string());
+        note.filling = "-".repeat(2_000_000);
+        note.push_into(db).unwrap();
+    }
+}

@@ -1,0 +1,320 @@
+//! Tests that a full backup restores all data, and of its layout, permissions and progress reports.
+
+use super::*;
+
+#[test]
+fn a_restore_recovers_all_data() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = folder.path().join("backup");
+    // Nothing of the key-value store is written before it is closed.
+    let lazily = configuration(&folder.path().join("one"))
+        .key_value_persistence(KeyValuePersistence::lazy([]));
+    let storage = Storage::open(lazily).unwrap();
+    let work = storage.create_database::<Office>("work", false).unwrap();
+    let first = note("first").push_into(&work).unwrap();
+    note("second").push_into(&work).unwrap();
+    let odd = [
+        "",
+        ".",
+        "..",
+        "a/b",
+        "$1",
+        "Ünï",
+        "\0",
+        &"long/".repeat(1_000),
+    ];
+    for (number, id) in (0..).zip(odd) {
+        Tag(number).insert_into(id, &work).unwrap();
+    }
+    work.set_key("unwritten", &"value").execute().unwrap();
+    work.with_key_namespace("a")
+        .with_key_namespace("b/c")
+        .set_numeric_key("count", 7_u64)
+        .execute()
+        .unwrap();
+    let keys = storage.create_database::<()>("keys", false).unwrap();
+    keys.set_key("only", &true).execute().unwrap();
+    let user = storage.create_user("mira").unwrap();
+    let group = PermissionGroup::named("readers")
+        .push_into(&storage.admin())
+        .unwrap();
+    storage
+        .add_permission_group_to_user(user, group.header.id)
+        .unwrap();
+    storage.backup(&backup).unwrap();
+    first.delete(&work).unwrap(); // Later, and not in it.
+
+    let restored = open(&folder.path().join("other"));
+    restored.restore(&backup).unwrap();
+    drop(restored);
+    let restored = open(&folder.path().join("other"));
+    let work = restored.database::<Office>("work").unwrap();
+    assert_eq!(texts(&work), ["first", "second"]);
+    assert_eq!(
+        Note::get(&first.header.id, &work)
+            .unwrap()
+            .unwrap()
+            .contents,
+        first.contents
+    );
+    assert_eq!(note("third").push_into(&work).unwrap().header.id, 3);
+    for (number, id) in (0..).zip(odd) {
+        assert_eq!(
+            Tag::get(id, &work).unwrap().unwrap().contents,
+            Tag(number),
+            "{id}"
+        );
+    }
+    assert_eq!(
+        work.get_key("unwritten").into::<String>().unwrap().unwrap(),
+        "value"
+    );
+    let inner = work.with_key_namespace("a");
+    let inner = inner.with_key_namespace("b/c");
+    assert_eq!(inner.get_key("count").into_u64().unwrap(), Some(7));
+    let keys = restored.database::<()>("keys").unwrap();
+    assert_eq!(keys.get_key("only").into().unwrap(), Some(true));
+    let user = User::load("mira", &restored.admin()).unwrap().unwrap();
+    assert_eq!(user.contents.groups, [group.header.id]);
+    assert_eq!(restored.list_databases().unwrap().len(), 3);
+}
+
+#[test]
+fn a_folder_has_a_file_for_each_document() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = folder.path().join("backup");
+    let storage = open(&folder.path().join("one"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    let stored = note("text").push_into(&db).unwrap();
+    let other = note("other").push_into(&db).unwrap();
+    db.set_key("key", &1_u8).execute().unwrap();
+    storage.backup(&backup).unwrap();
+    let work = backup.join("private.office/work");
+    let contents = std::fs::read(work.join("private.notes/7$1")).unwrap();
+    assert_eq!(
+        <Note as SerializedCollection>::deserialize(&contents).unwrap(),
+        stored.contents
+    );
+    assert!(work.join("_kv/._key._key").exists());
+
+    // The next one takes its place, with what was deleted since, and leaves other files alone.
+    other.delete(&db).unwrap();
+    db.delete_key("key").unwrap();
+    std::fs::write(work.join("private.notes/no id$"), "mine").unwrap();
+    std::fs::write(backup.join("notes.txt"), "mine").unwrap();
+    storage.backup(&backup).unwrap();
+    assert!(!work.join("private.notes/7$2").exists() && !work.join("_kv/._key._key").exists());
+    assert!(work.join("private.notes/no id$").exists());
+    let restored = open(&folder.path().join("other"));
+    restored.restore(&backup).unwrap();
+    assert_eq!(
+        texts(&restored.database::<Office>("work").unwrap()),
+        ["text"]
+    );
+    restored
+        .restore(&folder.path().join("missing"))
+        .unwrap_err();
+}
+
+#[test]
+fn progress_is_reported() {
+    let folder = tempfile::tempdir().unwrap();
+    let reports = Arc::<Mutex<Vec<_>>>::default();
+    let sink = Arc::clone(&reports);
+    let configuration = configuration(&folder.path().join("one"))
+        .on_backup_progress(move |progress| sink.lock().unwrap().push(progress.clone()));
+    let storage = Storage::open(configuration).unwrap();
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    fill(&db);
+    let backup = MemoryLocation::default();
+    storage.backup(&backup).unwrap();
+    let options = RestoreOptions::default()
+        .only("work")
+        .rename("work", "again");
+    for database in ["work", "again"] {
+        let reports = std::mem::take(&mut *reports.lock().unwrap());
+        let about = reports
+            .iter()
+            .filter(|progress| progress.database == database);
+        let counts = about
+            .clone()
+            .map(|progress| progress.copied)
+            .collect::<Vec<_>>();
+        assert!(counts.is_sorted() && counts.len() > 2, "{reports:?}");
+        assert_eq!(counts.last(), Some(&10));
+        assert_eq!(about.filter(|progress| progress.is_complete).count(), 1);
+        if database == "work" {
+            storage.restore_with(&backup, &options).unwrap();
+        }
+    }
+}
+
+#[test]
+fn backup_and_restore_need_permissions() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("one"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    note("secret").push_into(&db).unwrap();
+    let backup = MemoryLocation::default();
+    let limited = storage
+        .with_effective_permissions(Permissions::default())
+        .unwrap();
+    let error = limited.backup(&backup).unwrap_err();
+    assert!(
+        matches!(error, Error::Core(CoreError::PermissionDenied(_))),
+        "{error}"
+    );
+    assert!(backup.objects.lock().unwrap().is_empty());
+    storage.backup(&backup).unwrap();
+    storage.delete_database("work").unwrap();
+    let error = limited.restore(&backup).unwrap_err();
+    assert!(
+        matches!(error, Error::Core(CoreError::PermissionDenied(_))),
+        "{error}"
+    );
+    let unlimited = storage
+        .with_effective_permissions(Permissions::allow_all())
+        .unwrap();
+    unlimited
+        .restore_with(&backup, &RestoreOptions::default().only("work"))
+        .unwrap();
+    assert_eq!(
+        texts(&storage.database::<Office>("work").unwrap()),
+        ["secret"]
+    );
+}
+
+#[test]
+fn empty_databases_are_restored_and_deleted_ones_are_not() {
+    let folder = tempfile::tempdir().unwrap();
+    let backup = MemoryLocation::default();
+    let storage = open(&folder.path().join("one"));
+    storage.backup(&backup).unwrap();
+    open(&folder.path().join("none")).restore(&backup).unwrap();
+
+    storage.create_database::<Office>("empty", false).unwrap();
+    for name in ["before", "first", "second"] {
+        let db = storage.create_database::<Office>(name, false).unwrap();
+        note(name).push_into(&db).unwrap();
+        Tag(1).insert_into(name, &db).unwrap();
+    }
+    storage.backup(&backup).unwrap();
+    storage.delete_database("before").unwrap();
+    // One is deleted while it is copied, the other one before its turn.
+    let handle = storage.clone();
+    backup.set_hook(move |name| {
+        if name == "first" {
+            handle.delete_database("first").unwrap();
+            handle.delete_database("second").unwrap();
+        }
+        Ok(())
+    });
+    storage.backup(&backup).unwrap();
+    backup.clear_hook();
+    let other = open(&folder.path().join("other"));
+    other.restore(&backup).unwrap();
+    let mut names = other.list_databases().unwrap();
+    names.retain(|database| database.name != "_admin");
+    assert_eq!(names.len(), 1, "{names:?}");
+    assert_eq!(texts(&other.database::<Office>("empty").unwrap()).len(), 0);
+}
+
+#[cfg(feature = "encryption")]
+#[test]
+fn backups_are_plaintext_and_restores_follow_the_configuration() {
+    use bonsaidb_core::document::KeyId;
+
+    let folder = tempfile::tempdir().unwrap();
+    let backup = folder.path().join("backup");
+    let open = |name: &str| {
+        let configuration = configuration(&folder.path().join(name));
+        let configuration = configuration.default_encryption_key(KeyId::Master);
+        #[cfg(feature = "compression")]
+        let configuration =
+            configuration.default_compression(bonsaidb_local::config::Compression::Lz4);
+        Storage::open(configuration).unwrap()
+    };
+    let storage = open("one");
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    let secret = note(&"a secret, ".repeat(100)).push_into(&db).unwrap();
+    db.set_key("key", &"a secret, ".repeat(100))
+        .execute()
+        .unwrap();
+    storage.backup(&backup).unwrap();
+    let file = backup.join("private.office/work/private.notes/7$1");
+    let plain = <Note as SerializedCollection>::serialize(&secret.contents).unwrap();
+    assert_eq!(std::fs::read(file).unwrap(), plain);
+
+    let other = open("other");
+    other.restore(&backup).unwrap();
+    let db = other.database::<Office>("work").unwrap();
+    assert_eq!(texts(&db), [&*secret.contents.text]);
+    drop(db);
+    other.close().unwrap();
+    let stored = std::fs::read(folder.path().join("other/work/data.redb")).unwrap();
+    assert!(!stored.windows(8).any(|bytes| bytes == b"a secret"));
+}
+
+#[cfg(feature = "async")]
+#[tokio::test(flavor = "multi_thread")]
+async fn the_async_api_backs_up_and_restores() {
+    use bonsaidb_core::connection::AsyncStorageConnection;
+    use bonsaidb_local::AsyncStorage;
+
+    let folder = tempfile::tempdir().unwrap();
+    let open = |name: &str| AsyncStorage::open(configuration(&folder.path().join(name)));
+    let storage = open("one").await.unwrap();
+    let db = storage
+        .create_database::<Office>("work", false)
+        .await
+        .unwrap();
+    let stored = note("text").push_into_async(&db).await.unwrap();
+    let backup = MemoryLocation::default();
+    storage.backup(backup.clone()).await.unwrap();
+    let options = RestoreOptions::default()
+        .only("work")
+        .rename("work", "again");
+    storage.restore_with(backup.clone(), options).await.unwrap();
+    let again = storage.database::<Office>("again").await.unwrap();
+    let found = Note::get_async(&stored.header.id, &again).await.unwrap();
+    assert_eq!(found.unwrap().contents, stored.contents);
+    let other = open("other").await.unwrap();
+    other.restore(backup).await.unwrap();
+    let db = other.database::<Office>("work").await.unwrap();
+    assert_eq!(Note::all_async(&db).count().await.unwrap(), 1);
+}
+
+/// An eager view refuses to have them written, but not restored.
+#[test]
+fn documents_that_an_eager_view_cannot_read_are_restored() {
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes")]
+    struct Plain {
+        number: u64,
+    }
+
+    #[derive(Debug, Schema)]
+    #[schema(name = "office", collections = [Plain, Tag])]
+    struct FormerOffice;
+
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("one");
+    let former = StorageConfiguration::new(&path).with_schema::<FormerOffice>();
+    let storage = Storage::open(former.unwrap()).unwrap();
+    let db = storage
+        .create_database::<FormerOffice>("work", false)
+        .unwrap();
+    Plain { number: 1 }.push_into(&db).unwrap();
+    drop(db);
+    storage.close().unwrap();
+    let storage = open(&path);
+    let backup = MemoryLocation::default();
+    storage.backup(&backup).unwrap();
+    let restored = open(&folder.path().join("other"));
+    restored.restore(&backup).unwrap();
+    let db = restored.database::<Office>("work").unwrap();
+    assert_eq!(Note::all(&db).count().unwrap(), 1);
+    Note::by_text(&db).count().unwrap_err();
+    note("text").overwrite_into(&1, &db).unwrap();
+    note("text").push_into(&db).unwrap_err(); // The view is unique, as it was.
+}
