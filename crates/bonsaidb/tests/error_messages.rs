@@ -737,6 +737,6 @@ fn clusters(page: &mut Page) {
         &NodeError::LeaderReachable,
     );
     page.text.push_str(
-        "\nSee also [the errors of an unavailable cluster](../operations/cluster.md#clients), and [what shards refuse](../operations/shards.md#what-is-refused).\n",
+        "\nSee also [the errors of an unavailable cluster](../operations/cluster.md#clients), and [what shards refuse](../operations/shards.md#unsupported-operations).\n",
     );
 }
