@@ -89,7 +89,7 @@ mod disk {
 
     #[test]
     fn every_type_of_key_is_sorted() {
-        bonsaidb_testkit::suite::keys::every_type_is_sorted(&super::Local::on_disk());
+        bonsaidb_testkit::suite::key_order::every_type_is_sorted(&super::Local::on_disk());
     }
 }
 

@@ -86,7 +86,7 @@ pub(super) struct Up {
 impl Node {
     pub fn founder(id: NodeId) -> Self {
         Self {
-            folder: FOUNDED.as_found(0),
+            folder: FOUNDED.crash_image(0),
             ..Self::empty(id)
         }
     }

@@ -36,7 +36,7 @@ mod behaviours_async {
     use super::*;
     use crate::suite::{AsyncFixture, basic_async, concurrently_async, tagged_notes_async};
 
-    pub async fn no_update_returns_the_stale_index<W: AsyncFixture>(fixture: &W) {
+    pub async fn no_update_returns_the_stale_index<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         assert_eq!(db.view::<ByRating>().query().await.unwrap().len(), 4);
         let mut note = Note::get_async(&4, &db).await.unwrap().unwrap();
@@ -61,7 +61,7 @@ mod behaviours_async {
         assert_eq!(keys(&now.query().await.unwrap()), [-1, 2, 3, 40, 50]);
     }
 
-    pub async fn update_after_returns_the_stale_index<W: AsyncFixture>(fixture: &W) {
+    pub async fn update_after_returns_the_stale_index<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         assert_eq!(db.view::<ByRating>().query().await.unwrap().len(), 4);
         Note::push_async(Note::new("five").rated(50), &db)
@@ -93,12 +93,12 @@ mod behaviours_async {
         (queried, db.view::<ByTag>().reduce().await.unwrap())
     }
 
-    pub async fn concurrent_queries_of_an_outdated_view_agree<W: AsyncFixture>(fixture: &W) {
+    pub async fn concurrent_queries_of_an_outdated_view_agree<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for round in 1..=3 {
             let notes = (0..100).map(|_| Note::new("x").tagged(&["a"]));
             Note::push_all_async(notes, &db).await.unwrap();
-            let counts = concurrently_async(4, &db, count_tags::<W::Database>).await;
+            let counts = concurrently_async(4, &db, count_tags::<F::Database>).await;
             assert_eq!(
                 counts,
                 [(round * 100, 100 * u32::try_from(round).unwrap()); 4]
@@ -129,7 +129,7 @@ mod behaviours_async {
         found
     }
 
-    pub async fn no_update_returns_documents_as_they_were_indexed<W: AsyncFixture>(fixture: &W) {
+    pub async fn no_update_returns_documents_as_they_were_indexed<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         assert!(found_async(&db, AccessPolicy::NoUpdate).await.is_empty());
         assert_eq!(db.view::<ByRating>().query().await.unwrap().len(), 4);
@@ -148,8 +148,8 @@ mod behaviours_async {
         assert_eq!(now.documents, fresh.documents);
     }
 
-    pub async fn update_after_returns_documents_that_match_their_mappings<W: AsyncFixture>(
-        fixture: &W,
+    pub async fn update_after_returns_documents_that_match_their_mappings<F: AsyncFixture>(
+        fixture: &F,
     ) {
         let db = tagged_notes_async(fixture).await;
         // Without an index there is nothing to answer from.
@@ -171,7 +171,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn compaction_preserves_query_results<W: AsyncFixture>(fixture: &W) {
+    pub async fn compaction_preserves_query_results<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         found_async(&db, AccessPolicy::UpdateAfter).await;
         change_async(&db).await;
@@ -209,11 +209,11 @@ mod behaviours_async {
         }
     }
 
-    pub async fn each_mapping_matches_its_document_under_concurrent_writes<W: AsyncFixture>(
-        fixture: &W,
+    pub async fn each_mapping_matches_its_document_under_concurrent_writes<F: AsyncFixture>(
+        fixture: &F,
     ) {
         let db = tagged_notes_async(fixture).await;
-        concurrently_async(4, &db, write_or_read::<W::Database>).await;
+        concurrently_async(4, &db, write_or_read::<F::Database>).await;
         let found = found_async(&db, AccessPolicy::UpdateBefore).await;
         assert_eq!(found.len(), 4);
     }

@@ -51,7 +51,7 @@ mod behaviours_async {
         user.unwrap().contents
     }
 
-    pub async fn users_have_ids_and_names<W: AsyncFixture>(fixture: &W) {
+    pub async fn users_have_ids_and_names<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let ada = storage.create_user("ada").await.unwrap();
         let bo = storage.create_user("bo").await.unwrap();
@@ -72,7 +72,7 @@ mod behaviours_async {
         assert!(User::load_async("cy", &admin).await.unwrap().is_none());
     }
 
-    pub async fn usernames_are_unique<W: AsyncFixture>(fixture: &W) {
+    pub async fn usernames_are_unique<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         storage.create_user("ada").await.unwrap();
         let stored = User::load_async("ada", &storage.admin().await)
@@ -88,7 +88,7 @@ mod behaviours_async {
         storage.create_user("ada").await.unwrap();
     }
 
-    pub async fn users_are_deleted_by_name_or_id<W: AsyncFixture>(fixture: &W) {
+    pub async fn users_are_deleted_by_name_or_id<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let ids = [
             storage.create_user("ada").await.unwrap(),
@@ -108,7 +108,7 @@ mod behaviours_async {
         assert_error!(storage.delete_user("never").await, Error::UserNotFound);
     }
 
-    pub async fn groups_are_joined_and_left<W: AsyncFixture>(fixture: &W) {
+    pub async fn groups_are_joined_and_left<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
@@ -137,7 +137,7 @@ mod behaviours_async {
         assert!(user(&storage, "ada").await.groups.is_empty());
     }
 
-    pub async fn roles_are_assigned_and_removed<W: AsyncFixture>(fixture: &W) {
+    pub async fn roles_are_assigned_and_removed<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
@@ -163,7 +163,7 @@ mod behaviours_async {
         assert!(user(&storage, "ada").await.groups.is_empty());
     }
 
-    pub async fn linking_twice_changes_nothing<W: AsyncFixture>(fixture: &W) {
+    pub async fn linking_twice_changes_nothing<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         storage.create_user("ada").await.unwrap();
@@ -189,7 +189,7 @@ mod behaviours_async {
         assert!(ada.groups.is_empty() && ada.roles.is_empty());
     }
 
-    pub async fn unknown_users_groups_and_roles_are_not_found<W: AsyncFixture>(fixture: &W) {
+    pub async fn unknown_users_groups_and_roles_are_not_found<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
@@ -217,7 +217,7 @@ mod behaviours_async {
         assert!(ada.groups.is_empty() && ada.roles.is_empty());
     }
 
-    pub async fn identities_are_assumed<W: AsyncFixture>(fixture: &W) {
+    pub async fn identities_are_assumed<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
@@ -249,7 +249,7 @@ mod behaviours_async {
         assert!(storage.session().and_then(Session::identity).is_none());
     }
 
-    pub async fn unknown_identities_have_invalid_credentials<W: AsyncFixture>(fixture: &W) {
+    pub async fn unknown_identities_have_invalid_credentials<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let ada = storage.create_user("ada").await.unwrap();
         for reference in [
@@ -263,7 +263,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn permissions_come_from_groups_and_roles<W: AsyncFixture>(fixture: &W) {
+    pub async fn permissions_come_from_groups_and_roles<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         storage.create_user("ada").await.unwrap();
@@ -300,7 +300,7 @@ mod behaviours_async {
         ada.list_available_schemas().await.unwrap();
     }
 
-    pub async fn live_sessions_follow_permission_changes<W: AsyncFixture>(fixture: &W) {
+    pub async fn live_sessions_follow_permission_changes<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         storage.create_user("ada").await.unwrap();
@@ -332,7 +332,7 @@ mod behaviours_async {
         assert_error!(all, Error::PermissionDenied(_));
     }
 
-    pub async fn a_deleted_user_may_do_nothing<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_deleted_user_may_do_nothing<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let all =
@@ -356,7 +356,7 @@ mod behaviours_async {
         assert_error!(ada.list_databases().await, Error::PermissionDenied(_));
     }
 
-    pub async fn assuming_an_identity_needs_permission<W: AsyncFixture>(fixture: &W) {
+    pub async fn assuming_an_identity_needs_permission<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let ada = storage.create_user("ada").await.unwrap();
         storage.create_user("bo").await.unwrap();
@@ -375,7 +375,7 @@ mod behaviours_async {
         assert_error!(refused, Error::PermissionDenied(_));
     }
 
-    pub async fn entries_are_inserted_or_updated_by_name<W: AsyncFixture>(fixture: &W) {
+    pub async fn entries_are_inserted_or_updated_by_name<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         #[only(async)]

@@ -57,14 +57,14 @@ mod behaviours_async {
         db.last_transaction_id().await.unwrap().unwrap()
     }
 
-    pub async fn changes_come_once_and_in_order<W: AsyncFixture>(fixture: &W) {
+    pub async fn changes_come_once_and_in_order<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
-        let seen = concurrently_async(WRITERS + 1, &db, write_or_follow::<W::Database>).await;
+        let seen = concurrently_async(WRITERS + 1, &db, write_or_follow::<F::Database>).await;
         let distinct = seen[0].iter().collect::<BTreeSet<_>>();
         assert_eq!((seen[0].len(), distinct.len()), (180, 180));
     }
 
-    pub async fn changes_of_one_collection_omit_the_others<W: AsyncFixture>(fixture: &W) {
+    pub async fn changes_of_one_collection_omit_the_others<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut notes = db.changes_after(0).of::<Note>();
         for name in ["a", "b", "c"] {
@@ -82,7 +82,7 @@ mod behaviours_async {
         assert_eq!(all.next_change().await.unwrap().id, third + 2);
     }
 
-    pub async fn a_new_feed_omits_past_changes<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_new_feed_omits_past_changes<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Note::push_async(Note::new("past"), &db).await.unwrap();
         let mut changes = db.changes().await.unwrap();
@@ -92,7 +92,7 @@ mod behaviours_async {
         assert_eq!(changes.next_change().await.unwrap().id, past + 1);
     }
 
-    pub async fn a_future_position_is_an_error<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_future_position_is_an_error<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Note::push_async(Note::new("x"), &db).await.unwrap();
         let last = last_id(&db).await;
@@ -104,7 +104,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn the_change_feed_needs_a_permission<W: AsyncFixture>(fixture: &W) {
+    pub async fn the_change_feed_needs_a_permission<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let limited = fixture
             .restricted(&db.storage(), Permissions::default())

@@ -76,7 +76,7 @@ mod behaviours_async {
         Note::push_all_async(notes, db).await.unwrap()
     }
 
-    pub async fn pushed_documents_are_read_back<W: AsyncFixture>(fixture: &W) {
+    pub async fn pushed_documents_are_read_back<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let note = Note::new("first").tagged(&["a", "b"]).rated(-7);
         let pushed = Note::push_async(note.clone(), &db).await.unwrap();
@@ -92,7 +92,7 @@ mod behaviours_async {
         assert_eq!(raw.header, pushed.header().unwrap());
     }
 
-    pub async fn an_absent_document_is_none<W: AsyncFixture>(fixture: &W) {
+    pub async fn an_absent_document_is_none<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         assert!(Note::get_async(&1, &db).await.unwrap().is_none());
         Note::push_async(Note::new("a"), &db).await.unwrap();
@@ -101,7 +101,7 @@ mod behaviours_async {
         assert!(Note::get_async(&1, &db).await.unwrap().is_some());
     }
 
-    pub async fn inserted_documents_have_the_given_id<W: AsyncFixture>(fixture: &W) {
+    pub async fn inserted_documents_have_the_given_id<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for id in [0, 7, u64::MAX] {
             let inserted = Note::insert_async(&id, Note::new("a"), &db).await.unwrap();
@@ -112,7 +112,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn an_id_in_use_is_a_conflict_with_the_stored_header<W: AsyncFixture>(fixture: &W) {
+    pub async fn an_id_in_use_is_a_conflict_with_the_stored_header<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut stored = Note::insert_async(&3, Note::new("a"), &db).await.unwrap();
         stored.contents.text = String::from("b");
@@ -129,7 +129,7 @@ mod behaviours_async {
         assert_eq!(read, Some(stored));
     }
 
-    pub async fn failed_inserts_give_the_contents_back<W: AsyncFixture>(fixture: &W) {
+    pub async fn failed_inserts_give_the_contents_back<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let ada = Account::of("Ada").with(1);
         Account::push_async(ada.clone(), &db).await.unwrap();
@@ -152,7 +152,7 @@ mod behaviours_async {
         assert_eq!(accounts[0].contents, ada);
     }
 
-    pub async fn contents_push_insert_and_overwrite_themselves<W: AsyncFixture>(fixture: &W) {
+    pub async fn contents_push_insert_and_overwrite_themselves<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let pushed = Note::new("pushed").push_into_async(&db).await.unwrap();
         assert_eq!(pushed.header.id, 1);
@@ -170,7 +170,7 @@ mod behaviours_async {
         assert_eq!(stored, [pushed, over]);
     }
 
-    pub async fn push_all_stores_everything_in_order_or_nothing<W: AsyncFixture>(fixture: &W) {
+    pub async fn push_all_stores_everything_in_order_or_nothing<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let notes = five_notes(&db).await;
         assert_eq!(ids(&notes), [1, 2, 3, 4, 5]);
@@ -183,7 +183,7 @@ mod behaviours_async {
         assert_eq!(Account::all_async(&db).count().await.unwrap(), 0);
     }
 
-    pub async fn overwriting_creates_and_replaces<W: AsyncFixture>(fixture: &W) {
+    pub async fn overwriting_creates_and_replaces<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let first = Note::overwrite_async(&2, Note::new("a"), &db)
             .await
@@ -201,7 +201,7 @@ mod behaviours_async {
         assert_error!(stale.update_async(&db).await, Error::DocumentConflict(..));
     }
 
-    pub async fn updating_needs_the_stored_revision<W: AsyncFixture>(fixture: &W) {
+    pub async fn updating_needs_the_stored_revision<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut ours = Note::push_async(Note::new("a"), &db).await.unwrap();
         let mut theirs = ours.clone();
@@ -234,7 +234,7 @@ mod behaviours_async {
         assert_eq!(theirs.header.revision.id, 2);
     }
 
-    pub async fn updating_an_absent_document_fails<W: AsyncFixture>(fixture: &W) {
+    pub async fn updating_an_absent_document_fails<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         note.delete_async(&db).await.unwrap();
@@ -247,7 +247,7 @@ mod behaviours_async {
         assert!(Note::get_async(&1, &db).await.unwrap().is_none());
     }
 
-    pub async fn identical_contents_keep_the_header<W: AsyncFixture>(fixture: &W) {
+    pub async fn identical_contents_keep_the_header<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let header = note.header;
@@ -261,7 +261,7 @@ mod behaviours_async {
         assert_eq!(read.header, header);
     }
 
-    pub async fn modify_retries_from_the_stored_document<W: AsyncFixture>(fixture: &W) {
+    pub async fn modify_retries_from_the_stored_document<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let mut stale = note.clone();
@@ -285,7 +285,7 @@ mod behaviours_async {
         assert_eq!(read, Some(stale));
     }
 
-    pub async fn modify_and_refresh_fail_once_the_document_is_gone<W: AsyncFixture>(fixture: &W) {
+    pub async fn modify_and_refresh_fail_once_the_document_is_gone<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         note.clone().delete_async(&db).await.unwrap();
@@ -305,16 +305,16 @@ mod behaviours_async {
         }
     }
 
-    pub async fn concurrent_modifications_lose_no_update<W: AsyncFixture>(fixture: &W) {
+    pub async fn concurrent_modifications_lose_no_update<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Note::push_async(Note::new("counter"), &db).await.unwrap();
-        concurrently_async(4, &db, add_ten::<W::Database>).await;
+        concurrently_async(4, &db, add_ten::<F::Database>).await;
         let note = Note::get_async(&1, &db).await.unwrap().unwrap();
         assert_eq!(note.contents.rating, 40);
         assert_eq!(note.header.revision.id, 40);
     }
 
-    pub async fn deleting_needs_the_stored_revision<W: AsyncFixture>(fixture: &W) {
+    pub async fn deleting_needs_the_stored_revision<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let stale = note.clone();
@@ -331,7 +331,7 @@ mod behaviours_async {
         assert_error!(note.delete_async(&db).await, Error::DocumentNotFound(..));
     }
 
-    pub async fn a_deleted_document_can_be_inserted_as_new<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_deleted_document_can_be_inserted_as_new<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut note = Note::insert_async(&4, Note::new("a"), &db).await.unwrap();
         note.contents.text = String::from("b");
@@ -342,7 +342,7 @@ mod behaviours_async {
         assert_eq!(Note::get_async(&4, &db).await.unwrap(), Some(again));
     }
 
-    pub async fn get_multiple_skips_absent_documents<W: AsyncFixture>(fixture: &W) {
+    pub async fn get_multiple_skips_absent_documents<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         five_notes(&db).await;
         let mut found = Note::get_multiple_async(&[4, 9, 2, 0], &db).await.unwrap();
@@ -369,7 +369,7 @@ mod behaviours_async {
         assert_eq!(raw_ids(&raw), [5]);
     }
 
-    pub async fn lists_follow_ranges<W: AsyncFixture>(fixture: &W) {
+    pub async fn lists_follow_ranges<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         five_notes(&db).await;
         let all = Note::list_async(.., &db).query().await.unwrap();
@@ -396,7 +396,7 @@ mod behaviours_async {
         assert!(found.is_empty());
     }
 
-    pub async fn a_range_that_ends_before_it_starts_is_empty<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_range_that_ends_before_it_starts_is_empty<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         five_notes(&db).await;
         #[allow(clippy::reversed_empty_ranges)] // that is the point
@@ -417,7 +417,7 @@ mod behaviours_async {
         assert!(found.unwrap().is_empty());
     }
 
-    pub async fn lists_follow_order_and_limit<W: AsyncFixture>(fixture: &W) {
+    pub async fn lists_follow_order_and_limit<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         five_notes(&db).await;
         let found = Note::all_async(&db).descending().query().await.unwrap();
@@ -441,7 +441,7 @@ mod behaviours_async {
         assert_eq!(raw_ids(&raw.unwrap()), [5, 4, 3]);
     }
 
-    pub async fn counts_obey_ranges_and_limits<W: AsyncFixture>(fixture: &W) {
+    pub async fn counts_obey_ranges_and_limits<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 0);
         let notes = five_notes(&db).await;
@@ -454,7 +454,7 @@ mod behaviours_async {
         assert_eq!(Note::list_async(2..4, &db).count().await.unwrap(), 1);
     }
 
-    pub async fn headers_are_those_of_the_documents<W: AsyncFixture>(fixture: &W) {
+    pub async fn headers_are_those_of_the_documents<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut notes = five_notes(&db).await;
         notes[1].contents.text = String::from("zwei");
@@ -483,7 +483,7 @@ mod behaviours_async {
         assert_eq!(raw.unwrap(), expected.collect::<Vec<_>>());
     }
 
-    pub async fn prefixes_select_ids<W: AsyncFixture>(fixture: &W) {
+    pub async fn prefixes_select_ids<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let names = [
             "a",
@@ -537,7 +537,7 @@ mod behaviours_async {
         assert_eq!(raw.list_with_prefix("ab").query().await.unwrap().len(), 2);
     }
 
-    pub async fn raw_builders_store_bytes<W: AsyncFixture>(fixture: &W) {
+    pub async fn raw_builders_store_bytes<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let lines = db.collection::<Line>();
         let pushed = lines.push_bytes(b"any \xff bytes".to_vec()).await.unwrap();
@@ -564,7 +564,7 @@ mod behaviours_async {
         assert_eq!(stored[1].contents.as_slice(), b"given");
     }
 
-    pub async fn documents_may_be_empty_or_large<W: AsyncFixture>(fixture: &W) {
+    pub async fn documents_may_be_empty_or_large<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let lines = db.collection::<Line>();
         let large: Vec<u8> = (0..3_000_000_u32)
@@ -585,7 +585,7 @@ mod behaviours_async {
         assert_eq!(read.contents.as_slice(), b"small");
     }
 
-    pub async fn the_collection_builder_supports_all_operations<W: AsyncFixture>(fixture: &W) {
+    pub async fn the_collection_builder_supports_all_operations<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let notes = db.collection::<Note>();
         let pushed = notes.push(&Note::new("a")).await.unwrap();
@@ -624,7 +624,7 @@ mod behaviours_async {
         assert_eq!(left[0].contents, Note::new("e"));
     }
 
-    pub async fn collection_lists_return_raw_documents<W: AsyncFixture>(fixture: &W) {
+    pub async fn collection_lists_return_raw_documents<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         five_notes(&db).await;
         let notes = db.collection::<Note>();
@@ -642,7 +642,7 @@ mod behaviours_async {
         assert_eq!(Document::<Note>::contents(&found[0]).unwrap().text, "one");
     }
 
-    pub async fn encoded_ids_are_accepted_as_keys<W: AsyncFixture>(fixture: &W) {
+    pub async fn encoded_ids_are_accepted_as_keys<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let id = DocumentId::from_u64(6);
         let inserted = Note::insert_async(&id, Note::new("a"), &db).await.unwrap();
@@ -655,7 +655,7 @@ mod behaviours_async {
         assert_eq!(raw.unwrap().unwrap().header.id, id);
     }
 
-    pub async fn ids_have_a_length_limit<W: AsyncFixture>(fixture: &W) {
+    pub async fn ids_have_a_length_limit<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let long = "x".repeat(DocumentId::MAX_LENGTH);
         Named::push_async(Named::new(&long), &db).await.unwrap();
@@ -673,7 +673,7 @@ mod behaviours_async {
         assert_error!(Err::<(), _>(refused.error), Error::DocumentIdTooLong);
     }
 
-    pub async fn collections_are_isolated<W: AsyncFixture>(fixture: &W) {
+    pub async fn collections_are_isolated<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let account = Account::push_async(Account::of("Ada"), &db).await.unwrap();
@@ -684,7 +684,7 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 0);
     }
 
-    pub async fn an_unknown_collection_is_not_found<W: AsyncFixture>(fixture: &W) {
+    pub async fn an_unknown_collection_is_not_found<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let pushed = Number::push_async(Number(1), &db).await;
         assert_error!(pushed.map_err(Error::from), Error::CollectionNotFound);

@@ -42,7 +42,7 @@ mod behaviours_async {
         tags.collect()
     }
 
-    pub async fn writes_are_visible_without_an_index_update<W: AsyncFixture>(fixture: &W) {
+    pub async fn writes_are_visible_without_an_index_update<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         assert!(tags(&db).await.is_empty());
         let mut note = Note::push_async(Note::new("x").tagged(&["a", "b"]), &db)
@@ -74,7 +74,7 @@ mod behaviours_async {
         assert_eq!(tags(&db).await, expected(&[("d", 1), ("e", 4)]));
     }
 
-    pub async fn reduce_is_current_without_updating<W: AsyncFixture>(fixture: &W) {
+    pub async fn reduce_is_current_without_updating<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let notes = (0..20).map(|_| Note::new("x").tagged(&["a", "b"]));
         let notes = Note::push_all_async(notes, &db).await.unwrap();
@@ -94,7 +94,7 @@ mod behaviours_async {
         assert_eq!(groups, [("a", 19), ("b", 19)]);
     }
 
-    pub async fn sources_have_the_current_revision<W: AsyncFixture>(fixture: &W) {
+    pub async fn sources_have_the_current_revision<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("x").tagged(&["a"]), &db)
             .await
@@ -109,7 +109,7 @@ mod behaviours_async {
         assert_eq!(found.documents[&1], note);
     }
 
-    pub async fn a_failing_map_fails_the_transaction<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_failing_map_fails_the_transaction<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut good = EagerlyTroubled::push_async(EagerlyTroubled::new("a"), &db)
             .await
@@ -146,12 +146,12 @@ mod behaviours_async {
         succeeds_async(pushed).await
     }
 
-    pub async fn a_panicking_map_fails_that_call_only<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_panicking_map_fails_that_call_only<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         EagerlyTroubled::push_async(EagerlyTroubled::new("a"), &db)
             .await
             .unwrap();
-        let pushed = concurrently_async(3, &db, push_panicking::<W::Database>).await;
+        let pushed = concurrently_async(3, &db, push_panicking::<F::Database>).await;
         assert_eq!(pushed, [false; 3]);
         EagerlyTroubled::push_async(EagerlyTroubled::new("b"), &db)
             .await
@@ -171,9 +171,9 @@ mod behaviours_async {
         }
     }
 
-    pub async fn concurrent_writers_are_all_indexed<W: AsyncFixture>(fixture: &W) {
+    pub async fn concurrent_writers_are_all_indexed<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
-        concurrently_async(4, &db, push_ten::<W::Database>).await;
+        concurrently_async(4, &db, push_ten::<F::Database>).await;
         let view = db
             .view::<TagsEagerly>()
             .with_access_policy(AccessPolicy::NoUpdate);

@@ -20,7 +20,7 @@ mod behaviours_async {
     use super::*;
     use crate::suite::{AsyncFixture, basic_async, concurrently_async, succeeds_async};
 
-    pub async fn a_failing_map_fails_its_queries_only<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_failing_map_fails_its_queries_only<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Troubled::push_async(Troubled::new("a"), &db).await.unwrap();
         assert_eq!(db.view::<Failing>().query().await.unwrap().len(), 1);
@@ -55,12 +55,12 @@ mod behaviours_async {
         succeeds_async(answer).await
     }
 
-    pub async fn a_panicking_map_fails_its_calls_only<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_panicking_map_fails_its_calls_only<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let bad = Troubled::push_async(Troubled::new("panic"), &db)
             .await
             .unwrap();
-        let answered = concurrently_async(3, &db, query_panicking::<W::Database>).await;
+        let answered = concurrently_async(3, &db, query_panicking::<F::Database>).await;
         assert_eq!(answered, [false; 3]);
         assert_eq!(db.view::<Healthy>().query().await.unwrap().len(), 1);
         assert_eq!(db.view::<Failing>().query().await.unwrap().len(), 1);
@@ -82,8 +82,8 @@ mod behaviours_async {
         succeeds_async(answer).await
     }
 
-    pub async fn a_failing_or_panicking_reduce_leaves_the_rest_usable<W: AsyncFixture>(
-        fixture: &W,
+    pub async fn a_failing_or_panicking_reduce_leaves_the_rest_usable<F: AsyncFixture>(
+        fixture: &F,
     ) {
         let db = basic_async(fixture).await;
         let fails = Troubled::push_async(Troubled::new("fail reduce"), &db)

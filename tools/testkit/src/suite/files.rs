@@ -64,7 +64,7 @@ mod behaviours_async {
     use super::*;
     use crate::suite::{AsyncFixture, Schemas, concurrently_async};
 
-    async fn album<W: AsyncFixture>(fixture: &W) -> W::Database {
+    async fn album<F: AsyncFixture>(fixture: &F) -> F::Database {
         let storage = fixture.open(Schemas::Current).await;
         let created = storage.create_database::<Album>("album", false);
         created.await.unwrap()
@@ -77,7 +77,7 @@ mod behaviours_async {
         contents.into_vec().await.unwrap()
     }
 
-    pub async fn a_file_is_created_with_its_contents_or_not_at_all<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_file_is_created_with_its_contents_or_not_at_all<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let bytes = pattern(95);
         let first = Photos::build("/a/b").contents(&bytes);
@@ -95,7 +95,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn appended_bytes_follow_each_other<W: AsyncFixture>(fixture: &W) {
+    pub async fn appended_bytes_follow_each_other<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let mut file = Photos::build("log").create_async(&db).await.unwrap();
         assert!(file.is_empty().await.unwrap());
@@ -123,10 +123,10 @@ mod behaviours_async {
         }
     }
 
-    pub async fn concurrent_appends_are_serialized<W: AsyncFixture>(fixture: &W) {
+    pub async fn concurrent_appends_are_serialized<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let file = Photos::build("log").create_async(&db).await.unwrap();
-        concurrently_async(4, &db, append_records::<W::Database>).await;
+        concurrently_async(4, &db, append_records::<F::Database>).await;
         let text = String::from_utf8(read::<Photos, _>(file.id(), &db).await).unwrap();
         assert_eq!(text.lines().count(), 4 * RECORDS);
         for writer in 0..4 {
@@ -137,7 +137,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn a_buffered_writer_appends_whole_blocks<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_buffered_writer_appends_whole_blocks<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let mut file = Photos::build("long").create_async(&db).await.unwrap();
         let bytes = pattern(1_234);
@@ -154,7 +154,7 @@ mod behaviours_async {
         assert_eq!(file.len().await.unwrap(), 1_000);
     }
 
-    pub async fn any_part_of_a_file_can_be_read<W: AsyncFixture>(fixture: &W) {
+    pub async fn any_part_of_a_file_can_be_read<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let bytes = pattern(500);
         let file = Photos::build("f").create_async(&db).await.unwrap();
@@ -179,7 +179,7 @@ mod behaviours_async {
         assert_eq!(contents.into_vec().await.unwrap(), bytes[491..]);
     }
 
-    pub async fn a_reader_keeps_its_view_of_the_file<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_reader_keeps_its_view_of_the_file<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let file = Photos::build("f").contents(b"before").create_async(&db);
         let file = file.await.unwrap();
@@ -189,7 +189,7 @@ mod behaviours_async {
         assert_eq!(contents.into_string().await.unwrap(), "before");
     }
 
-    pub async fn a_reader_detects_removed_blocks<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_reader_detects_removed_blocks<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let bytes = pattern(100);
         let file = Photos::build("f").contents(&bytes).create_async(&db);
@@ -206,7 +206,7 @@ mod behaviours_async {
         assert!(contents.to_vec().await.is_err());
     }
 
-    pub async fn a_reader_detects_replaced_blocks<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_reader_detects_replaced_blocks<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let file = Photos::build("f").contents(&[1; 50]).create_async(&db);
         let file = file.await.unwrap();
@@ -219,7 +219,7 @@ mod behaviours_async {
         assert_eq!(read::<Photos, _>(file.id(), &db).await, [2; 50]);
     }
 
-    pub async fn whole_blocks_are_removed_at_either_end<W: AsyncFixture>(fixture: &W) {
+    pub async fn whole_blocks_are_removed_at_either_end<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let bytes = pattern(95);
         let file = Photos::build("f").contents(&bytes).create_async(&db);
@@ -246,7 +246,7 @@ mod behaviours_async {
         assert_eq!(read::<Photos, _>(file.id(), &db).await, b"new");
     }
 
-    pub async fn a_file_moves_and_keeps_its_id_and_contents<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_file_moves_and_keeps_its_id_and_contents<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let file = BonsaiFiles::build("/a/f").contents(b"..").create_async(&db);
         let mut file = file.await.unwrap();
@@ -267,7 +267,7 @@ mod behaviours_async {
         assert!(below.is_some(), "what is below stays");
     }
 
-    pub async fn metadata_and_appends_do_not_disturb_each_other<W: AsyncFixture>(fixture: &W) {
+    pub async fn metadata_and_appends_do_not_disturb_each_other<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let new = Photos::build_with_metadata("f", caption("one"));
         let mut file = new.create_async(&db).await.unwrap();
@@ -282,7 +282,7 @@ mod behaviours_async {
         assert!(found == file && other != file);
     }
 
-    pub async fn the_first_change_of_a_path_wins<W: AsyncFixture>(fixture: &W) {
+    pub async fn the_first_change_of_a_path_wins<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let mut first = Photos::build("f").create_async(&db).await.unwrap();
         let mut second = first.clone();
@@ -297,7 +297,7 @@ mod behaviours_async {
         assert_eq!(Photos::stats_async(&db).await.unwrap().file_count, 0);
     }
 
-    pub async fn a_deleted_file_is_gone_with_its_contents<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_deleted_file_is_gone_with_its_contents<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let file = Photos::build("f").contents(&[1; 95]).create_async(&db);
         let mut file = file.await.unwrap();
@@ -321,13 +321,13 @@ mod behaviours_async {
         file.await.unwrap().id()
     }
 
-    pub async fn one_of_many_racing_creators_wins<W: AsyncFixture>(fixture: &W) {
+    pub async fn one_of_many_racing_creators_wins<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
-        let ids = concurrently_async(8, &db, create_or_load::<W::Database>).await;
+        let ids = concurrently_async(8, &db, create_or_load::<F::Database>).await;
         assert!(ids.iter().all(|id| *id == ids[0]), "{ids:?}");
     }
 
-    pub async fn folders_are_path_prefixes<W: AsyncFixture>(fixture: &W) {
+    pub async fn folders_are_path_prefixes<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         for path in ["/so/b", "/so/a", "/some/c", "/so/x/d", "/so", "/so\u{1}/e"] {
             Photos::build(path).create_async(&db).await.unwrap();
@@ -345,7 +345,7 @@ mod behaviours_async {
         assert_eq!(all.len(), 6);
     }
 
-    pub async fn statistics_follow_the_files<W: AsyncFixture>(fixture: &W) {
+    pub async fn statistics_follow_the_files<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let statistics = Photos::stats_async(&db).await.unwrap();
         assert_eq!((statistics.file_count, statistics.total_bytes), (0, 0));
@@ -368,7 +368,7 @@ mod behaviours_async {
         assert_eq!((none.file_count, none.last_appended_at), (0, None));
     }
 
-    pub async fn reading_files_needs_no_permission_to_write<W: AsyncFixture>(fixture: &W) {
+    pub async fn reading_files_needs_no_permission_to_write<F: AsyncFixture>(fixture: &F) {
         let db = album(fixture).await;
         let file = Photos::build("f").contents(b"..").create_async(&db);
         file.await.unwrap();

@@ -79,7 +79,7 @@ pub trait Registry {
 
 /// Returns a new database with the schema [`Basic`].
 #[twin]
-pub(crate) async fn basic_async<W: AsyncFixture>(fixture: &W) -> W::Database {
+pub(crate) async fn basic_async<F: AsyncFixture>(fixture: &F) -> F::Database {
     let storage = fixture.open(Schemas::Current).await;
     storage
         .create_database::<Basic>("basic", false)
@@ -89,7 +89,7 @@ pub(crate) async fn basic_async<W: AsyncFixture>(fixture: &W) -> W::Database {
 
 /// Returns a new database with the schema [`Keys`].
 #[twin]
-pub(crate) async fn keys_async<W: AsyncFixture>(fixture: &W) -> W::Database {
+pub(crate) async fn keys_async<F: AsyncFixture>(fixture: &F) -> F::Database {
     let storage = fixture.open(Schemas::Current).await;
     storage
         .create_database::<Keys>("keys", false)
@@ -100,7 +100,7 @@ pub(crate) async fn keys_async<W: AsyncFixture>(fixture: &W) -> W::Database {
 /// Returns a new database with four notes: `a` and `b` on the first, `b` on the second, `c` and `ab` on the third, nothing on
 /// the fourth.
 #[twin]
-pub(crate) async fn tagged_notes_async<W: AsyncFixture>(fixture: &W) -> W::Database {
+pub(crate) async fn tagged_notes_async<F: AsyncFixture>(fixture: &F) -> F::Database {
     let db = basic_async(fixture).await;
     let notes = [
         Note::new("one").tagged(&["a", "b"]).rated(3),

@@ -43,7 +43,7 @@ mod behaviours_async {
         keyed.insert_bytes(&id, Vec::new()).await.unwrap();
     }
 
-    pub async fn the_first_id_follows_the_first_value<W: AsyncFixture>(fixture: &W) {
+    pub async fn the_first_id_follows_the_first_value<F: AsyncFixture>(fixture: &F) {
         let db = keys_async(fixture).await;
         assert_eq!(push::<u8, _>(&db).await.unwrap(), 1);
         assert_eq!(push::<u64, _>(&db).await.unwrap(), 1);
@@ -54,7 +54,7 @@ mod behaviours_async {
         assert_eq!(push::<u8, _>(&db).await.unwrap(), 2);
     }
 
-    pub async fn a_deleted_greatest_id_is_not_reused<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_deleted_greatest_id_is_not_reused<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Note::push_async(Note::new("a"), &db).await.unwrap();
         let last = Note::push_async(Note::new("b"), &db).await.unwrap();
@@ -79,7 +79,7 @@ mod behaviours_async {
         assert_eq!(notes[0].header.id, 5);
     }
 
-    pub async fn explicit_ids_raise_the_high_water_mark<W: AsyncFixture>(fixture: &W) {
+    pub async fn explicit_ids_raise_the_high_water_mark<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Note::insert_async(&10, Note::new("a"), &db).await.unwrap();
         let next = Note::push_async(Note::new("b"), &db).await.unwrap();
@@ -92,7 +92,7 @@ mod behaviours_async {
         assert_eq!(next.header.id, 21);
     }
 
-    pub async fn lower_ids_keep_the_high_water_mark<W: AsyncFixture>(fixture: &W) {
+    pub async fn lower_ids_keep_the_high_water_mark<F: AsyncFixture>(fixture: &F) {
         let db = keys_async(fixture).await;
         insert::<i32, _>(&db, 5).await;
         insert::<i32, _>(&db, -5).await;
@@ -102,7 +102,7 @@ mod behaviours_async {
         assert_eq!(next.get(), 1, "-1 is the greatest, zero is skipped");
     }
 
-    pub async fn pushes_of_one_transaction_are_consecutive<W: AsyncFixture>(fixture: &W) {
+    pub async fn pushes_of_one_transaction_are_consecutive<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Note::insert_async(&4, Note::new("a"), &db).await.unwrap();
         let notes = ["b", "c", "d"].map(Note::new);
@@ -111,7 +111,7 @@ mod behaviours_async {
         assert_eq!(ids, [5, 6, 7]);
     }
 
-    pub async fn an_id_given_in_the_same_transaction_counts<W: AsyncFixture>(fixture: &W) {
+    pub async fn an_id_given_in_the_same_transaction_counts<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut transaction = Transaction::new();
         Note::new("a")
@@ -132,7 +132,7 @@ mod behaviours_async {
         assert_eq!(ids, [8, 9, 30, 31]);
     }
 
-    pub async fn ids_continue_below_a_taken_maximum<W: AsyncFixture>(fixture: &W) {
+    pub async fn ids_continue_below_a_taken_maximum<F: AsyncFixture>(fixture: &F) {
         let db = keys_async(fixture).await;
         insert::<u8, _>(&db, 3).await;
         assert_eq!(push::<u8, _>(&db).await.unwrap(), 4);
@@ -159,7 +159,7 @@ mod behaviours_async {
         assert_eq!(push::<Option<i32>, _>(&db).await.unwrap(), Some(-6));
     }
 
-    pub async fn exhausted_ids_undo_the_transaction<W: AsyncFixture>(fixture: &W) {
+    pub async fn exhausted_ids_undo_the_transaction<F: AsyncFixture>(fixture: &F) {
         let db = keys_async(fixture).await;
         let name = Keyed::<u8>::collection_name();
         let push_one = || Operation::insert(name.clone(), None, Vec::new());
@@ -202,7 +202,7 @@ mod behaviours_async {
         assert_eq!(left, 0);
     }
 
-    pub async fn key_types_without_next_value_are_unsupported<W: AsyncFixture>(fixture: &W) {
+    pub async fn key_types_without_next_value_are_unsupported<F: AsyncFixture>(fixture: &F) {
         let db = keys_async(fixture).await;
         is_unsupported::<String, _>(&db).await;
         is_unsupported::<Vec<u8>, _>(&db).await;
@@ -211,7 +211,7 @@ mod behaviours_async {
         is_unsupported::<(String, i32), _>(&db).await;
     }
 
-    pub async fn natural_ids_are_used<W: AsyncFixture>(fixture: &W) {
+    pub async fn natural_ids_are_used<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let pushed = Named::push_async(Named::new("a"), &db).await.unwrap();
         assert_eq!(pushed.header.id, "a");
@@ -234,7 +234,7 @@ mod behaviours_async {
         assert_error!(other.map_err(Error::from), Error::NaturalIdMismatch { .. });
     }
 
-    pub async fn a_natural_id_in_use_is_a_conflict<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_natural_id_in_use_is_a_conflict<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Named::push_async(Named::new("a"), &db).await.unwrap();
         let refused = Named::push_async(Named::new("a"), &db).await.unwrap_err();
@@ -252,9 +252,9 @@ mod behaviours_async {
         ids
     }
 
-    pub async fn concurrent_pushes_never_share_an_id<W: AsyncFixture>(fixture: &W) {
+    pub async fn concurrent_pushes_never_share_an_id<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
-        let ids = concurrently_async(4, &db, push_fifteen::<W::Database>).await;
+        let ids = concurrently_async(4, &db, push_fifteen::<F::Database>).await;
         let mut ids: Vec<_> = ids.into_iter().flatten().collect();
         ids.sort_unstable();
         assert_eq!(ids, (1..=60).collect::<Vec<_>>());

@@ -25,7 +25,7 @@ behaviours! { $ key_order:
 }
 
 /// Checks each type of key. It is no part of the suite: keys are encoded before they reach a connection, so one kind is enough.
-pub fn every_type_is_sorted<W: Fixture>(fixture: &W) {
+pub fn every_type_is_sorted<F: Fixture>(fixture: &F) {
     let db = super::keys(fixture);
     behaviours::is_sorted::<u8, _>(&db);
     behaviours::is_sorted::<u16, _>(&db);
@@ -198,19 +198,19 @@ mod behaviours_async {
         view_keys_are_sorted::<K, D>(db).await;
     }
 
-    pub async fn integers<W: AsyncFixture>(fixture: &W) {
+    pub async fn integers<F: AsyncFixture>(fixture: &F) {
         is_sorted::<i32, _>(&keys_async(fixture).await).await;
     }
 
-    pub async fn the_empty_key<W: AsyncFixture>(fixture: &W) {
+    pub async fn the_empty_key<F: AsyncFixture>(fixture: &F) {
         is_sorted::<(), _>(&keys_async(fixture).await).await;
     }
 
-    pub async fn tuples<W: AsyncFixture>(fixture: &W) {
+    pub async fn tuples<F: AsyncFixture>(fixture: &F) {
         is_sorted::<(String, i32), _>(&keys_async(fixture).await).await;
     }
 
-    pub async fn prefixes_of_bytes<W: AsyncFixture>(fixture: &W) {
+    pub async fn prefixes_of_bytes<F: AsyncFixture>(fixture: &F) {
         let db = keys_async(fixture).await;
         store::<Vec<u8>, _>(&db).await;
         for prefix in Vec::<u8>::samples() {

@@ -112,7 +112,7 @@ mod behaviours_async {
         value(run(db, key, GET).await)
     }
 
-    pub async fn a_key_is_set_read_and_deleted<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_key_is_set_read_and_deleted<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         assert_eq!(read(&db, "a").await, None);
         let first = run(&db, "a", Command::Set(set(bytes(b"1")))).await;
@@ -133,7 +133,7 @@ mod behaviours_async {
         assert_eq!(read(&db, "a").await, None);
     }
 
-    pub async fn namespaces_are_isolated<W: AsyncFixture>(fixture: &W) {
+    pub async fn namespaces_are_isolated<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let names = [None, Some("a"), Some("a\0b"), Some("b"), Some("a\0")];
         let of = |namespace: Option<&str>, key: &str, command| KeyOperation {
@@ -163,7 +163,7 @@ mod behaviours_async {
         assert_eq!(value(read.unwrap()), Some(number(0_u64)));
     }
 
-    pub async fn conditions_decide_whether_a_key_is_set<W: AsyncFixture>(fixture: &W) {
+    pub async fn conditions_decide_whether_a_key_is_set<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let only_if = |check, value| {
             Command::Set(SetCommand {
@@ -184,7 +184,7 @@ mod behaviours_async {
         assert_eq!(read(&db, "a").await, Some(bytes(b"2")));
     }
 
-    pub async fn the_previous_value_is_returned<W: AsyncFixture>(fixture: &W) {
+    pub async fn the_previous_value_is_returned<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let returning = |value, check| {
             Command::Set(SetCommand {
@@ -201,7 +201,7 @@ mod behaviours_async {
         assert_eq!(status(run(&db, "a", refused).await), KeyStatus::NotChanged);
     }
 
-    pub async fn numbers_take_the_type_of_the_amount<W: AsyncFixture>(fixture: &W) {
+    pub async fn numbers_take_the_type_of_the_amount<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for (command, expected) in [
             (increment(3_u64, true), number(3_u64)),
@@ -214,7 +214,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn numbers_saturate_or_wrap<W: AsyncFixture>(fixture: &W) {
+    pub async fn numbers_saturate_or_wrap<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for (start, command, expected) in [
             (number(u64::MAX), increment(2_u64, true), number(u64::MAX)),
@@ -229,7 +229,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn incrementing_a_non_number_changes_nothing<W: AsyncFixture>(fixture: &W) {
+    pub async fn incrementing_a_non_number_changes_nothing<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         run(&db, "bytes", Command::Set(set(bytes(b"7")))).await;
         let counted = operation("bytes", increment(1_u64, true));
@@ -247,14 +247,14 @@ mod behaviours_async {
         assert_eq!(read(&db, "n").await, Some(number(f64::INFINITY)));
     }
 
-    pub async fn concurrent_increments_lose_no_update<W: AsyncFixture>(fixture: &W) {
+    pub async fn concurrent_increments_lose_no_update<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
-        concurrently_async(8, &db, count_up::<W::Database>).await;
+        concurrently_async(8, &db, count_up::<F::Database>).await;
         assert_eq!(read(&db, "all").await, Some(number(200_u64)));
         assert_eq!(read(&db, "half").await, Some(number(100_u64)));
     }
 
-    pub async fn an_expired_key_is_absent<W: AsyncFixture>(fixture: &W) {
+    pub async fn an_expired_key_is_absent<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let until = |expiration: Timestamp, value| {
             Command::Set(SetCommand {
@@ -287,7 +287,7 @@ mod behaviours_async {
         assert_eq!(read(&db, "later").await, Some(number(2_u64)));
     }
 
-    pub async fn a_set_replaces_or_keeps_the_expiration<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_set_replaces_or_keeps_the_expiration<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let command = |expiration, keep_existing_expiration| {
             Command::Set(SetCommand {
@@ -318,7 +318,7 @@ mod behaviours_async {
         assert_eq!(read(&db, "vacant").await, None);
     }
 
-    pub async fn changed_keys_are_recorded<W: AsyncFixture>(fixture: &W) {
+    pub async fn changed_keys_are_recorded<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         run(&db, "a", Command::Set(set(bytes(b"1")))).await;
         db.compact_key_value_store().await.unwrap();
@@ -334,7 +334,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn each_key_has_a_permission_of_its_own<W: AsyncFixture>(fixture: &W) {
+    pub async fn each_key_has_a_permission_of_its_own<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         storage
             .create_database::<Basic>("basic", false)
@@ -351,7 +351,7 @@ mod behaviours_async {
         assert_error!(other, Error::PermissionDenied(_));
     }
 
-    pub async fn keys_may_have_half_a_mebibyte<W: AsyncFixture>(fixture: &W) {
+    pub async fn keys_may_have_half_a_mebibyte<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let longest = "k".repeat(1 << 19);
         run(&db, &longest, Command::Set(set(bytes(b"1")))).await;
@@ -363,7 +363,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn kv_transactions_are_atomic<W: AsyncFixture>(fixture: &W) {
+    pub async fn kv_transactions_are_atomic<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let sale = || {
             KeyTransaction::new()
@@ -392,13 +392,13 @@ mod behaviours_async {
         assert_eq!(values, [Some(number(4_u64)), Some(bytes(b"x")), None]);
     }
 
-    pub async fn kv_transactions_are_isolated<W: AsyncFixture>(fixture: &W) {
+    pub async fn kv_transactions_are_isolated<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
-        concurrently_async(6, &db, change_or_read_both::<W::Database>).await;
+        concurrently_async(6, &db, change_or_read_both::<F::Database>).await;
         assert_eq!(read(&db, "a").await, Some(number(300_u64)));
     }
 
-    pub async fn a_key_is_compared_and_set<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_key_is_compared_and_set<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let namespaced = db.with_key_namespace("tasks");
         let early = namespaced
@@ -415,11 +415,11 @@ mod behaviours_async {
         let owner = namespaced.get_key("a").into::<String>().await.unwrap();
         assert_eq!(owner.as_deref(), Some("Ada"));
         // Each of the tasks wins once.
-        concurrently_async(4, &db, compare_and_count::<W::Database>).await;
+        concurrently_async(4, &db, compare_and_count::<F::Database>).await;
         assert_eq!(read(&db, "n").await, Some(number(80_u64)));
     }
 
-    pub async fn keys_are_listed_by_prefix<W: AsyncFixture>(fixture: &W) {
+    pub async fn keys_are_listed_by_prefix<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for key in ["b2", "b1", "a", "b", "c", "b3", "gone", "b\u{10ffff}"] {
             db.set_numeric_key(key, 1_u64).execute().await.unwrap();
@@ -468,7 +468,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn documents_and_kv_entries_change_atomically<W: AsyncFixture>(fixture: &W) {
+    pub async fn documents_and_kv_entries_change_atomically<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let push = |count: usize| {
             let collection = Note::collection_name();
@@ -502,13 +502,13 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 2);
         assert_eq!(read(&db, "notes").await, Some(number(7_u64)));
         // Many at once, while the key changes alone as well.
-        concurrently_async(4, &db, note_and_count::<W::Database>).await;
+        concurrently_async(4, &db, note_and_count::<F::Database>).await;
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 62);
         assert_eq!(read(&db, "notes").await, Some(number(87_u64)));
     }
 
-    pub async fn changes_of_documents_and_keys_are_recorded_one_after_the_other<W: AsyncFixture>(
-        fixture: &W,
+    pub async fn changes_of_documents_and_keys_are_recorded_one_after_the_other<F: AsyncFixture>(
+        fixture: &F,
     ) {
         let db = basic_async(fixture).await;
         let note = Operation::push_serialized::<Note>(&Note::new("x")).unwrap();

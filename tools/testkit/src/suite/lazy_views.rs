@@ -61,8 +61,8 @@ mod behaviours_async {
     use super::*;
     use crate::suite::{AsyncFixture, Schemas, basic_async, tagged_notes_async};
 
-    pub async fn an_unfiltered_query_returns_all_mappings_in_key_order<W: AsyncFixture>(
-        fixture: &W,
+    pub async fn an_unfiltered_query_returns_all_mappings_in_key_order<F: AsyncFixture>(
+        fixture: &F,
     ) {
         let db = tagged_notes_async(fixture).await;
         let all = db.view::<ByTag>().query().await.unwrap();
@@ -76,7 +76,7 @@ mod behaviours_async {
         assert_eq!(all[0].source, note.header);
     }
 
-    pub async fn a_key_selects_its_mappings<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_key_selects_its_mappings<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let found = db.view::<ByTag>().with_key("b").query().await.unwrap();
         assert_eq!(sorted_tags(&found), [("b", 1), ("b", 2)]);
@@ -88,7 +88,7 @@ mod behaviours_async {
         assert_eq!(keys(&found), [-1]);
     }
 
-    pub async fn query_keys_are_deduplicated_and_sorted<W: AsyncFixture>(fixture: &W) {
+    pub async fn query_keys_are_deduplicated_and_sorted<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let listed = ["c", "none", "a", "c"];
         let found = db.view::<ByTag>().with_keys(listed).query().await.unwrap();
@@ -105,7 +105,7 @@ mod behaviours_async {
         assert!(found.is_empty());
     }
 
-    pub async fn ranges_select_keys<W: AsyncFixture>(fixture: &W) {
+    pub async fn ranges_select_keys<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let found = db
             .view::<ByRating>()
@@ -164,7 +164,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn prefixes_select_keys<W: AsyncFixture>(fixture: &W) {
+    pub async fn prefixes_select_keys<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let found = db
             .view::<ByTag>()
@@ -196,7 +196,7 @@ mod behaviours_async {
         assert!(found.is_empty());
     }
 
-    pub async fn order_and_limit_hold_for_every_filter<W: AsyncFixture>(fixture: &W) {
+    pub async fn order_and_limit_hold_for_every_filter<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let found = db.view::<ByRating>().descending().query().await.unwrap();
         assert_eq!(keys(&found), [3, 2, 0, -1]);
@@ -241,7 +241,7 @@ mod behaviours_async {
         assert!(none.is_empty());
     }
 
-    pub async fn limits_count_mappings<W: AsyncFixture>(fixture: &W) {
+    pub async fn limits_count_mappings<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let notes = (0..5).map(|_| Note::new("x").tagged(&["a", "b"]));
         Note::push_all_async(notes, &db).await.unwrap();
@@ -276,7 +276,7 @@ mod behaviours_async {
         assert_eq!((found.len(), found.documents.len()), (3, 3));
     }
 
-    pub async fn a_later_filter_replaces_an_earlier_one<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_later_filter_replaces_an_earlier_one<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let found = db
             .view::<ByTag>()
@@ -293,7 +293,7 @@ mod behaviours_async {
         assert_eq!(tags(&found.query().await.unwrap()), [("ab", 3)]);
     }
 
-    pub async fn queries_with_documents_hold_each_document_once<W: AsyncFixture>(fixture: &W) {
+    pub async fn queries_with_documents_hold_each_document_once<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let found = db.view::<ByTag>().query_with_docs().await.unwrap();
         assert_eq!(found.len(), 5);
@@ -312,7 +312,7 @@ mod behaviours_async {
         assert!(found.documents.is_empty());
     }
 
-    pub async fn queries_return_typed_documents<W: AsyncFixture>(fixture: &W) {
+    pub async fn queries_return_typed_documents<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let range = db.view::<ByRating>().with_key_range(0..).descending();
         let found = range.query_with_collection_docs().await.unwrap();
@@ -327,7 +327,7 @@ mod behaviours_async {
         assert!(found.get(3).is_none());
     }
 
-    pub async fn updates_move_mappings<W: AsyncFixture>(fixture: &W) {
+    pub async fn updates_move_mappings<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         assert_eq!(db.view::<ByTag>().query().await.unwrap().len(), 5);
         let mut note = Note::get_async(&1, &db).await.unwrap().unwrap();
@@ -346,7 +346,7 @@ mod behaviours_async {
         assert_eq!(sorted_tags(&all), [("ab", 3), ("b", 2), ("c", 3)]);
     }
 
-    pub async fn sources_have_the_current_revision<W: AsyncFixture>(fixture: &W) {
+    pub async fn sources_have_the_current_revision<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         db.view::<ByTag>().query().await.unwrap();
         // The key and the value stay as they are.
@@ -358,7 +358,7 @@ mod behaviours_async {
         assert_eq!(found[0].source.revision.id, 1);
     }
 
-    pub async fn deleted_documents_leave_the_view<W: AsyncFixture>(fixture: &W) {
+    pub async fn deleted_documents_leave_the_view<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         db.view::<ByTag>().query().await.unwrap();
         let note = Note::get_async(&1, &db).await.unwrap().unwrap();
@@ -381,7 +381,7 @@ mod behaviours_async {
         assert_eq!(tags(&found), [("again", 1)]);
     }
 
-    pub async fn a_key_emitted_twice_has_both_values<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_key_emitted_twice_has_both_values<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let note = Note::new("x").tagged(&["a", "b", "a"]);
         let mut note = Note::push_async(note, &db).await.unwrap();
@@ -405,7 +405,7 @@ mod behaviours_async {
         assert!(db.view::<TagPositions>().query().await.unwrap().is_empty());
     }
 
-    pub async fn a_document_may_emit_nothing_or_many_keys<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_document_may_emit_nothing_or_many_keys<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let many: Vec<_> = (0..300).map(|number| format!("{number:03}")).collect();
         let many: Vec<_> = many.iter().map(String::as_str).collect();
@@ -420,7 +420,7 @@ mod behaviours_async {
         assert!(db.view::<TagPositions>().query().await.unwrap().is_empty());
     }
 
-    pub async fn documents_share_keys<W: AsyncFixture>(fixture: &W) {
+    pub async fn documents_share_keys<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let notes = (0..50).map(|_| Note::new("x").tagged(&["shared"]));
         Note::push_all_async(notes, &db).await.unwrap();
@@ -442,7 +442,7 @@ mod behaviours_async {
         assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 49);
     }
 
-    pub async fn many_documents_are_all_indexed<W: AsyncFixture>(fixture: &W) {
+    pub async fn many_documents_are_all_indexed<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for _ in 0..2 {
             let notes = (0..9_000).map(|number| Note::new(format!("{number};")).rated(number));
@@ -469,7 +469,7 @@ mod behaviours_async {
         assert!(reduced == "-".repeat(5_000));
     }
 
-    pub async fn a_view_may_define_its_functions_on_another_type<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_view_may_define_its_functions_on_another_type<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let db = storage
             .create_database::<Other>("other", false)
@@ -491,7 +491,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_view_of_another_schema_is_not_found<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_view_of_another_schema_is_not_found<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         assert_error!(db.view::<ByRemainder>().query().await, Error::ViewNotFound);
         assert_error!(
@@ -519,7 +519,7 @@ mod behaviours_async {
         assert_error!(deleted, Error::ViewNotFound);
     }
 
-    pub async fn views_list_their_entries_themselves<W: AsyncFixture>(fixture: &W) {
+    pub async fn views_list_their_entries_themselves<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let found = ByRating::entries_async(&db)
             .with_key(&2)
@@ -540,7 +540,7 @@ mod behaviours_async {
         assert_eq!(raw[0].source, note.header().unwrap());
     }
 
-    pub async fn deleting_by_view_deletes_each_document_once<W: AsyncFixture>(fixture: &W) {
+    pub async fn deleting_by_view_deletes_each_document_once<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         assert_eq!(
             db.view::<ByTag>()

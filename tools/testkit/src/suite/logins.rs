@@ -45,7 +45,7 @@ mod behaviours_async {
         ada
     }
 
-    pub async fn a_password_authenticates_a_user<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_password_authenticates_a_user<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let ada = ada_async(&storage).await;
         for login in [
@@ -72,7 +72,7 @@ mod behaviours_async {
         assert!(storage.session().and_then(Session::identity).is_none());
     }
 
-    pub async fn a_password_can_be_changed<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_password_can_be_changed<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let ada = ada_async(&storage).await;
         storage
@@ -103,7 +103,7 @@ mod behaviours_async {
         Ok((token.header.id, token.contents.clone()))
     }
 
-    pub async fn a_token_authenticates_its_identity<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_token_authenticates_its_identity<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = ada_async(&storage).await;
@@ -147,7 +147,7 @@ mod behaviours_async {
         assert_error!(unknown, Error::InvalidCredentials);
     }
 
-    pub async fn a_challenge_can_be_answered_once<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_challenge_can_be_answered_once<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         ada_async(&storage).await;
         let user = IdentityReference::user("ada").unwrap();
@@ -192,7 +192,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_failed_login_does_not_reveal_its_reason<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_failed_login_does_not_reveal_its_reason<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         ada_async(&storage).await;
         storage.create_user("without-password").await.unwrap();
@@ -215,7 +215,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn session_ids_are_unique<W: AsyncFixture>(fixture: &W) {
+    pub async fn session_ids_are_unique<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         ada_async(&storage).await;
         let mut ids = Vec::new();

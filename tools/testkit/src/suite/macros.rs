@@ -19,7 +19,7 @@ macro_rules! behaviours {
         #[allow(missing_docs)] // their names say it
         pub mod blocking {
             $(
-                pub fn $name<W: $crate::suite::Fixture>(fixture: &W) {
+                pub fn $name<F: $crate::suite::Fixture>(fixture: &F) {
                     super::behaviours::$name(fixture);
                 }
             )*
@@ -29,7 +29,7 @@ macro_rules! behaviours {
         #[allow(missing_docs)] // their names say it
         pub mod asynchronous {
             $(
-                pub async fn $name<W: $crate::suite::AsyncFixture>(fixture: &W) {
+                pub async fn $name<F: $crate::suite::AsyncFixture>(fixture: &F) {
                     super::behaviours_async::$name(fixture).await;
                 }
             )*

@@ -173,9 +173,9 @@ mod behaviours_async {
 
     /// Tries an action. The match has a row for each.
     #[allow(clippy::too_many_lines)] // a table
-    async fn attempt<W: AsyncFixture>(
+    async fn attempt<F: AsyncFixture>(
         action: BonsaiAction,
-        storage: &W::Storage,
+        storage: &F::Storage,
         on: &Targets,
     ) -> Result<(), Error> {
         let user = on.user;
@@ -295,7 +295,7 @@ mod behaviours_async {
         group.update_async(&admin).await.unwrap();
     }
 
-    pub async fn every_action_needs_its_permission<W: AsyncFixture>(fixture: &W) {
+    pub async fn every_action_needs_its_permission<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         storage
             .create_database::<Other>("other", false)
@@ -354,7 +354,7 @@ mod behaviours_async {
                 let statements = prerequisite(action).into_iter().chain(statement);
                 grant(&storage, group, statements.collect()).await;
                 let is_allowed = matches!(permission, Permission::Own | Permission::Any);
-                match attempt::<W>(action, &session, &on).await {
+                match attempt::<F>(action, &session, &on).await {
                     Ok(()) if is_allowed => {}
                     Err(Error::PermissionDenied(denied)) if !is_allowed => {
                         assert_eq!(denied.action.to_string(), name);

@@ -118,11 +118,11 @@ mod behaviours_async {
     use super::*;
     use crate::suite::{AsyncFixture, Schemas, basic_async};
 
-    async fn restricted<W: AsyncFixture>(
-        fixture: &W,
-        db: &W::Database,
+    async fn restricted<F: AsyncFixture>(
+        fixture: &F,
+        db: &F::Database,
         statements: Vec<Statement>,
-    ) -> W::Database {
+    ) -> F::Database {
         let storage = fixture
             .restricted(&db.storage(), Permissions::from(statements))
             .await;
@@ -153,7 +153,7 @@ mod behaviours_async {
         }};
     }
 
-    pub async fn a_handle_without_session_may_do_everything<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_handle_without_session_may_do_everything<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         if !fixture.is_remote() {
             assert!(db.session().is_none());
@@ -163,7 +163,7 @@ mod behaviours_async {
         Note::push_async(Note::new("a"), &db).await.unwrap();
     }
 
-    pub async fn a_handle_with_all_permissions_may_do_everything<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_handle_with_all_permissions_may_do_everything<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let storage = fixture
             .restricted(&db.storage(), Permissions::allow_all())
@@ -180,7 +180,7 @@ mod behaviours_async {
         storage.delete_database(DATABASE).await.unwrap();
     }
 
-    pub async fn storage_administration_needs_its_actions<W: AsyncFixture>(fixture: &W) {
+    pub async fn storage_administration_needs_its_actions<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let all = bonsaidb_resource_name;
         storage_needs!(
@@ -235,7 +235,7 @@ mod behaviours_async {
         storage.database::<Basic>("b").await.unwrap();
     }
 
-    pub async fn user_administration_needs_its_actions<W: AsyncFixture>(fixture: &W) {
+    pub async fn user_administration_needs_its_actions<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let all = bonsaidb_resource_name;
@@ -251,7 +251,7 @@ mod behaviours_async {
             storage,
             ServerAction::CreateUser,
             all(),
-            |limited| { limited.create_user("ada").await }
+            |limited| limited.create_user("ada").await
         );
         let on_ada = || user_resource_name(ada);
         let groups = ServerAction::ModifyUserPermissionGroups;
@@ -294,14 +294,14 @@ mod behaviours_async {
         assert_eq!(User::all_async(&admin).count().await.unwrap(), 0);
     }
 
-    async fn three_notes<W: AsyncFixture>(fixture: &W) -> W::Database {
+    async fn three_notes<F: AsyncFixture>(fixture: &F) -> F::Database {
         let db = basic_async(fixture).await;
         let notes = [1, 2, 3].map(|rating| Note::new("a").tagged(&["t"]).rated(rating));
         Note::push_all_async(notes, &db).await.unwrap();
         db
     }
 
-    pub async fn reading_documents_needs_its_actions<W: AsyncFixture>(fixture: &W) {
+    pub async fn reading_documents_needs_its_actions<F: AsyncFixture>(fixture: &F) {
         let db = three_notes(fixture).await;
         let found = needs!(
             fixture,
@@ -343,7 +343,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn each_of_several_documents_needs_get<W: AsyncFixture>(fixture: &W) {
+    pub async fn each_of_several_documents_needs_get<F: AsyncFixture>(fixture: &F) {
         let db = three_notes(fixture).await;
         let get = document(DocumentAction::Get);
         let limited = restricted(
@@ -358,7 +358,7 @@ mod behaviours_async {
         assert_refused(refused, get);
     }
 
-    pub async fn writing_documents_needs_its_actions<W: AsyncFixture>(fixture: &W) {
+    pub async fn writing_documents_needs_its_actions<F: AsyncFixture>(fixture: &F) {
         let db = three_notes(fixture).await;
         let pushed = needs!(
             fixture,
@@ -409,7 +409,7 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 4);
     }
 
-    pub async fn every_operation_of_a_transaction_is_checked_first<W: AsyncFixture>(fixture: &W) {
+    pub async fn every_operation_of_a_transaction_is_checked_first<F: AsyncFixture>(fixture: &F) {
         let db = three_notes(fixture).await;
         let insert = document(DocumentAction::Insert);
         let limited = restricted(fixture, &db, vec![allow(the_collection(), insert)]).await;
@@ -432,7 +432,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_permission_may_be_for_one_document<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_permission_may_be_for_one_document<F: AsyncFixture>(fixture: &F) {
         let db = three_notes(fixture).await;
         let actions = [
             DocumentAction::Get,
@@ -459,7 +459,7 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 2);
     }
 
-    pub async fn views_need_their_actions<W: AsyncFixture>(fixture: &W) {
+    pub async fn views_need_their_actions<F: AsyncFixture>(fixture: &F) {
         let db = three_notes(fixture).await;
         let found = needs!(
             fixture,
@@ -494,7 +494,7 @@ mod behaviours_async {
         limited.view::<ByRating>().query().await.unwrap();
     }
 
-    pub async fn documents_of_a_view_need_their_actions<W: AsyncFixture>(fixture: &W) {
+    pub async fn documents_of_a_view_need_their_actions<F: AsyncFixture>(fixture: &F) {
         let db = three_notes(fixture).await;
         let query = allow(the_view(&ByRating), view(ViewAction::Query));
         let get = document(DocumentAction::Get);
@@ -528,7 +528,7 @@ mod behaviours_async {
         assert_refused(refused, view(ViewAction::DeleteDocs));
     }
 
-    pub async fn transactions_are_listed_with_their_actions<W: AsyncFixture>(fixture: &W) {
+    pub async fn transactions_are_listed_with_their_actions<F: AsyncFixture>(fixture: &F) {
         let db = three_notes(fixture).await;
         let list = DatabaseAction::Transaction(TransactionAction::ListExecuted);
         let listed = needs!(
@@ -550,7 +550,7 @@ mod behaviours_async {
         assert!(newest.is_some());
     }
 
-    pub async fn compaction_needs_its_action<W: AsyncFixture>(fixture: &W) {
+    pub async fn compaction_needs_its_action<F: AsyncFixture>(fixture: &F) {
         let db = three_notes(fixture).await;
         let compact = BonsaiAction::Database(DatabaseAction::Compact);
         needs!(
@@ -568,7 +568,7 @@ mod behaviours_async {
             db,
             compact,
             kv_resource_name(DATABASE),
-            |limited| { limited.compact_key_value_store().await }
+            |limited| limited.compact_key_value_store().await
         );
         let only_notes = vec![allow(the_collection(), compact)];
         let limited = restricted(fixture, &db, only_notes).await;
@@ -576,7 +576,7 @@ mod behaviours_async {
         assert_refused(limited.compact_key_value_store().await, compact);
     }
 
-    pub async fn the_administration_database_is_restricted_too<W: AsyncFixture>(fixture: &W) {
+    pub async fn the_administration_database_is_restricted_too<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         storage.create_user("ada").await.unwrap();
         let limited = fixture.restricted(&storage, Permissions::default()).await;
@@ -590,7 +590,7 @@ mod behaviours_async {
         assert_refused(refused, document(DocumentAction::Insert));
     }
 
-    pub async fn the_storage_of_a_restricted_database_is_restricted<W: AsyncFixture>(fixture: &W) {
+    pub async fn the_storage_of_a_restricted_database_is_restricted<F: AsyncFixture>(fixture: &F) {
         let db = three_notes(fixture).await;
         let get = vec![allow(the_document(1), document(DocumentAction::Get))];
         let limited = restricted(fixture, &db, get).await;

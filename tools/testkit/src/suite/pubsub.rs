@@ -46,7 +46,7 @@ mod behaviours_async {
     use crate::suite::schema::{Basic, Keys};
     use crate::suite::{AsyncFixture, basic_async, concurrently_async, pause_async};
 
-    pub async fn a_message_reaches_the_subscribers_of_its_topic<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_message_reaches_the_subscribers_of_its_topic<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         db.publish(&"a", &"to no subscriber").await.unwrap();
         let first = db.create_subscriber().await.unwrap();
@@ -77,7 +77,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn equal_topics_share_one_subscription<W: AsyncFixture>(fixture: &W) {
+    pub async fn equal_topics_share_one_subscription<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         subscriber.subscribe_to(&String::from("1")).await.unwrap();
@@ -89,7 +89,7 @@ mod behaviours_async {
         assert!(texts_async(subscriber.receiver()).await.is_empty());
     }
 
-    pub async fn a_message_to_several_topics_comes_once_for_each<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_message_to_several_topics_comes_once_for_each<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         for topic in ["a", "b"] {
@@ -113,11 +113,11 @@ mod behaviours_async {
         }
     }
 
-    pub async fn messages_come_in_the_order_of_their_publisher<W: AsyncFixture>(fixture: &W) {
+    pub async fn messages_come_in_the_order_of_their_publisher<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         subscriber.subscribe_to(&"t").await.unwrap();
-        concurrently_async(4, &db, publish_many::<W::Database>).await;
+        concurrently_async(4, &db, publish_many::<F::Database>).await;
         let mut next = [0; 4];
         for _ in 0..800 {
             let message = subscriber.receiver().receive_async().await.unwrap();
@@ -129,7 +129,7 @@ mod behaviours_async {
         assert_eq!(subscriber.receiver().lost(), 0);
     }
 
-    pub async fn topics_belong_to_one_database<W: AsyncFixture>(fixture: &W) {
+    pub async fn topics_belong_to_one_database<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let storage = db.storage();
         let other = storage
@@ -145,7 +145,7 @@ mod behaviours_async {
         assert_eq!(texts_async(subscriber.receiver()).await, ["same"]);
     }
 
-    pub async fn unsubscribing_ends_a_topic<W: AsyncFixture>(fixture: &W) {
+    pub async fn unsubscribing_ends_a_topic<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         for topic in ["a", "b"] {
@@ -158,8 +158,8 @@ mod behaviours_async {
         assert_eq!(texts_async(subscriber.receiver()).await, ["x"]);
     }
 
-    pub async fn receivers_keep_queued_messages_after_the_subscriber_is_dropped<W: AsyncFixture>(
-        fixture: &W,
+    pub async fn receivers_keep_queued_messages_after_the_subscriber_is_dropped<F: AsyncFixture>(
+        fixture: &F,
     ) {
         let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
@@ -177,7 +177,7 @@ mod behaviours_async {
         assert_eq!(receiver.into_iter().count(), 0);
     }
 
-    pub async fn clones_of_a_receiver_share_the_messages<W: AsyncFixture>(fixture: &W) {
+    pub async fn clones_of_a_receiver_share_the_messages<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let subscriber = db.create_subscriber().await.unwrap();
         subscriber.subscribe_to(&"t").await.unwrap();
@@ -191,7 +191,7 @@ mod behaviours_async {
         assert_eq!(texts_async(&second).await, ["2", "3"]);
     }
 
-    pub async fn each_topic_has_a_permission_of_its_own<W: AsyncFixture>(fixture: &W) {
+    pub async fn each_topic_has_a_permission_of_its_own<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let action = |action| BonsaiAction::Database(DatabaseAction::PubSub(action));
         let topic = |topic: &str| {
@@ -231,7 +231,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_subscriber_ends_with_its_session<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_subscriber_ends_with_its_session<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let storage = fixture
             .restricted(&db.storage(), Permissions::allow_all())
@@ -250,7 +250,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn revoking_a_permission_ends_its_subscriptions<W: AsyncFixture>(fixture: &W) {
+    pub async fn revoking_a_permission_ends_its_subscriptions<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let storage = db.storage();
         let everything = vec![Statement::allow_all_for_any_resource()];

@@ -161,7 +161,7 @@ mod behaviours_async {
         stream.token()
     }
 
-    pub async fn each_option_of_a_view_holds_for_each_read<W: AsyncFixture>(fixture: &W) {
+    pub async fn each_option_of_a_view_holds_for_each_read<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         fill(&db).await;
         for options in Options::all(&[
@@ -217,7 +217,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn each_option_of_a_view_holds_for_deleting<W: AsyncFixture>(fixture: &W) {
+    pub async fn each_option_of_a_view_holds_for_deleting<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for options in Options::all(&[Keys::Range]) {
             fill(&db).await;
@@ -234,7 +234,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn each_option_of_a_list_holds_for_each_read<W: AsyncFixture>(fixture: &W) {
+    pub async fn each_option_of_a_list_holds_for_each_read<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         fill(&db).await;
         for options in Options::all(&[Keys::All]) {

@@ -25,7 +25,7 @@ mod behaviours_async {
     use super::*;
     use crate::suite::{AsyncFixture, basic_async, tagged_notes_async};
 
-    pub async fn reduce_covers_exactly_the_matching_keys<W: AsyncFixture>(fixture: &W) {
+    pub async fn reduce_covers_exactly_the_matching_keys<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 5);
         assert_eq!(db.view::<ByTag>().with_key("b").reduce().await.unwrap(), 2);
@@ -50,7 +50,7 @@ mod behaviours_async {
         assert_eq!(range.reduce().await.unwrap(), 3);
     }
 
-    pub async fn reduce_joins_keys_in_order<W: AsyncFixture>(fixture: &W) {
+    pub async fn reduce_joins_keys_in_order<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let notes = (0..200)
             .rev()
@@ -78,7 +78,7 @@ mod behaviours_async {
         assert_eq!(some.unwrap(), "50;100;150;");
     }
 
-    pub async fn an_empty_reduction_calls_the_reduce_function<W: AsyncFixture>(fixture: &W) {
+    pub async fn an_empty_reduction_calls_the_reduce_function<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let nothing = "nothing, rereduce = true";
         assert_eq!(db.view::<TextsByRating>().reduce().await.unwrap(), nothing);
@@ -99,7 +99,7 @@ mod behaviours_async {
         assert_eq!(db.view::<TextsByRating>().reduce().await.unwrap(), nothing);
     }
 
-    pub async fn grouped_reduce_returns_a_value_per_key<W: AsyncFixture>(fixture: &W) {
+    pub async fn grouped_reduce_returns_a_value_per_key<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let group = |key: &str, value| MappedValue::new(key.to_owned(), value);
         let groups = db.view::<ByTag>().reduce_grouped().await.unwrap();
@@ -123,7 +123,7 @@ mod behaviours_async {
         assert!(groups.unwrap().is_empty());
     }
 
-    pub async fn reduce_follows_changes<W: AsyncFixture>(fixture: &W) {
+    pub async fn reduce_follows_changes<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         assert_eq!(db.view::<ByTag>().with_key("b").reduce().await.unwrap(), 2);
         let mut note = Note::get_async(&2, &db).await.unwrap().unwrap();
@@ -139,7 +139,7 @@ mod behaviours_async {
         assert_eq!(db.view::<ByTag>().reduce_grouped().await.unwrap().len(), 2);
     }
 
-    pub async fn a_limited_selection_is_reduced_in_ascending_order<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_limited_selection_is_reduced_in_ascending_order<F: AsyncFixture>(fixture: &F) {
         let db = tagged_notes_async(fixture).await;
         let expected = db.view::<TextsByRating>().reduce().await.unwrap();
         assert_eq!(expected, "twofourthreeone");
@@ -160,7 +160,7 @@ mod behaviours_async {
         assert_eq!(keys, [3, 2]);
     }
 
-    pub async fn a_view_without_reduce_returns_an_error<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_view_without_reduce_returns_an_error<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         assert_error!(
             db.view::<ByRating>().reduce().await,
@@ -186,7 +186,7 @@ mod behaviours_async {
         assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 1);
     }
 
-    pub async fn borrowed_keys_are_borrowed<W: AsyncFixture>(fixture: &W) {
+    pub async fn borrowed_keys_are_borrowed<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let lines = db.collection::<Line>();
         lines

@@ -42,12 +42,12 @@ mod behaviours_async {
     use crate::suite::{AsyncFixture, Schemas, basic_async};
 
     /// Opens the storage again and returns the database of [`basic_async`].
-    async fn reopen<W: AsyncFixture>(fixture: &W) -> W::Database {
+    async fn reopen<F: AsyncFixture>(fixture: &F) -> F::Database {
         let storage = fixture.open(Schemas::Current).await;
         storage.database::<Basic>("basic").await.unwrap()
     }
 
-    pub async fn documents_and_revisions_persist<W: AsyncFixture>(fixture: &W) {
+    pub async fn documents_and_revisions_persist<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let notes = Note::push_all_async(["a", "b", "c"].map(Note::new), &db)
             .await
@@ -72,7 +72,7 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).query().await.unwrap(), stored);
     }
 
-    pub async fn large_documents_persist<W: AsyncFixture>(fixture: &W) {
+    pub async fn large_documents_persist<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let large: Vec<u8> = (0..500_000_u32).flat_map(u32::to_le_bytes).collect();
         db.collection::<Line>()
@@ -90,7 +90,7 @@ mod behaviours_async {
         assert!(stored[1].contents.is_empty());
     }
 
-    pub async fn a_deleted_greatest_id_is_still_not_reused<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_deleted_greatest_id_is_still_not_reused<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Note::push_async(Note::new("a"), &db).await.unwrap();
         let last = Note::insert_async(&7, Note::new("b"), &db).await.unwrap();
@@ -105,7 +105,7 @@ mod behaviours_async {
         assert_eq!(next.header.id, 2);
     }
 
-    pub async fn views_persist<W: AsyncFixture>(fixture: &W) {
+    pub async fn views_persist<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let notes = (0..10).map(|_| Note::new("x").tagged(&["a", "b"]));
         Note::push_all_async(notes, &db).await.unwrap();
@@ -127,7 +127,7 @@ mod behaviours_async {
         assert_eq!(db.view::<TagsEagerly>().reduce().await.unwrap(), 18);
     }
 
-    pub async fn pending_changes_of_a_view_are_indexed_later<W: AsyncFixture>(fixture: &W) {
+    pub async fn pending_changes_of_a_view_are_indexed_later<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let tagged = Note::new("x").tagged(&["a"]);
         Note::push_async(tagged.clone(), &db).await.unwrap();
@@ -148,7 +148,7 @@ mod behaviours_async {
         assert_eq!(found, [("a", 3), ("b", 1)]);
     }
 
-    pub async fn unique_keys_stay_taken<W: AsyncFixture>(fixture: &W) {
+    pub async fn unique_keys_stay_taken<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Account::push_async(Account::of("Ada"), &db).await.unwrap();
         drop(db);
@@ -160,7 +160,7 @@ mod behaviours_async {
         Account::push_async(Account::of("Bo"), &db).await.unwrap();
     }
 
-    pub async fn executed_transactions_persist<W: AsyncFixture>(fixture: &W) {
+    pub async fn executed_transactions_persist<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Note::push_async(Note::new("a"), &db).await.unwrap();
         Note::push_async(Note::new("b"), &db).await.unwrap();
@@ -179,7 +179,7 @@ mod behaviours_async {
         assert!(more[2].id > before[1].id);
     }
 
-    pub async fn keys_and_their_expirations_persist<W: AsyncFixture>(fixture: &W) {
+    pub async fn keys_and_their_expirations_persist<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let moment = SystemTime::now() + Duration::from_millis(300);
         db.set_key("text", &"x").execute().await.unwrap();
@@ -231,7 +231,7 @@ mod behaviours_async {
         assert_eq!(db.get_key("number").into_u64().await.unwrap(), Some(4));
     }
 
-    pub async fn databases_and_their_schemas_persist<W: AsyncFixture>(fixture: &W) {
+    pub async fn databases_and_their_schemas_persist<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         db.storage()
             .create_database::<Other>("other", false)
@@ -247,7 +247,7 @@ mod behaviours_async {
         storage.database::<Other>("other").await.unwrap();
     }
 
-    pub async fn deleted_databases_stay_deleted<W: AsyncFixture>(fixture: &W) {
+    pub async fn deleted_databases_stay_deleted<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Note::push_async(Note::new("a"), &db).await.unwrap();
         let storage = db.storage();
@@ -264,7 +264,7 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 0);
     }
 
-    pub async fn users_groups_and_roles_persist<W: AsyncFixture>(fixture: &W) {
+    pub async fn users_groups_and_roles_persist<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let admin = storage.admin().await;
         let ada = storage.create_user("ada").await.unwrap();
@@ -291,7 +291,7 @@ mod behaviours_async {
         assert_ne!(bo, ada);
     }
 
-    pub async fn many_reopenings_lose_nothing<W: AsyncFixture>(fixture: &W) {
+    pub async fn many_reopenings_lose_nothing<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         drop(db);
         for round in 1..=8 {
@@ -310,7 +310,7 @@ mod behaviours_async {
     }
 
     /// Two entries in a database of the earlier schema, both views indexed; then the later schema.
-    async fn evolved<W: AsyncFixture>(fixture: &W, titles: &[&str]) -> W::Database {
+    async fn evolved<F: AsyncFixture>(fixture: &F, titles: &[&str]) -> F::Database {
         let storage = fixture.open(Schemas::Current).await;
         let db = storage
             .create_database::<Evolving>("evolving", false)
@@ -341,7 +341,7 @@ mod behaviours_async {
         mappings.into_iter().map(|mapping| mapping.key).collect()
     }
 
-    pub async fn a_changed_version_rebuilds_a_lazy_view<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_changed_version_rebuilds_a_lazy_view<F: AsyncFixture>(fixture: &F) {
         let db = evolved(fixture, &["a", "b"]).await;
         assert_eq!(keys::<later::ByTitle, _>(&db).await, ["A", "B"]);
         let title = String::from("c");
@@ -355,7 +355,7 @@ mod behaviours_async {
         assert_eq!(keys::<later::ByTitle, _>(&db).await, ["B", "C"]);
     }
 
-    pub async fn a_changed_version_rebuilds_an_eager_view<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_changed_version_rebuilds_an_eager_view<F: AsyncFixture>(fixture: &F) {
         let db = evolved(fixture, &["a", "b"]).await;
         let title = String::from("c");
         EvolvedEntry { title }.push_into_async(&db).await.unwrap();
@@ -368,7 +368,7 @@ mod behaviours_async {
         assert_eq!(current.query().await.unwrap().len(), 2);
     }
 
-    pub async fn a_new_view_covers_old_documents<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_new_view_covers_old_documents<F: AsyncFixture>(fixture: &F) {
         let db = evolved(fixture, &["a", "bbb"]).await;
         let found = db.view::<BySize>().query().await.unwrap();
         let found: Vec<_> = found
@@ -384,7 +384,7 @@ mod behaviours_async {
         assert_eq!(keys::<Titles, _>(&db).await, ["a", "bbb"]);
     }
 
-    pub async fn a_new_unique_view_holds_for_old_documents<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_new_unique_view_holds_for_old_documents<F: AsyncFixture>(fixture: &F) {
         let db = evolved(fixture, &["a", "b"]).await;
         let title = String::from("a");
         let refused = EvolvedEntry { title }

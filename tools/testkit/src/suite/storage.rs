@@ -47,7 +47,7 @@ mod behaviours_async {
         Ok(db)
     }
 
-    pub async fn databases_are_isolated<W: AsyncFixture>(fixture: &W) {
+    pub async fn databases_are_isolated<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let one = storage
             .create_database::<Basic>("one", false)
@@ -68,7 +68,7 @@ mod behaviours_async {
         assert_eq!(read, Some(note));
     }
 
-    pub async fn databases_of_several_schemas_share_a_storage<W: AsyncFixture>(fixture: &W) {
+    pub async fn databases_of_several_schemas_share_a_storage<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let basic = storage
             .create_database::<Basic>("basic", false)
@@ -84,7 +84,7 @@ mod behaviours_async {
         assert_error!(refused.map_err(Error::from), Error::CollectionNotFound);
     }
 
-    pub async fn every_handle_sees_the_same_data<W: AsyncFixture>(fixture: &W) {
+    pub async fn every_handle_sees_the_same_data<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let first = storage
             .create_database::<Basic>("basic", false)
@@ -105,7 +105,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_connection_returns_its_storage<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_connection_returns_its_storage<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Note::push_async(Note::new("a"), &db).await.unwrap();
         let storage = db.storage();
@@ -114,7 +114,7 @@ mod behaviours_async {
         assert_eq!(Note::all_async(&again).count().await.unwrap(), 1);
     }
 
-    pub async fn a_connection_knows_its_schema<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_connection_knows_its_schema<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         assert_eq!(db.schematic().name, Basic::schema_name());
         assert!(db.schematic().contains_collection::<Note>());
@@ -123,7 +123,7 @@ mod behaviours_async {
         assert_eq!(admin.schematic().name, Admin::schema_name());
     }
 
-    pub async fn only_if_needed_returns_an_existing_database<W: AsyncFixture>(fixture: &W) {
+    pub async fn only_if_needed_returns_an_existing_database<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let first = storage
             .create_database::<Basic>("basic", true)
@@ -148,7 +148,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn creating_checks_name_then_schema_then_existence<W: AsyncFixture>(fixture: &W) {
+    pub async fn creating_checks_name_then_schema_then_existence<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         storage
             .create_database::<Basic>("basic", false)
@@ -176,7 +176,7 @@ mod behaviours_async {
         assert_eq!(storage.list_databases().await.unwrap().len(), 2);
     }
 
-    pub async fn opening_checks_existence_and_schema<W: AsyncFixture>(fixture: &W) {
+    pub async fn opening_checks_existence_and_schema<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         storage
             .create_database::<Basic>("basic", false)
@@ -198,7 +198,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn creating_by_name_does_not_compare_schemas<W: AsyncFixture>(fixture: &W) {
+    pub async fn creating_by_name_does_not_compare_schemas<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let create = storage.create_database_with_schema("a", Basic::schema_name(), false);
         create.await.unwrap();
@@ -212,7 +212,7 @@ mod behaviours_async {
         storage.database::<Basic>("a").await.unwrap();
     }
 
-    pub async fn names_follow_the_rules<W: AsyncFixture>(fixture: &W) {
+    pub async fn names_follow_the_rules<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         for name in GOOD_NAMES {
             let db = storage.create_database::<Basic>(name, false).await.unwrap();
@@ -233,7 +233,7 @@ mod behaviours_async {
         assert_eq!(databases.len(), GOOD_NAMES.len() + 1);
     }
 
-    pub async fn names_that_differ_in_case_alone_are_refused<W: AsyncFixture>(fixture: &W) {
+    pub async fn names_that_differ_in_case_alone_are_refused<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         storage
             .create_database::<Basic>("name", false)
@@ -248,7 +248,7 @@ mod behaviours_async {
         assert_eq!(storage.list_databases().await.unwrap().len(), 2);
     }
 
-    pub async fn databases_are_listed_with_their_schemas<W: AsyncFixture>(fixture: &W) {
+    pub async fn databases_are_listed_with_their_schemas<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         storage.create_database::<Basic>("b", false).await.unwrap();
         storage.create_database::<Other>("a", false).await.unwrap();
@@ -266,7 +266,7 @@ mod behaviours_async {
         assert_eq!(databases, expected);
     }
 
-    pub async fn a_deleted_database_is_gone<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_deleted_database_is_gone<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let db = storage
             .create_database::<Basic>("basic", false)
@@ -306,7 +306,7 @@ mod behaviours_async {
             .unwrap();
     }
 
-    pub async fn all_registered_schemas_are_available<W: AsyncFixture>(fixture: &W) {
+    pub async fn all_registered_schemas_are_available<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let available = storage.list_available_schemas().await.unwrap();
         for name in [
@@ -322,7 +322,7 @@ mod behaviours_async {
         assert!(available.iter().all(|schema| schema.name != unregistered));
     }
 
-    pub async fn a_summary_describes_collections_and_views<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_summary_describes_collections_and_views<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
         let available = storage.list_available_schemas().await.unwrap();
         let schema = available
@@ -344,9 +344,9 @@ mod behaviours_async {
         }
     }
 
-    pub async fn one_of_many_racing_creators_wins<W: AsyncFixture>(fixture: &W) {
+    pub async fn one_of_many_racing_creators_wins<F: AsyncFixture>(fixture: &F) {
         let storage = fixture.open(Schemas::Current).await;
-        let created = concurrently_async(4, &storage, create::<W::Storage>).await;
+        let created = concurrently_async(4, &storage, create::<F::Storage>).await;
         assert_eq!(created.iter().filter(|created| **created).count(), 1);
         assert_eq!(storage.list_databases().await.unwrap().len(), 2);
     }

@@ -68,7 +68,7 @@ mod behaviours_async {
     use crate::suite::{AsyncFixture, basic_async};
 
     /// Returns a database with many notes. All have the tag `all`, every third one `third` before it.
-    async fn many_notes_async<W: AsyncFixture>(fixture: &W) -> W::Database {
+    async fn many_notes_async<F: AsyncFixture>(fixture: &F) -> F::Database {
         let db = basic_async(fixture).await;
         let notes = (0..MANY).map(|number| {
             let tags = if number % 3 == 0 {
@@ -86,7 +86,7 @@ mod behaviours_async {
         db
     }
 
-    pub async fn a_stream_of_a_list_yields_what_its_query_returns<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_stream_of_a_list_yields_what_its_query_returns<F: AsyncFixture>(fixture: &F) {
         let db = many_notes_async(fixture).await;
         let mut all = Note::all_async(&db).stream().await.unwrap();
         let expected = Note::all_async(&db).query().await.unwrap();
@@ -108,7 +108,7 @@ mod behaviours_async {
         assert!(none.next().await.is_none());
     }
 
-    pub async fn a_stream_of_a_view_yields_what_its_query_returns<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_stream_of_a_view_yields_what_its_query_returns<F: AsyncFixture>(fixture: &F) {
         let db = many_notes_async(fixture).await;
         let mut all = db.view::<ByTag>().stream().await.unwrap();
         let expected = db.view::<ByTag>().query().await.unwrap();
@@ -120,7 +120,7 @@ mod behaviours_async {
         assert_eq!(take_async(&mut some, usize::MAX).await, expected);
     }
 
-    pub async fn mappings_come_with_their_documents<W: AsyncFixture>(fixture: &W) {
+    pub async fn mappings_come_with_their_documents<F: AsyncFixture>(fixture: &F) {
         let db = many_notes_async(fixture).await;
         let mut found = db
             .view::<ByTag>()
@@ -147,7 +147,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn a_stream_does_not_see_later_writes<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_stream_does_not_see_later_writes<F: AsyncFixture>(fixture: &F) {
         let db = many_notes_async(fixture).await;
         let mut notes = Note::all_async(&db).stream().await.unwrap();
         let mut mappings = db.view::<ByTag>().stream().await.unwrap();
@@ -168,7 +168,7 @@ mod behaviours_async {
         assert_eq!(take_async(&mut mappings, usize::MAX).await.len(), 400);
     }
 
-    pub async fn a_list_resumes_after_a_token<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_list_resumes_after_a_token<F: AsyncFixture>(fixture: &F) {
         let db = many_notes_async(fixture).await;
         for is_descending in [false, true] {
             let list = |token: &str| {
@@ -206,7 +206,7 @@ mod behaviours_async {
         assert_eq!(list.query().await.unwrap()[0].header.id, 101);
     }
 
-    pub async fn a_view_resumes_after_a_token_within_a_key<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_view_resumes_after_a_token_within_a_key<F: AsyncFixture>(fixture: &F) {
         let db = many_notes_async(fixture).await;
         for is_descending in [false, true] {
             let view = |token: &str| {
@@ -243,7 +243,7 @@ mod behaviours_async {
         assert_eq!((rest.len(), rest[0].source.id), (150, 151));
     }
 
-    pub async fn a_unique_view_resumes_after_a_token<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_unique_view_resumes_after_a_token<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for emails in [["b", "c"], ["a", "d"]] {
             let account = Account {
@@ -263,7 +263,7 @@ mod behaviours_async {
         assert_eq!(emails(&before), ["a"]);
     }
 
-    pub async fn a_token_cannot_widen_its_query<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_token_cannot_widen_its_query<F: AsyncFixture>(fixture: &F) {
         let db = many_notes_async(fixture).await;
         let mut notes = Note::all_async(&db).stream().await.unwrap();
         take_async(&mut notes, 5).await;
@@ -278,7 +278,7 @@ mod behaviours_async {
         assert_eq!(third.len(), 100);
     }
 
-    pub async fn a_malformed_token_is_an_error<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_malformed_token_is_an_error<F: AsyncFixture>(fixture: &F) {
         let db = many_notes_async(fixture).await;
         let mut notes = Note::all_async(&db).stream().await.unwrap();
         take_async(&mut notes, 1).await;
@@ -293,7 +293,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn filters_look_at_contents<W: AsyncFixture>(fixture: &W) {
+    pub async fn filters_look_at_contents<F: AsyncFixture>(fixture: &F) {
         let db = many_notes_async(fixture).await;
         let wanted = [7, 250];
         let notes = Note::all_async(&db).stream().await.unwrap();
@@ -310,7 +310,7 @@ mod behaviours_async {
         assert!(after.query().await.unwrap().is_empty());
     }
 
-    pub async fn an_unreadable_document_is_one_error<W: AsyncFixture>(fixture: &W) {
+    pub async fn an_unreadable_document_is_one_error<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for name in ["a", "c"] {
             Named::push_async(Named::new(name), &db).await.unwrap();
@@ -336,7 +336,7 @@ mod behaviours_async {
         assert!(documents.next().await.is_none());
     }
 
-    pub async fn a_stream_borrows_nothing<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_stream_borrows_nothing<F: AsyncFixture>(fixture: &F) {
         fn movable<T: Send + 'static>(value: T) -> T {
             value
         }
@@ -347,7 +347,7 @@ mod behaviours_async {
         assert_eq!(taken.len(), MANY as usize);
     }
 
-    pub async fn a_stream_needs_the_permissions_of_its_query<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_stream_needs_the_permissions_of_its_query<F: AsyncFixture>(fixture: &F) {
         let db = many_notes_async(fixture).await;
         let storage = db.storage();
         let nothing = fixture.restricted(&storage, Permissions::default()).await;

@@ -53,7 +53,7 @@ mod behaviours_async {
         db.list_executed_transactions(None, None).await.unwrap()
     }
 
-    pub async fn changes_are_recorded_in_order<W: AsyncFixture>(fixture: &W) {
+    pub async fn changes_are_recorded_in_order<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let gone = Note::push_async(Note::new("gone"), &db).await.unwrap();
         let mut transaction = Transaction::new();
@@ -85,7 +85,7 @@ mod behaviours_async {
         assert_eq!(documents.len(), 4);
     }
 
-    pub async fn ids_increase<W: AsyncFixture>(fixture: &W) {
+    pub async fn ids_increase<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for _ in 0..5 {
             Note::push_async(Note::new("x").tagged(&["a"]), &db)
@@ -98,7 +98,7 @@ mod behaviours_async {
         assert!(executed.is_sorted_by(|one, next| one.id < next.id));
     }
 
-    pub async fn listing_starts_at_the_given_id<W: AsyncFixture>(fixture: &W) {
+    pub async fn listing_starts_at_the_given_id<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         for _ in 0..5 {
             Note::push_async(Note::new("x"), &db).await.unwrap();
@@ -138,9 +138,9 @@ mod behaviours_async {
         }
     }
 
-    pub async fn listing_keeps_its_limits<W: AsyncFixture>(fixture: &W) {
+    pub async fn listing_keeps_its_limits<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
-        concurrently_async(10, &db, push_hundred::<W::Database>).await;
+        concurrently_async(10, &db, push_hundred::<F::Database>).await;
         let default = executed(&db).await;
         assert_eq!(
             default.len(),
@@ -164,7 +164,7 @@ mod behaviours_async {
         assert_eq!(rest.len(), 10);
     }
 
-    pub async fn failures_and_indexing_are_not_listed<W: AsyncFixture>(fixture: &W) {
+    pub async fn failures_and_indexing_are_not_listed<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let note = Note::new("x").tagged(&["a"]);
         let note = Note::push_async(note, &db).await.unwrap();
@@ -179,7 +179,7 @@ mod behaviours_async {
         assert_eq!(changes(&executed[1]), [change("notes", 1, true)]);
     }
 
-    pub async fn identical_contents_are_recorded_and_checks_are_not<W: AsyncFixture>(fixture: &W) {
+    pub async fn identical_contents_are_recorded_and_checks_are_not<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut note = Note::push_async(Note::new("x"), &db).await.unwrap();
         note.update_async(&db).await.unwrap();
@@ -202,7 +202,7 @@ mod behaviours_async {
         assert_eq!(changes, expected);
     }
 
-    pub async fn deletion_by_view_is_recorded<W: AsyncFixture>(fixture: &W) {
+    pub async fn deletion_by_view_is_recorded<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let notes = [1, 2].map(|_| Note::new("x").tagged(&["a", "b"]));
         Note::push_all_async(notes, &db).await.unwrap();
@@ -216,7 +216,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn the_last_id_is_that_of_the_last_commit<W: AsyncFixture>(fixture: &W) {
+    pub async fn the_last_id_is_that_of_the_last_commit<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut earlier = db.last_transaction_id().await.unwrap();
         for _ in 0..3 {
@@ -231,7 +231,7 @@ mod behaviours_async {
         assert_eq!(executed(&db).await.len(), 3);
     }
 
-    pub async fn only_user_transactions_have_ids<W: AsyncFixture>(fixture: &W) {
+    pub async fn only_user_transactions_have_ids<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         assert_eq!(db.last_transaction_id().await.unwrap(), None);
         let note = Note::new("x").tagged(&["a"]);
@@ -245,7 +245,7 @@ mod behaviours_async {
         assert_eq!(second, Some(first + 1));
     }
 
-    pub async fn each_database_has_its_own_transaction_log<W: AsyncFixture>(fixture: &W) {
+    pub async fn each_database_has_its_own_transaction_log<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let other = db
             .storage()

@@ -112,7 +112,7 @@ mod behaviours_async {
         contents.collect()
     }
 
-    pub async fn results_come_in_the_order_of_operations<W: AsyncFixture>(fixture: &W) {
+    pub async fn results_come_in_the_order_of_operations<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let first = header(5, 0, "five");
         let results = lines([insert(5, "five"), push("six"), overwrite(2, "two")])
@@ -144,7 +144,7 @@ mod behaviours_async {
         assert_eq!(contents(&db).await, expected);
     }
 
-    pub async fn documents_add_themselves_to_transactions<W: AsyncFixture>(fixture: &W) {
+    pub async fn documents_add_themselves_to_transactions<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut kept = Note::push_async(Note::new("kept"), &db).await.unwrap();
         let gone = Note::push_async(Note::new("gone"), &db).await.unwrap();
@@ -178,13 +178,13 @@ mod behaviours_async {
         assert_eq!(Account::all_async(&db).count().await.unwrap(), 1);
     }
 
-    pub async fn an_empty_transaction_succeeds<W: AsyncFixture>(fixture: &W) {
+    pub async fn an_empty_transaction_succeeds<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let results = Transaction::new().apply_async(&db).await.unwrap();
         assert!(results.is_empty());
     }
 
-    pub async fn the_first_failure_undoes_everything<W: AsyncFixture>(fixture: &W) {
+    pub async fn the_first_failure_undoes_everything<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let tagged = Note::new("a").tagged(&["x"]);
         Note::push_async(tagged.clone(), &db).await.unwrap();
@@ -223,7 +223,7 @@ mod behaviours_async {
         assert_eq!(next.header.id, 2);
     }
 
-    pub async fn each_operation_sees_the_earlier_ones<W: AsyncFixture>(fixture: &W) {
+    pub async fn each_operation_sees_the_earlier_ones<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let results = lines([
             insert(1, "a"),
@@ -257,7 +257,7 @@ mod behaviours_async {
         assert_eq!(contents(&db).await, expected);
     }
 
-    pub async fn an_unknown_collection_fails_before_any_operation<W: AsyncFixture>(fixture: &W) {
+    pub async fn an_unknown_collection_fails_before_any_operation<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         lines([insert(1, "a")]).apply_async(&db).await.unwrap();
         let unknown = Operation::push_serialized::<Number>(&Number(1)).unwrap();
@@ -273,7 +273,7 @@ mod behaviours_async {
         assert_eq!(contents(&db).await, [(1, String::from("a"))]);
     }
 
-    pub async fn a_conflict_carries_the_stored_header<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_conflict_carries_the_stored_header<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let stale = header(1, 0, "a");
         let stored = header(1, 1, "b");
@@ -295,7 +295,7 @@ mod behaviours_async {
         assert_eq!(contents(&db).await, [(1, String::from("b"))]);
     }
 
-    pub async fn a_revision_needs_number_and_digest<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_revision_needs_number_and_digest<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         lines([insert(1, "a")]).apply_async(&db).await.unwrap();
         for wrong in [header(1, 1, "a"), header(1, 0, "b")] {
@@ -313,7 +313,7 @@ mod behaviours_async {
             .unwrap();
     }
 
-    pub async fn absent_documents_are_not_found<W: AsyncFixture>(fixture: &W) {
+    pub async fn absent_documents_are_not_found<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let absent = header(4, 0, "a");
         for operation in [
@@ -332,7 +332,7 @@ mod behaviours_async {
         assert!(contents(&db).await.is_empty());
     }
 
-    pub async fn a_failed_check_rolls_back_the_transaction<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_failed_check_rolls_back_the_transaction<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let note = Note::push_async(Note::new("a"), &db).await.unwrap();
         let exists = Operation::check_document_exists::<Note>(&1).unwrap();
@@ -353,8 +353,8 @@ mod behaviours_async {
         assert_eq!(contents(&db).await.len(), 1);
     }
 
-    pub async fn identical_contents_are_a_success_with_the_stored_header<W: AsyncFixture>(
-        fixture: &W,
+    pub async fn identical_contents_are_a_success_with_the_stored_header<F: AsyncFixture>(
+        fixture: &F,
     ) {
         let db = basic_async(fixture).await;
         let stored = header(1, 0, "a");
@@ -367,7 +367,7 @@ mod behaviours_async {
         assert_eq!(read.header, stored);
     }
 
-    pub async fn a_deleted_id_starts_at_revision_zero<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_deleted_id_starts_at_revision_zero<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         lines([insert(1, "a"), overwrite(1, "b"), overwrite(1, "c")])
             .apply_async(&db)
@@ -385,7 +385,7 @@ mod behaviours_async {
         assert_eq!(outline(&results.unwrap())[1], updated(&header(1, 0, "d")));
     }
 
-    pub async fn many_operations_fit<W: AsyncFixture>(fixture: &W) {
+    pub async fn many_operations_fit<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let many = lines((0..2_000).map(|number| push(&number.to_string())));
         let results = many.apply_async(&db).await.unwrap();
@@ -419,11 +419,11 @@ mod behaviours_async {
         }
     }
 
-    pub async fn readers_never_see_half_a_transaction<W: AsyncFixture>(fixture: &W) {
+    pub async fn readers_never_see_half_a_transaction<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let accounts = [Account::of("Ada").with(100), Account::of("Bo")];
         Account::push_all_async(accounts, &db).await.unwrap();
-        concurrently_async(4, &db, transfer_or_read::<W::Database>).await;
+        concurrently_async(4, &db, transfer_or_read::<F::Database>).await;
         let accounts = Account::all_async(&db).query().await.unwrap();
         assert!(accounts[0].header.revision.id > 0);
         assert_eq!(
@@ -441,16 +441,16 @@ mod behaviours_async {
         }
     }
 
-    pub async fn one_of_many_racing_inserts_wins<W: AsyncFixture>(fixture: &W) {
+    pub async fn one_of_many_racing_inserts_wins<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
-        let won = concurrently_async(6, &db, insert_as::<W::Database>).await;
+        let won = concurrently_async(6, &db, insert_as::<F::Database>).await;
         let won: Vec<_> = won.into_iter().flatten().collect();
         assert_eq!(won.len(), 1);
         let stored = db.collection::<Line>().get(&1).await.unwrap().unwrap();
         assert_eq!(stored.header, won[0]);
     }
 
-    pub async fn compaction_keeps_everything<W: AsyncFixture>(fixture: &W) {
+    pub async fn compaction_keeps_everything<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let many = lines((1..=100).map(|number| insert(number, "a")));
         many.apply_async(&db).await.unwrap();

@@ -48,7 +48,7 @@ mod behaviours_async {
         holders.collect()
     }
 
-    pub async fn a_key_of_another_document_is_a_violation<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_key_of_another_document_is_a_violation<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Account::push_async(Account::of("Ada"), &db).await.unwrap();
         let mut bo = Account::push_async(Account::of("Bo"), &db).await.unwrap();
@@ -82,7 +82,7 @@ mod behaviours_async {
         assert_eq!(next.header.id, 3);
     }
 
-    pub async fn a_violation_names_both_headers<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_violation_names_both_headers<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let ada = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         let mut bo = Account::push_async(Account::of("Bo"), &db).await.unwrap();
@@ -121,7 +121,7 @@ mod behaviours_async {
         assert_eq!(conflicting_document.revision, Revision::with_id(1, &bytes));
     }
 
-    pub async fn a_violation_identifies_its_view<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_violation_identifies_its_view<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let ada = Account::of("Ada").reached_at("a@b");
         Account::push_async(ada, &db).await.unwrap();
@@ -133,7 +133,7 @@ mod behaviours_async {
         assert!(refused.conflicting_document::<Account>().is_none());
     }
 
-    pub async fn a_document_may_keep_its_key<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_document_may_keep_its_key<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let ada = Account::of("Ada").reached_at("a@b").reached_at("a@b");
         let mut ada = Account::push_async(ada, &db).await.unwrap();
@@ -152,7 +152,7 @@ mod behaviours_async {
         assert!(db.view::<ByEmail>().query().await.unwrap().is_empty());
     }
 
-    pub async fn writes_are_visible_without_an_index_update<W: AsyncFixture>(fixture: &W) {
+    pub async fn writes_are_visible_without_an_index_update<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut account = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         assert_eq!(holders(&db).await, expected(&[("Ada", 1)]));
@@ -175,7 +175,7 @@ mod behaviours_async {
         assert!(holders(&db).await.is_empty());
     }
 
-    pub async fn a_released_key_can_be_reused<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_released_key_can_be_reused<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut ada = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         ada.contents.holder = String::from("Eve");
@@ -186,7 +186,7 @@ mod behaviours_async {
         assert_eq!(holders(&db).await, expected(&[("Ada", 2), ("Eve", 3)]));
     }
 
-    pub async fn a_key_moves_to_another_document_in_one_transaction<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_key_moves_to_another_document_in_one_transaction<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let ada = Account::push_async(Account::of("Ada"), &db).await.unwrap();
         let mut transaction = Transaction::new();
@@ -209,7 +209,7 @@ mod behaviours_async {
         assert_eq!(holders(&db).await, expected(&[("Ada", 3), ("Bo", 2)]));
     }
 
-    pub async fn two_documents_of_one_transaction_cannot_share_a_key<W: AsyncFixture>(fixture: &W) {
+    pub async fn two_documents_of_one_transaction_cannot_share_a_key<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let mut transaction = Transaction::new();
         Note::new("x")
@@ -231,7 +231,7 @@ mod behaviours_async {
         assert!(holders(&db).await.is_empty());
     }
 
-    pub async fn one_key_of_several_is_enough_to_violate<W: AsyncFixture>(fixture: &W) {
+    pub async fn one_key_of_several_is_enough_to_violate<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let ada = Account::of("Ada").reached_at("a@b").reached_at("c@d");
         Account::push_async(ada, &db).await.unwrap();
@@ -262,9 +262,9 @@ mod behaviours_async {
         won
     }
 
-    pub async fn one_of_many_racing_writers_wins<W: AsyncFixture>(fixture: &W) {
+    pub async fn one_of_many_racing_writers_wins<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
-        let won = concurrently_async(6, &db, claim::<W::Database>).await;
+        let won = concurrently_async(6, &db, claim::<F::Database>).await;
         assert_eq!(won.iter().sum::<usize>(), 5);
         assert_eq!(Account::all_async(&db).count().await.unwrap(), 5);
         let holders = holders(&db).await;
@@ -272,7 +272,7 @@ mod behaviours_async {
         assert_eq!(holders, ["0", "1", "2", "3", "4"]);
     }
 
-    pub async fn mappings_match_their_documents<W: AsyncFixture>(fixture: &W) {
+    pub async fn mappings_match_their_documents<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         Account::push_all_async(["Cy", "Ada", "Bo"].map(Account::of), &db)
             .await

@@ -26,7 +26,7 @@ mod behaviours_async {
     use crate::suite::{AsyncFixture, basic_async, concurrently_async};
 
     /// A database with a document of each version, under the ids 1 to 3.
-    async fn memos_async<W: AsyncFixture>(fixture: &W) -> W::Database {
+    async fn memos_async<F: AsyncFixture>(fixture: &F) -> F::Database {
         let db = basic_async(fixture).await;
         let first = First(String::from("a"));
         first.push_into_async(&db).await.unwrap();
@@ -46,7 +46,7 @@ mod behaviours_async {
         versions.collect()
     }
 
-    pub async fn earlier_documents_are_read_as_the_present_type<W: AsyncFixture>(fixture: &W) {
+    pub async fn earlier_documents_are_read_as_the_present_type<F: AsyncFixture>(fixture: &F) {
         let db = memos_async(fixture).await;
         let expected = [Memo::new("A", 0), Memo::new("B", 2), Memo::new("c", 3)];
         let listed = Memo::all_async(&db).query().await.unwrap();
@@ -58,7 +58,7 @@ mod behaviours_async {
         assert_eq!(stored_async(&db).await, [1, 2, 3]);
     }
 
-    pub async fn writes_use_the_current_version<W: AsyncFixture>(fixture: &W) {
+    pub async fn writes_use_the_current_version<F: AsyncFixture>(fixture: &F) {
         let db = memos_async(fixture).await;
         let mut first = Memo::get_async(&1, &db).await.unwrap().unwrap();
         first.contents.reads = 7;
@@ -81,7 +81,7 @@ mod behaviours_async {
         assert_eq!(read.contents, Memo::new("B", 3));
     }
 
-    pub async fn views_map_converted_documents<W: AsyncFixture>(fixture: &W) {
+    pub async fn views_map_converted_documents<F: AsyncFixture>(fixture: &F) {
         let db = memos_async(fixture).await;
         let found = db
             .view::<MemosByTitle>()
@@ -105,7 +105,7 @@ mod behaviours_async {
         assert_eq!(found.len(), 1);
     }
 
-    pub async fn a_migration_converts_each_document_once<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_migration_converts_each_document_once<F: AsyncFixture>(fixture: &F) {
         let db = memos_async(fixture).await;
         let before = Memo::all_async(&db).query().await.unwrap();
         let migrated = Memo::migrate_async(&db).run().await.unwrap();
@@ -130,7 +130,7 @@ mod behaviours_async {
         assert_eq!(Memo::all_async(&db).query().await.unwrap(), after);
     }
 
-    pub async fn a_migration_may_end_after_any_step<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_migration_may_end_after_any_step<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let long = "-".repeat(20_000);
         let memos = (0..100).map(|number| First(format!("{number}{long}")));
@@ -160,7 +160,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn a_migration_with_concurrent_writers_loses_no_update<W: AsyncFixture>(fixture: &W) {
+    pub async fn a_migration_with_concurrent_writers_loses_no_update<F: AsyncFixture>(fixture: &F) {
         let db = basic_async(fixture).await;
         let memos = (0..40).map(|number| First(number.to_string()));
         First::push_all_async(memos, &db).await.unwrap();
@@ -171,7 +171,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn newer_versions_are_rejected_and_unchanged<W: AsyncFixture>(fixture: &W) {
+    pub async fn newer_versions_are_rejected_and_unchanged<F: AsyncFixture>(fixture: &F) {
         let db = memos_async(fixture).await;
         let later = Later(1).push_into_async(&db).await.map_err(Error::from);
         if fixture.is_remote() {
