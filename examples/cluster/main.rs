@@ -119,7 +119,7 @@ impl Server {
 
     fn kill(&mut self) -> Result<(), Failure> {
         if let Some(mut process) = self.process.take() {
-            process.kill()?; // without a word, as when the power fails
+            process.kill()?; // SIGKILL: no graceful shutdown
             process.wait()?;
         }
         Ok(())
@@ -142,7 +142,7 @@ impl Server {
     /// Whether it is the leader.
     fn leads(&self) -> bool {
         let status = self.run(&["cluster", "status"]);
-        // It fails when a server is missing, and says so beside the list.
+        // The command fails if a server is missing, but still prints the list.
         let status = status.unwrap_or_default();
         status.lines().any(|line| line.ends_with("leads, this one"))
     }
@@ -208,7 +208,7 @@ async fn inject_faults(
             servers[leader].start()?;
         } else {
             servers[leader].signal("-STOP")?;
-            report(leader, "stands still");
+            report(leader, "is paused");
             sleep(Duration::from_secs(3)).await;
             servers[leader].signal("-CONT")?;
         }

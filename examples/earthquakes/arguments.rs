@@ -21,7 +21,7 @@ pub struct Arguments {
 }
 
 impl Arguments {
-    /// Reads the arguments; `None` means that help is asked for.
+    /// Parses the arguments. Returns `None` for a help request.
     pub fn parse(
         words: impl IntoIterator<Item = OsString>,
     ) -> Result<Option<Self>, Box<dyn Error>> {

@@ -13,8 +13,8 @@ pub fn date(day: i64) -> String {
     // 146,097 days, begin on 1 March of the year 0, which is 719,468 days before 1970.
     let day = day + 719_468;
     let (era, day) = (day.div_euclid(146_097), day.rem_euclid(146_097));
-    // Without the leap days before it (the last of every 1,461 days, but not the last of 36,525, but the last of
-    // 146,097) a day is counted in years of 365.
+    // Subtract the earlier leap days (one per 1,461 days, except one per 36,525, plus one per 146,097), so that each
+    // year has 365.
     let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
     let day = day - (year * 365 + year / 4 - year / 100);
     // Months from March on have 153 days in every five.

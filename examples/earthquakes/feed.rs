@@ -13,7 +13,7 @@ use crate::schema::Earthquake;
 
 /// Reads every report in the file, in its order.
 ///
-/// A report that stands there twice counts once; two different ones with the same id are an error.
+/// An exact duplicate counts once. Two different reports with the same id are an error.
 pub fn read(path: &Path) -> Result<Vec<Earthquake>, Box<dyn Error>> {
     let text =
         fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;

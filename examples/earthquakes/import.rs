@@ -51,7 +51,7 @@ pub fn import(
         }
     }
     progress.set_message("storing");
-    // Nothing is stored before this line, and after it everything is.
+    // This commits all changes atomically.
     transaction.apply(database)?;
     progress.finish_and_clear();
     Ok(imported)

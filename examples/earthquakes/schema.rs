@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::calendar;
 
-/// One report of an earthquake: as much of it as is known.
+/// One earthquake report. Unknown values are absent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, Collection)]
 #[collection(name = "earthquakes", views = [ByMagnitude, ByWholeMagnitude, ByDay, Felt])]
 pub struct Earthquake {
@@ -126,8 +126,8 @@ impl CollectionMapReduce for Felt {
 
 /// A magnitude as a key.
 ///
-/// Floats are not keys, since not every two of them have an order. Seen as integers, the bits of those that have are
-/// in the same order, but for negative ones, which have to be turned around.
+/// Floats cannot be keys, since they have no total order. Their bits sort correctly as integers, once the order of the
+/// negative ones is reversed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Key)]
 pub struct Magnitude(i64);
 

@@ -29,8 +29,8 @@ async fn all(State(db): State<AsyncDatabase>) -> Result<Body, HttpError> {
     Ok(Body::from_stream(lines))
 }
 
-/// The last ten notes, or those before a page that was looked at. Notes that come or go meanwhile move none of them to
-/// another page.
+/// Returns the newest ten notes, or the ten after a continuation token. Concurrent inserts and deletions do not shift
+/// the pages.
 async fn page(State(db): State<AsyncDatabase>, uri: Uri) -> Result<String, HttpError> {
     let token = uri.query().and_then(|query| query.strip_prefix("after="));
     let notes = Note::all_async(&db).descending().limit(10);
@@ -61,7 +61,7 @@ impl IntoResponse for HttpError {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let folder = tempfile::tempdir()?; // your server: a path that stays
+    let folder = tempfile::tempdir()?; // a real server uses a permanent path
     let configuration = StorageConfiguration::new(folder.path().join("notes.bonsaidb"));
     let db = AsyncDatabase::open::<Note>(configuration).await?;
     let notes = (1..=1_000).map(|number| Note {

@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let folder = tempfile::tempdir()?; // your server: a path that stays
+    let folder = tempfile::tempdir()?; // a real server uses a permanent path
     let server = Server::open(
         ServerConfiguration::new(folder.path().join("server-data.bonsaidb"))
             .default_permissions(Permissions::allow_all()),

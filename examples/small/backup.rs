@@ -37,7 +37,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         Recipe { title }.push_into(&kitchen)?;
     }
 
-    // A folder for each day keeps the earlier ones. The program may go on writing meanwhile.
+    // One folder per day keeps the earlier backups. Writes may continue during a backup.
     let monday = folder.path().join("monday");
     storage.backup(&monday)?;
 
@@ -45,7 +45,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     "Soap".clone_into(&mut soup.contents.title);
     soup.update(&kitchen)?;
 
-    // Look at the database as it was, beside the one as it is, and take from it what is needed.
+    // Restore one database under another name, to copy documents from it.
     let options = RestoreOptions::default()
         .only("kitchen")
         .rename("kitchen", "kitchen-monday");
@@ -55,7 +55,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     soup.update(&kitchen)?;
     storage.delete_database("kitchen-monday")?;
 
-    // Or bring everything back, on another machine for example.
+    // Or restore everything, for example on another machine.
     let other = open(&folder.path().join("other"))?;
     other.restore(&monday)?;
     for recipe in Recipe::all(&other.database::<Recipe>("kitchen")?).query()? {

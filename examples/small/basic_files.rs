@@ -7,7 +7,7 @@ use bonsaidb::local::Database;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let folder = tempfile::tempdir()?; // your program: a path that stays
+    let folder = tempfile::tempdir()?; // a real program uses a permanent path
     let db = Database::open::<FilesSchema>(StorageConfiguration::new(folder.path()))?;
 
     // Created together with its first contents. Folders need not be created.
@@ -16,7 +16,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         .create(&db)?;
     file.append(b"Tuesday: a storm.\n")?;
 
-    // A reader of what is there now.
+    // A reader of the current contents.
     let mut contents = file.contents()?;
     println!("{} has {} bytes:", file.path(), contents.len());
     println!("{}", contents.to_string()?);
@@ -25,7 +25,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     contents.read_exact(&mut word)?;
     assert_eq!(&word, b"calm");
 
-    // Much data is gathered, and appended a mebibyte at a time.
+    // A buffered writer appends one mebibyte at a time.
     let mut writer = file.append_buffered();
     for day in 3..=100_000 {
         writeln!(writer, "Day {day}: nothing in sight.")?;

@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let folder = tempfile::tempdir()?; // your program: a path that stays
+    let folder = tempfile::tempdir()?; // a real program uses a permanent path
     let db = AsyncDatabase::open::<FilesSchema>(StorageConfiguration::new(folder.path())).await?;
 
     // Created together with its first contents. Folders need not be created.
@@ -19,7 +19,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .await?;
     file.append(b"Tuesday: a storm.\n").await?;
 
-    // A reader of what is there now.
+    // A reader of the current contents.
     let mut contents = file.contents().await?;
     println!("{} has {} bytes:", file.path(), contents.len());
     println!("{}", contents.to_string().await?);
@@ -28,7 +28,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     contents.read_exact(&mut word).await?;
     assert_eq!(&word, b"calm");
 
-    // Much data is gathered, and appended a mebibyte at a time.
+    // A buffered writer appends one mebibyte at a time.
     let mut writer = file.append_buffered();
     for day in 3..=100_000 {
         let line = format!("Day {day}: nothing in sight.\n");

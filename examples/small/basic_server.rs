@@ -17,7 +17,7 @@ struct Greeting {
     from: String,
 }
 
-/// Leaves a greeting in the database of any storage, here or elsewhere.
+/// Stores a greeting through any connection, local or remote.
 async fn greet<S: AsyncStorageConnection>(
     storage: &S,
     from: &str,
@@ -30,7 +30,7 @@ async fn greet<S: AsyncStorageConnection>(
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let folder = tempfile::tempdir()?; // your server: a path that stays
+    let folder = tempfile::tempdir()?; // a real server uses a permanent path
     let server = Server::open(
         ServerConfiguration::new(folder.path().join("server-data.bonsaidb"))
             .server_name("localhost")
@@ -39,7 +39,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     )
     .await?;
     if server.certificate_chain().await.is_err() {
-        // The first time: clients that know it go on after a restart.
+        // An existing certificate is kept, so clients that pin it still connect after a restart.
         server.install_self_signed_certificate(false).await?;
     }
     let certificate = server

@@ -52,7 +52,7 @@ impl Handler<IncrementCounter> for ExampleHandler {
         session: HandlerSession<'_>,
         request: IncrementCounter,
     ) -> HandlerResult<IncrementCounter> {
-        // The client needs the permission; the counter itself is touched with the rights of the server.
+        // Check the client's permission, then update the counter with the server's permissions.
         let counter = [Identifier::from("counter")];
         session
             .as_client
@@ -65,7 +65,7 @@ impl Handler<IncrementCounter> for ExampleHandler {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let folder = tempfile::tempdir()?; // your server: a path that stays
+    let folder = tempfile::tempdir()?; // a real server uses a permanent path
     let connect = Statement::for_any().allowing(&BonsaiAction::Server(ServerAction::Connect));
     let log_in = Statement::for_any().allowing(&BonsaiAction::Server(ServerAction::Authenticate(
         bonsaidb::core::connection::AuthenticationMethod::PasswordHash,

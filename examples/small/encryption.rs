@@ -22,7 +22,7 @@ struct Entry {
 }
 
 fn open(data: &Path, keys: &Path) -> Result<Storage, Box<dyn Error>> {
-    // On another disk or machine: with the data and this key, all of it can be read.
+    // Keep this key on another disk or machine: it decrypts all data.
     let vault_key = LocalVaultKeyStorage::new(keys)?;
     let configuration = StorageConfiguration::new(data)
         .with_schema::<Entry>()?
@@ -63,7 +63,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     // Suppose that the keys were leaked.
     storage.change_vault_key()?;
     storage.change_master_key()?;
-    diary.compact()?; // With a new key for the file as well.
+    diary.compact()?; // Compaction also rotates the file's key.
     drop(diary);
     storage.close()?;
 

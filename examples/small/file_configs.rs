@@ -48,7 +48,7 @@ struct Caption {
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let folder = tempfile::tempdir()?; // your program: a path that stays
+    let folder = tempfile::tempdir()?; // a real program uses a permanent path
     let db = Database::open::<Album>(StorageConfiguration::new(folder.path()))?;
 
     let caption = Caption {

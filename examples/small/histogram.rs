@@ -79,7 +79,7 @@ impl CollectionMapReduce for TimesByDay {
             .emit_key_and_value(sample.contents.day, histogram)
     }
 
-    /// Histograms can be added in any grouping: the law of reduce.
+    /// Adding histograms is associative, as `reduce` requires.
     fn reduce(&self, mappings: &[ViewMappedValue<'_, Self>], _: bool) -> ReduceResult<Self::View> {
         let mut sum = Histogram::default();
         for (bucket, count) in mappings.iter().flat_map(|mapping| &mapping.value.0) {

@@ -26,7 +26,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let greeting: Option<String> = db.get_key("greeting").into()?;
     println!("{}", greeting.expect("set above"));
 
-    // Numbers are counted without reading them first.
+    // Increments are atomic, and need no read.
     for _ in 0..3 {
         db.increment_key_by("visitors", 1_u64).execute()?;
     }

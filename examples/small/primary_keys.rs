@@ -14,7 +14,7 @@ struct Note {
     text: String,
 }
 
-/// A user is found by the number another system gave it.
+/// A natural id: the number that another system assigned to the user.
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "users", primary_key = u32)]
 #[collection(natural_id = |user: &Self| Some(user.external_id))]
@@ -23,7 +23,7 @@ struct User {
     name: String,
 }
 
-/// A score is found by who made it, and where.
+/// A composite key: the player and the level.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Key)]
 struct ScoreKey {
     player: String,
@@ -69,7 +69,7 @@ fn main() -> Result<(), bonsaidb::local::Error> {
         (1, 30)
     );
 
-    // A key of one's own has no next value: ids of scores cannot be assigned.
+    // A custom key has no next value, so the database cannot assign it.
     match (Score { points: 0 }).push_into(&db) {
         Err(error) => {
             println!("pushing without a key: {error}");

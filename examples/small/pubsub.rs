@@ -7,7 +7,7 @@ use bonsaidb::core::pubsub::{PubSub, Subscriber};
 use bonsaidb::local::Database;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 
-/// Answers each number on its topic with the next one on another, until `last`.
+/// Replies to each number with the next one on another topic, until `last`.
 fn play(db: &Database, player: &impl Subscriber, answer_on: &str, last: u32) -> Result<(), Error> {
     for message in player.receiver().clone() {
         let number: u32 = message.payload()?;

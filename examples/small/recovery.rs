@@ -23,7 +23,7 @@ fn configuration(folder: &Path) -> Result<StorageConfiguration, Box<dyn Error>> 
     Ok(StorageConfiguration::new(folder).with_schema::<Recipe>()?)
 }
 
-/// Overwrites what a file has from a text on, as a disk may do.
+/// Simulates disk corruption: overwrites the bytes at a text in a file.
 fn damage(file: &Path, text: &str, length: usize) -> Result<(), Box<dyn Error>> {
     let mut bytes = fs::read(file)?;
     let mut texts = bytes.windows(text.len());

@@ -19,7 +19,7 @@ struct Setting {
     value: String,
 }
 
-/// Whatever the connection leads to: this machine, a server, a cluster.
+/// Works with any connection: embedded, client or cluster.
 fn post_message<C: Connection>(contents: &str, db: &C) -> Result<u64, bonsaidb::core::Error> {
     let contents = contents.to_owned();
     Ok(Message { contents }.push_into(db)?.header.id)

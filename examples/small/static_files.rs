@@ -43,7 +43,7 @@ async fn reply(db: &AsyncDatabase, request_path: &str, requested: &HeaderMap) ->
     let Some(file) = BonsaiFiles::load_async(&path, db).await? else {
         let index = format!("{path}/index.html");
         return Ok(match BonsaiFiles::load_async(&index, db).await? {
-            // With the slash, links on the page lead to its neighbours.
+            // The trailing slash makes relative links work.
             Some(_) => Redirect::permanent(&format!("{request_path}/")).into_response(),
             None => (StatusCode::NOT_FOUND, "There is no such page.\n").into_response(),
         });
@@ -94,7 +94,7 @@ async fn reply(db: &AsyncDatabase, request_path: &str, requested: &HeaderMap) ->
     Ok(response)
 }
 
-/// The next bytes of a file, block by block: however long it is, little of it is in memory.
+/// Streams a file block by block, in constant memory.
 fn body(contents: Reader, length: u64) -> Body {
     let blocks = stream::try_unfold((contents, length), |(mut contents, left)| async move {
         if left == 0 {
@@ -155,7 +155,7 @@ fn content_type(path: &str) -> &'static str {
     }
 }
 
-/// Copies what is in a folder, and in those below it.
+/// Copies a folder recursively.
 fn copy(folder: &Path, to: &str, db: &Database) -> Outcome {
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
@@ -174,7 +174,7 @@ fn copy(folder: &Path, to: &str, db: &Database) -> Outcome {
 
 #[tokio::main]
 async fn run(folder: Option<&str>, address: &str) -> Outcome {
-    let storage = tempfile::tempdir()?; // your server: a path that stays
+    let storage = tempfile::tempdir()?; // a real server uses a permanent path
     let db = Database::open::<FilesSchema>(StorageConfiguration::new(storage.path()))?;
     if let Some(folder) = folder {
         copy(Path::new(folder), "/", &db)?;

@@ -70,7 +70,7 @@ fn main() -> Result<(), bonsaidb::local::Error> {
     println!("total after 100 transfers: {}", total(&db)?);
     assert_eq!(total(&db)?, 400);
 
-    // The database remembers what was executed.
+    // The transaction log lists the committed transactions.
     let executed = db.list_executed_transactions(None, Some(1))?;
     let changes = executed[0].changes.documents().expect("documents changed");
     println!(

@@ -56,12 +56,12 @@ fn main() -> Result<(), bonsaidb::local::Error> {
     println!("registered: {registered}");
     assert_eq!(registered, 1);
 
-    // The error tells who has it.
+    // The error names the existing document.
     let error = register("ecton", &db).unwrap_err();
     println!("{error}");
     assert!(error.is_unique_key_error::<UsersByName, _>(&db));
 
-    // Found by name and updated, or else inserted.
+    // Upsert by name.
     for name in ["ecton", "daxpedda"] {
         let user = User::entry(name, &db)
             .update_with(|user: &mut User| user.logins += 1)

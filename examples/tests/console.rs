@@ -47,11 +47,11 @@ impl Drop for Server {
     }
 }
 
-/// A browser, used as people use it.
+/// A browser, driven by clicks and keys.
 struct Browser(Chromium);
 
 impl Browser {
-    /// Clicks on what has this text or label.
+    /// Clicks the element with this text or label.
     async fn click(&mut self, tab: &Tab, text: &str) -> anyhow::Result<()> {
         let element = format!(
             "[...document.querySelectorAll('a, button, label, summary')].find(one => one.checkVisibility() && !one.disabled \
@@ -190,7 +190,7 @@ async fn follow_a_view(browser: &mut Browser, one: &Tab, two: &Tab) -> anyhow::R
     Ok(())
 }
 
-/// Names are text, as contents are.
+/// Names must be escaped, like contents.
 async fn name_a_key(browser: &mut Browser, one: &Tab, two: &Tab) -> anyhow::Result<()> {
     browser.click(two, "Key-value").await?;
     browser.click(two, "New").await?;
@@ -218,7 +218,7 @@ async fn name_a_key(browser: &mut Browser, one: &Tab, two: &Tab) -> anyhow::Resu
     Ok(())
 }
 
-/// Has axe-core look at every page.
+/// Checks the accessibility of every page with axe-core.
 async fn check_accessibility(browser: &mut Browser, tab: &Tab) -> anyhow::Result<()> {
     let axe = std::env::var_os("BONSAIDB_AXE").context("BONSAIDB_AXE is not set")?;
     let axe = std::fs::read_to_string(axe)?;

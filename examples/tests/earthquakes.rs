@@ -31,7 +31,7 @@ impl Folder {
         self.write(json!({ "type": "FeatureCollection", "features": features }).to_string())
     }
 
-    /// Imports a feed and returns what was printed after the line about the place.
+    /// Imports a feed, and returns the output after the line with the database's path.
     fn import(&self, file: Option<&Path>) -> String {
         let output = run(&self.data(), file);
         let errors = String::from_utf8_lossy(&output.stderr);

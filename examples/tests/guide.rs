@@ -41,7 +41,7 @@ fn steps(page: &str) -> Vec<Step<'_>> {
     steps
 }
 
-/// Returns the commands as a script. Servers listen where nothing else does, in the background.
+/// Returns the commands as a script. Servers run in the background, on free addresses.
 fn script(steps: &[Step]) -> String {
     let free = || {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

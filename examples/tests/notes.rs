@@ -76,7 +76,7 @@ impl Folder {
     }
 }
 
-/// A server on the folder, which ends with this.
+/// A server process on the folder. Dropping it stops the server.
 struct Server {
     process: Child,
     /// Its QUIC address.
@@ -410,7 +410,7 @@ fn the_shell_runs_commands_one_by_one() {
         String::from_utf8(output.stdout).unwrap(),
         String::from_utf8(output.stderr).unwrap(),
     );
-    // That of the first one that has failed.
+    // The exit code is that of the first failed command.
     assert_eq!(output.status.code(), Some(3), "{errors}");
     assert_eq!(text.matches("Water the tree").count(), 1, "{text}");
     for expected in ["quotation mark", "there is no document 2", "nonsense"] {
@@ -418,7 +418,7 @@ fn the_shell_runs_commands_one_by_one() {
     }
 }
 
-/// The shell passed its database to every command, so those without `--database` were refused.
+/// Regression: the shell passed its database to every command, so those without `--database` were refused.
 #[test]
 fn the_shell_runs_commands_that_take_no_database() {
     Folder::new().text_of(&["shell"], "ping\ncreate-database more private.notes\n");
@@ -442,7 +442,7 @@ fn a_login_to_a_remote_server_is_saved() {
         "no server answers",
     );
     folder.fails(&["home", "list", "notes"], 3, "`home` is not a folder");
-    // A folder that is called like a login, and has nothing to do with it.
+    // An unrelated folder with the name of a saved login.
     fs::create_dir(folder.path().join("home")).unwrap();
     folder.fails(
         &["--url", "bonsaidb://localhost", "-t", "1", "info"],

@@ -15,7 +15,7 @@ const ADDRESS: &str = "localhost:5645";
 /// The separator before the output of each example.
 const MARK: &str = "\n--- example ";
 
-/// An example, and the answers that follow it on the page.
+/// An example, and its documented responses.
 struct Example {
     commands: String,
     answers: Option<(String, String)>,
@@ -42,7 +42,7 @@ fn examples() -> Vec<Example> {
     examples
 }
 
-/// Whether an answer is as the page has it: with these fields at least, and texts that begin like those that end in `..`.
+/// Whether a response has at least the documented fields. A documented text that ends in `..` is a prefix.
 fn matches_pattern(expected: &Value, found: &Value) -> bool {
     match (expected, found) {
         (Value::Object(expected), Value::Object(found)) => expected.iter().all(|(name, value)| {

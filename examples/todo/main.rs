@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 /// The name of the database.
 const DATABASE: &str = "todo";
 
-/// Something to do.
+/// A to-do item.
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "tasks")]
 struct Task {

@@ -20,8 +20,8 @@ use tokio::net::TcpListener;
 
 use crate::{DATABASE, Task};
 
-/// Serves until it is stopped. The arguments are the folder with the compiled page, and if they are given, the address to
-/// listen at and the folder to keep the tasks in.
+/// Serves until it is stopped. The arguments are the folder of the compiled page, and optionally the listen address and
+/// the database folder.
 pub async fn run(mut arguments: impl Iterator<Item = OsString>) -> Result<(), Box<dyn Error>> {
     let page = arguments.next().map(PathBuf::from);
     let page =

@@ -238,7 +238,7 @@ async fn a_client_of_the_new_epoch_does_not_write_to_the_old_leader() {
     assert!(refused.to_string().contains("failover"), "{refused}");
 }
 
-/// It read its certificate, and ended with the error of that read.
+/// Regression: the server read its certificate without a leader, and exited with that error.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_begins_to_listen_without_a_leader_waits_for_one() {
     let first = TestNode::new(None).await;

@@ -233,7 +233,7 @@ enum Commands {
     CreateUser { name: String },
 }
 
-/// A program that remembers on which kind of server its command was run, and for whom.
+/// A program that records the kind of server and the user of its command.
 #[derive(Clone, Debug)]
 struct Program {
     configuration: ServerConfiguration,
@@ -301,7 +301,7 @@ async fn custom_commands_work_locally_and_remotely() {
     ];
     program.clone().run_from(create).await.unwrap();
     assert_eq!(*seen.lock().unwrap(), [(true, false), (false, false)]);
-    // The first one is there: it was the same storage.
+    // The first user exists, so both commands reached the same storage.
     let create = [
         "program",
         "--url",
@@ -445,7 +445,7 @@ mod cluster {
 
 #[test]
 fn a_login_to_an_unreachable_server_names_the_address() {
-    // Nothing answers by QUIC, so it takes the whole timeout.
+    // No QUIC server responds, so the command waits for its whole timeout.
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
     let url = format!("bonsaidb://{}", silent.local_addr().unwrap());
     let output = Command::new(env!("CARGO_BIN_EXE_bonsaidb"))

@@ -120,7 +120,7 @@ impl CollectionMapReduce for Forgotten {
     }
 }
 
-/// The page.
+/// The generated error reference.
 struct Page {
     text: String,
     /// Messages name the folder of the test.
@@ -152,7 +152,7 @@ impl Page {
         writeln!(self.text, "| {what} | {message} |").unwrap();
     }
 
-    /// Notes an error that `result` should have.
+    /// Adds the error of `result` to the page.
     fn record<T>(&mut self, what: &str, result: Result<T, impl Into<Error>>) {
         let error = result.err().unwrap_or_else(|| panic!("no error: {what}"));
         self.add_error(what, &error.into());
@@ -415,7 +415,7 @@ fn files(page: &mut Page, folder: &Path) {
         plant("rose").push_into(&garden)?;
         Ok::<_, Error>(storage)
     };
-    // A copy of files in use is what a crash leaves.
+    // A copy of open files simulates a crash.
     let in_use = open(&storage).unwrap();
     let crashed = folder.join("crashed");
     let vault_key = format!("vault-keys/{}", in_use.unique_id());
@@ -470,7 +470,7 @@ fn files(page: &mut Page, folder: &Path) {
     );
 }
 
-/// Those of `bonsaidb::files`.
+/// Errors of `bonsaidb::files`.
 fn stored_files(page: &mut Page, path: &Path) {
     let db = Database::open::<FilesSchema>(StorageConfiguration::new(path)).unwrap();
     page.section("Files in a database");

@@ -128,7 +128,7 @@ fn view_filters_infer_their_key_types() {
     assert_eq!(found!(numbers().with_key(&7).descending().limit(1)), "e");
     assert_eq!(found!(numbers().limit(2).descending()), "ec");
     assert_eq!(found!(numbers().limit(0)), "");
-    // A later filter takes the place of an earlier one.
+    // A later filter replaces an earlier one.
     assert_eq!(found!(numbers().with_key(&7).with_key_range(..=&-20)), "a");
 
     let titles_view = || ByTitle::entries(&db);

@@ -48,14 +48,14 @@ use bonsaidb::core::{limits, networking, transmog_pot};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// Through the format that documents are stored in.
+/// Round-trips a value through the default document format.
 fn pot<T: Serialize + DeserializeOwned>(value: &T) -> T {
     let format = transmog_pot::Pot::default();
     let bytes = format.serialize(value).unwrap();
     format.deserialize_owned(&bytes).unwrap()
 }
 
-/// The same text before and after.
+/// Asserts that a round trip preserves the `Debug` output.
 fn debugs_alike<T: Serialize + DeserializeOwned + Debug>(value: &T) {
     assert_eq!(format!("{:?}", pot(value)), format!("{value:?}"));
 }

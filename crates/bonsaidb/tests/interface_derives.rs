@@ -246,7 +246,7 @@ fn attributes_determine_document_ids() {
     );
     assert_eq!(Tuple(-4, 1).push_into(&db).unwrap().header.id, -4);
     assert_eq!(Expression(7).push_into(&db).unwrap().header.id, -7);
-    // Above the greatest id there ever was.
+    // The id follows the high-water mark.
     assert_eq!(Expression(-7).push_into(&db).unwrap().header.id, -6);
     assert_eq!(Closure(9).push_into(&db).unwrap().header.id, 9);
     assert_eq!(ByPath(9).push_into(&db).unwrap().header.id, 10);

@@ -252,7 +252,7 @@ mod asynchronous {
     }
 }
 
-/// Whatever crosses a network or a thread.
+/// The bounds of values that are sent over a network or between threads.
 fn assert_data<T: Clone + Debug + Serialize + for<'de> Deserialize<'de> + Send + Sync>() {}
 
 fn assert_error<T: std::error::Error + Send + Sync + 'static>(_: &T) {}

@@ -346,7 +346,7 @@ impl View for ByTag {
     }
 }
 
-// As older guides call it.
+// The trait's name in older guides.
 impl bonsaidb::core::schema::DefaultSerializedView for ByTag {}
 
 impl ViewSchema for ByTag {

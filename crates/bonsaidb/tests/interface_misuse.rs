@@ -229,8 +229,7 @@ fn documents_that_cannot_be_read_are_named() {
     let unread = Owner::document_contents(&stored).unwrap_err().to_string();
     assert!(unread.contains(&error), "{unread}");
 
-    // An id that is none of the collection's keys, which only bytes can bring about: the next
-    // one follows the greatest key.
+    // Only a raw insert can store an id that is no valid key. The next id follows the greatest valid one.
     let id = DocumentId::try_from(&b"text"[..]).unwrap();
     Transaction::insert(Owner::collection_name(), Some(id), vec![])
         .apply(&db)

@@ -37,7 +37,7 @@ impl AsyncFixture for Local {
 
     async fn open(&self, schemas: Schemas) -> AsyncStorage {
         let mut configuration = StorageConfiguration::new(self.folder.path());
-        // As little work as there can be.
+        // The cheapest hash parameters.
         let mut params = ParamsBuilder::new();
         params.m_cost(8).t_cost(1).p_cost(1);
         configuration.argon.params = ArgonParams::Params(params);

@@ -29,7 +29,7 @@ impl Local {
 
     fn open_in(&self, folder: &str, schemas: Schemas) -> Storage {
         let mut configuration = StorageConfiguration::new(self.folder.path().join(folder));
-        // As little work as there can be.
+        // The cheapest hash parameters.
         let mut params = ParamsBuilder::new();
         params.m_cost(8).t_cost(1).p_cost(1);
         configuration.argon.params = ArgonParams::Params(params);

@@ -10,7 +10,7 @@ use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::local::vault::{KeyPair, VaultKeyStorage};
 use bonsaidb::local::{Database, StorageId};
 
-/// A store of keys in which one write fails after it has destroyed what was there.
+/// A key storage in which one write fails after destroying the old value.
 #[derive(Clone, Debug, Default)]
 struct Keys(Arc<Mutex<State>>);
 

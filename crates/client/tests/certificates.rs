@@ -156,8 +156,8 @@ async fn connection_errors_name_the_address() {
     assert!(refused.to_string().contains("refused"), "{refused}");
 }
 
-/// The list of authorities is read once by each process. So this test starts itself as a client that has another list, by this
-/// variable.
+/// Each process loads its root certificates once. This variable makes the test run as a client process with other
+/// roots.
 const CLIENT_OF: &str = "BONSAIDB_TEST_CLIENT_OF";
 
 #[tokio::test]

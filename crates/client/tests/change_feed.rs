@@ -46,7 +46,7 @@ async fn the_change_feed_outlasts_the_request_timeout() {
         notes.last_transaction_id().await.unwrap()
     );
 
-    // When the server has gone, there is something to be told.
+    // A server shutdown must end the wait.
     let stop = async {
         sleep(Duration::from_millis(100)).await;
         server.shutdown(None).await.unwrap();

@@ -112,6 +112,6 @@ async fn long_documents_pass_and_too_long_ones_are_refused_with_the_limit() {
     let refused = Note { text }.push_into_async(&there).await.unwrap_err();
     let refused = refused.error.to_string();
     assert!(refused.contains("67108864 bytes"), "{refused}");
-    // The connection is as good as before.
+    // The connection is still usable.
     assert_eq!(Note::all_async(&there).count().await.unwrap(), 1);
 }

@@ -62,7 +62,7 @@ async fn garbage_on_any_port_does_not_affect_other_clients() {
         let datagram = &garbage[..garbage.len().min(1_200)];
         socket.send_to(datagram, quic).await.unwrap();
     }
-    // A page that was typed into a browser.
+    // A plain HTTP request from a browser.
     let mut browser = TcpStream::connect(plain).await.unwrap();
     browser
         .write_all(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -77,7 +77,7 @@ async fn garbage_on_any_port_does_not_affect_other_clients() {
     }
 }
 
-/// What a process has open, on Linux; elsewhere nothing is known.
+/// Counts the open files of this process, on Linux only.
 fn open_files() -> usize {
     std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)
 }
@@ -95,7 +95,7 @@ fn idle_connections_do_not_lock_out_other_clients() {
         let before = open_files();
         let mut silent = Vec::new();
         for _ in 0..3_000 {
-            // Where a process may not have as many files, fewer do.
+            // Fewer connections suffice if the file limit is low.
             match timeout(Duration::from_secs(10), TcpStream::connect(plain)).await {
                 Ok(Ok(stream)) => silent.push(stream),
                 _ => break,
@@ -165,7 +165,7 @@ async fn the_client_falls_back_to_the_next_address() {
         .unwrap();
     let [plain, ..] = listen_on_all_transports(&server).await;
     let refusing = Url::parse(&format!("ws://{}", free_port())).unwrap();
-    // It takes connections, and says nothing.
+    // This listener accepts connections, and never responds.
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let mute = Url::parse(&format!("ws://{}", silent.local_addr().unwrap())).unwrap();
     let client = AsyncClient::build(refusing.clone())
@@ -184,7 +184,7 @@ async fn the_client_falls_back_to_the_next_address() {
     );
 }
 
-/// With equal timeouts, as by default, it was told that its outcome is not known.
+/// Regression: with equal timeouts, as by default, an unsent request reported an unknown outcome.
 #[tokio::test]
 async fn a_timeout_while_connecting_is_reported_as_such() {
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
@@ -200,7 +200,7 @@ async fn a_timeout_while_connecting_is_reported_as_such() {
     }
 }
 
-/// More than the server lets wait for a hello: as when it was started anew, and all clients come back.
+/// More clients than the server's handshake limit, as when all reconnect after a restart.
 #[tokio::test]
 async fn many_clients_connect_concurrently() {
     let folder = tempfile::tempdir().unwrap();

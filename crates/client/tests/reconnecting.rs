@@ -29,18 +29,18 @@ struct Note {
     text: String,
 }
 
-/// A network that breaks a connection after a number of bytes, in either direction, as often as it is told to.
+/// A transport that cuts the connection after a set number of bytes in either direction.
 #[derive(Clone, Debug)]
 struct FlakyTransport {
     server: Arc<Mutex<Option<Server>>>,
-    /// How many bytes may pass before the next cut. Below zero: as many as like.
+    /// The number of bytes until the next cut. A negative number means no limit.
     left: Arc<AtomicI64>,
 }
 
 struct FlakyStream(DuplexStream, Arc<AtomicI64>);
 
 impl FlakyStream {
-    /// Takes so many bytes off what may pass. Returns false when the connection is cut, which happens once.
+    /// Counts bytes against the limit. Returns false once, when the connection is cut.
     fn pass(&self, bytes: usize) -> bool {
         let bytes = i64::try_from(bytes).unwrap();
         let before = self.1.load(Ordering::SeqCst);
@@ -63,7 +63,7 @@ impl AsyncRead for FlakyStream {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        // Byte by byte, so that each is the last one at some time.
+        // Forward single bytes, so that the cut can follow any byte.
         let mut byte = [0];
         let mut one = ReadBuf::new(&mut byte);
         let read = Pin::new(&mut self.0).poll_read(context, &mut one);
@@ -165,7 +165,7 @@ async fn a_write_applies_once_after_a_disconnect_at_any_byte() {
     let db = client.database::<Note>("notes").await.unwrap();
     let mut done = 0;
     for bytes in 0.. {
-        // Every second time, over a connection that is there already.
+        // Every second round uses an established connection.
         if bytes % 2 == 0 {
             db.collection::<Note>().all().count().await.unwrap();
         }
@@ -241,7 +241,7 @@ async fn without_resumption_a_lost_session_becomes_anonymous() {
     assert!(ada.session().is_none());
 }
 
-/// Another connection cannot go on in the state of the moment when the stream began, so the program decides.
+/// The stream's snapshot is lost with the connection, so the program must decide whether to resume.
 #[tokio::test]
 async fn a_disconnected_stream_fails_and_has_a_continuation_token() {
     let (net, client) = FlakyNetwork::new().await;
@@ -251,7 +251,7 @@ async fn a_disconnected_stream_fails_and_has_a_continuation_token() {
     });
     let notes = notes.collect::<Vec<_>>();
     Note::push_all_async(notes, &db).await.unwrap();
-    // Cut before the first page has come, it is asked for again.
+    // A cut before the first page causes a retry.
     net.cut_after(30_000);
     let mut notes = Note::all_async(&db).stream().await.unwrap();
     assert!(!net.is_uncut());
@@ -295,7 +295,7 @@ async fn subscribers_are_notified_of_a_disconnect() {
     );
 }
 
-/// Over each byte again, but the server is started anew before the client can ask again.
+/// Cuts at each byte, and restarts the server before the client retries.
 #[tokio::test]
 async fn a_transaction_applies_once_across_a_server_restart() {
     let (net, client) = FlakyNetwork::new().await;
@@ -327,7 +327,7 @@ async fn a_transaction_applies_once_across_a_server_restart() {
     assert_eq!(Note::all_async(&db).await.unwrap().len() as u64, done);
 }
 
-/// It did not say goodbye. The client would wait for half a minute if the next server did not tell it.
+/// A killed server sends no close frame. Without a reset from its successor, the client would wait for half a minute.
 #[test]
 fn a_client_detects_the_restart_of_a_killed_server_at_once() {
     let folder = tempfile::tempdir().unwrap();
@@ -428,7 +428,7 @@ async fn dropping_the_last_server_handle_disconnects_clients() {
     drop(near);
 }
 
-/// A session outlived its token and its password, on its connection and on the next one.
+/// Regression: a session outlived its token and its password, on its connection and on the next one.
 #[tokio::test]
 async fn a_session_with_a_revoked_token_or_password_does_not_resume() {
     let (net, client) = FlakyNetwork::new().await;

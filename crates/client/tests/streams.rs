@@ -23,7 +23,7 @@ struct Note {
     text: String,
 }
 
-/// A network that counts what comes from the server.
+/// A transport that counts the bytes from the server.
 #[derive(Clone, Debug)]
 struct Counting(Server, Arc<AtomicUsize>);
 
@@ -74,7 +74,7 @@ impl AsyncWrite for Counted {
 
 const COUNT: usize = 4_000;
 const BYTES: usize = 1_000;
-/// What may be on its way: the credit of a request, the page that exceeds it, and the one that the program has.
+/// The maximum read-ahead: a request's credit, the page that exceeds it, and the page that the program holds.
 const AHEAD: usize = (256 + 3 * 64) << 10;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -96,7 +96,7 @@ async fn a_slow_reader_causes_back_pressure() {
     let client = Builder::<Async>::over(Arc::new(transport)).build().unwrap();
     let there = client.database::<Note>("notes").await.unwrap();
 
-    // Others are answered meanwhile, and give the server time to send too much.
+    // Other requests complete meanwhile, and give the server time to exceed the credit.
     let others = async || {
         for id in 1..=300 {
             assert!(Note::get_async(&id, &there).await.unwrap().is_some());
@@ -125,7 +125,7 @@ async fn a_slow_reader_causes_back_pressure() {
     assert!(received < answered + AHEAD, "{received} bytes");
 }
 
-/// The stream ended where a document was damaged, and its token led back to it.
+/// Regression: the stream ended at a damaged document, and its token resumed at the same one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stream_continues_after_a_damaged_document() {
     let folder = tempfile::tempdir().unwrap();

@@ -25,7 +25,7 @@ fn fields_are_limited_to_65535_bytes() {
     encoder.encode(&vec![0_u8; 32_767]).unwrap();
     assert!(encoder.encode(&vec![0_u8; 32_768]).is_err());
 
-    // What failed has left nothing behind.
+    // A failed field leaves no bytes.
     let bytes = encoder.finish();
     assert_eq!(bytes.len(), 65_536 + 65_535);
     let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Owned(bytes));
@@ -52,7 +52,7 @@ fn null_bytes_can_be_denied() {
     assert_eq!(error.kind(), ErrorKind::InvalidData);
     let inner = error.get_ref().unwrap();
     assert!(inner.is::<CompositeKeyFieldContainsNullByte>());
-    // Fields of a fixed length have no end to be confused with.
+    // Fixed-length fields have no terminator, so they may contain null bytes.
     encoder.encode(&0_u8).unwrap();
     assert_eq!(encoder.finish(), [1, 2, 0, 0]);
 }
@@ -85,7 +85,7 @@ fn null_escaping_round_trips() {
     );
 }
 
-/// A key that claims to have another length than it has.
+/// A key whose declared length is wrong.
 #[derive(Clone, PartialEq, Debug)]
 struct WrongLength;
 

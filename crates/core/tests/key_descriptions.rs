@@ -135,7 +135,7 @@ fn descriptions_survive_serialization() {
     assert_eq!(read, description);
 }
 
-/// A key that reports whatever `N` says.
+/// A key whose description `N` selects.
 #[derive(Clone)]
 struct Reports<const N: usize>;
 

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 fn decode<K: KeyEncoding>(key: &K) -> Value {
-    // As it was stored.
+    // Round-trip the layout through its stored form.
     let layout = serde_json::to_string(&K::layout()).unwrap();
     let layout = serde_json::from_str::<KeyLayout>(&layout).unwrap();
     let bytes = key.as_ord_bytes().unwrap();
@@ -29,7 +29,7 @@ fn json<K: KeyEncoding>(key: &K) -> serde_json::Value {
     serde_json::to_value(decode(key)).unwrap()
 }
 
-/// Whatever the key, it reads as serde writes it.
+/// Asserts that decoding by layout gives the key's serde form.
 #[track_caller]
 fn reads_as_serde_writes<K>()
 where
@@ -209,7 +209,7 @@ proptest! {
     }
 }
 
-/// Written by hand, without a word about its bytes.
+/// A hand-written key without a layout.
 struct ByHand;
 
 impl KeyEncoding for ByHand {

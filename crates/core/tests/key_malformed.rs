@@ -25,7 +25,7 @@ use bonsaidb_core::ordered_varint::{Signed, Unsigned};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-/// Bytes that look like keys often enough: few values, among them the headers of varints.
+/// Random bytes that are often valid keys: a small alphabet, including varint headers.
 fn noise() -> impl Strategy<Value = Vec<u8>> {
     let byte = prop_oneof![
         2 => Just(0_u8),
@@ -198,7 +198,7 @@ fn a_varint_that_is_too_large_for_its_type_is_invalid() {
         decode::<VarInt<i16>>(&negative).map_err(kind),
         Ok(VarInt(-129))
     );
-    // One byte, then one that does not belong to it; a form longer than needed; too short.
+    // A trailing byte, a non-minimal encoding, and truncated input.
     assert_eq!(
         decode::<usize>(&[5, 5]).map_err(kind),
         Err(ErrorKind::InvalidData)

@@ -94,9 +94,9 @@ fn timestamp() -> impl Strategy<Value = Timestamp> + Clone {
     (integer!(u64), integer!(u32)).prop_map(|(seconds, nanos)| Timestamp { seconds, nanos })
 }
 
-/// Asserts what is promised for `$left` and `$right` of the type `$key`.
+/// Asserts order and round trip for `$left` and `$right` of the type `$key`.
 ///
-/// A macro since for types that borrow, a function would have to name how long.
+/// It is a macro because a function could not name the lifetimes of borrowed keys.
 macro_rules! assert_key {
     ($key:ty, $left:expr, $right:expr) => {
         let (left, right): ($key, $key) = ($left, $right);

@@ -22,7 +22,7 @@ fn text() -> impl Strategy<Value = String> {
     vec(character, 0..4).prop_map(String::from_iter)
 }
 
-/// Asks both the range of values and the range of the encoded keys.
+/// Tests both the range of values and the range of encoded keys.
 fn contains<TOwned, TBorrowed>(
     range: &RangeRef<'_, TOwned, TBorrowed>,
     candidate: &TBorrowed,

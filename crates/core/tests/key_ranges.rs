@@ -142,7 +142,7 @@ impl KeyEncoding for Derived {
     }
 }
 
-/// Returns the encoded bounds of the range that is asked for.
+/// Returns the encoded bounds of the queried range.
 fn bounds<KOwned, KBorrowed>(query: &QueryKey<'_, KOwned, KBorrowed>) -> (Vec<u8>, Vec<u8>)
 where
     KBorrowed: KeyEncoding<KOwned> + PartialEq + ?Sized,

@@ -14,7 +14,7 @@ use bonsaidb_core::keyvalue::{
 };
 use bonsaidb_macros::twin;
 
-/// Remembers what it was asked, and answers what it was told to.
+/// A mock that records requests and returns scripted responses.
 #[twin]
 #[derive(Default)]
 struct AsyncFake {
@@ -37,7 +37,7 @@ impl AsyncFake {
         std::mem::take(&mut self.requests.lock().unwrap())
     }
 
-    /// The one operation that was asked for.
+    /// Returns the only recorded operation.
     fn taken(&self) -> (Option<String>, String, Command) {
         let mut requests = self.take();
         assert_eq!(requests.len(), 1, "{requests:?}");
@@ -50,7 +50,7 @@ impl AsyncFake {
 #[async_trait]
 impl AsyncKeyValue for AsyncFake {
     async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output, Error> {
-        // Not ready at once, as a connection is not.
+        // Yield once, like a real connection.
         #[only(async)]
         Later(false).await;
         self.requests.lock().unwrap().push(op);
@@ -124,8 +124,8 @@ fn assert_conversion<T: std::fmt::Debug>(result: Result<T, Error>) {
     }
 }
 
-/// The test of one text in both worlds.
-macro_rules! both_worlds {
+/// Generates the blocking and the async form of a test.
+macro_rules! blocking_and_async {
     ($($name:ident: $blocking:ident $asynchronous:ident;)*) => {
         $(mod $name {
             #[test]
@@ -140,7 +140,7 @@ macro_rules! both_worlds {
         })*
     };
 }
-both_worlds! {
+blocking_and_async! {
     set_says_all_that_was_given: set set_async;
     set_answers_a_status_or_the_value_before: set_results set_results_async;
     get_converts_what_it_gets: get get_async;
@@ -222,7 +222,7 @@ async fn set_results_async() {
         status(KeyStatus::NotChanged),
         number(7_u64),
         bytes(b""),
-        // Not what was asked for.
+        // A response of the wrong kind.
         number(7_u64),
         status(KeyStatus::Updated),
     ]);
@@ -258,18 +258,18 @@ async fn get_async() {
         number(1_u64 << 63),
         number(u64::MAX),
         Output::Value(None),
-        // What has no exact form.
+        // A number without an exact conversion.
         number(-1_i64),
         number(1_u64 << 63),
         number(u64::MAX),
-        // What is no number.
+        // A value that is not a number.
         bytes(b"7"),
         bytes(b"7"),
         bytes(b"7"),
-        // What is no value of the type.
+        // Bytes that do not decode as the type.
         bytes(b"7"),
         number(7_u64),
-        // Not what was asked for.
+        // A response of the wrong kind.
         status(KeyStatus::NotChanged),
     ]);
     let get = || fake.get_key("a");
@@ -384,7 +384,7 @@ async fn namespaces_async() {
         assert_eq!(operation.key, "k");
     }
 
-    // The empty namespace is the same as none, wherever it stands.
+    // The empty namespace equals no namespace, at any nesting level.
     let none = fake.with_key_namespace("");
     assert_eq!(none.key_namespace(), None);
     let still_none = none.with_key_namespace("");

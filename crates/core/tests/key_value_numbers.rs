@@ -279,7 +279,7 @@ fn any_number() -> impl Strategy<Value = Numeric> {
     ]
 }
 
-/// The number in a type that holds every whole one.
+/// Converts the number to a type that holds every integer.
 fn exactly(number: &Numeric) -> Option<i128> {
     match number {
         Numeric::Integer(value) => Some(i128::from(*value)),
@@ -299,7 +299,7 @@ proptest! {
         if let Some(exact) = number.as_f64() {
             prop_assert!(exact.to_bits() == number.as_f64_lossy().to_bits() || exact.is_nan());
         }
-        // What can be had exactly is what the lossy conversions give, whatever their rule.
+        // If an exact conversion exists, both lossy conversions equal it.
         for saturating in [true, false] {
             if let Some(exact) = number.as_i64() {
                 prop_assert_eq!(number.as_i64_lossy(saturating), exact);

@@ -24,7 +24,7 @@ fn operation(namespace: Option<&str>, key: &str, command: Command) -> KeyOperati
     }
 }
 
-/// Asserts the JSON form of `value`, and that it comes back from there.
+/// Asserts the JSON form of `value`, and its round trip.
 #[track_caller]
 fn assert_form<T: Serialize + DeserializeOwned>(value: &T, form: &str) {
     let written = serde_json::to_string(value).unwrap();

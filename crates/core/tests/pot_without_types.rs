@@ -51,7 +51,7 @@ fn values_of_views_are_read_without_their_type() {
     assert_eq!(ByNumber::deserialize(&bytes).unwrap(), shades());
 }
 
-/// Answers an operation with the value that it sets.
+/// Responds to an operation with the value that it sets.
 struct Echo;
 
 impl KeyValue for Echo {

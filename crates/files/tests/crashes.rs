@@ -99,7 +99,7 @@ fn appended_data_survives_a_process_kill() {
     assert!(lines.len() >= appended, "{} {appended}", lines.len());
     assert!(lines.len().is_multiple_of(LINES_AT_ONCE), "whole buffers");
     assert!(lines.into_iter().eq(0..text.len() / LINE_BYTES));
-    // And it goes on.
+    // The file still accepts appends.
     file.append(b"..").unwrap();
     let statistics = BonsaiFiles::stats(&db).unwrap();
     assert_eq!(statistics.total_bytes, text.len() as u64 + 2);

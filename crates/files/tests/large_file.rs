@@ -10,12 +10,12 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 const PIECE: usize = 1 << 20;
 const PIECES: usize = 300;
 
-/// Bytes that tell where they belong.
+/// Returns bytes that encode their own position.
 fn piece(number: usize) -> Vec<u8> {
     (number as u64).to_be_bytes().repeat(PIECE / 8)
 }
 
-/// Returns the most memory that this process has had, where the system tells it.
+/// Returns this process's peak memory, if the system reports it.
 fn peak_bytes() -> Option<usize> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let peak = status

@@ -1,4 +1,4 @@
-// Shell commands for the current request, and buttons that copy them.
+// "Copy as command" buttons, which turn the current request into a shell command.
 import { API } from "./api.js";
 import { h, notify } from "./dom.js";
 

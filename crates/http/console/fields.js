@@ -1,4 +1,4 @@
-// Discovery of required fields, for the first document of a collection.
+// Discovery of a collection's required fields from validation errors, for the template of a new document.
 import { post, target } from "./api.js";
 
 const TRIES = 50;

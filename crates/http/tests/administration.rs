@@ -20,7 +20,7 @@ async fn send(storage: &AsyncStorage, method: Method, target: &str, body: Value)
     let request = request.with_body(body.to_string());
     let response = respond(storage, Access::default(), request).await;
     let Body::Whole(body) = response.body else {
-        panic!("{target} is answered in one piece");
+        panic!("{target} has a complete body");
     };
     let body = serde_json::from_slice(&body).unwrap_or_default();
     (response.status, body)
@@ -30,7 +30,7 @@ impl Fixture {
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut configuration = StorageConfiguration::new(folder.path());
-        // As little work as there can be.
+        // The cheapest hash parameters.
         let mut params = ParamsBuilder::new();
         params.m_cost(8).t_cost(1).p_cost(1);
         configuration.argon.params = ArgonParams::Params(params);
@@ -115,7 +115,7 @@ async fn a_404_lists_the_existing_names() {
     let missing = fixture.fails(Method::Post, "/users", ben).await;
     let detail = "there is no group `writers`: there are `readers`".to_owned();
     assert_eq!(missing, (404, "group-not-found".to_owned(), detail));
-    // Nothing of it was done.
+    // The failed requests changed nothing.
     assert_eq!(fixture.get("/users").await.as_array().unwrap().len(), 1);
 
     for (method, target, body, kind) in [

@@ -241,7 +241,7 @@ async fn lists_and_views_are_read_in_pages_and_in_lines() {
             }
         }
         assert_eq!(ids, expected, "{target}");
-        // In lines, the limit is that of all.
+        // In NDJSON, the limit applies to the whole result.
         let all = target
             .replace("limit=", "unlimited=")
             .split_once("unlimited=")
@@ -461,7 +461,7 @@ async fn messages_and_changes_are_followed() {
     );
 }
 
-/// Files are written to when they are closed.
+/// Drops the file size, which changes when a file is closed.
 fn without_size(reply: Value) -> Value {
     match reply {
         Value::Object(fields) => fields

@@ -97,7 +97,7 @@ async fn each_documented_metric_changes() {
     let documented = page
         .lines()
         .filter_map(|line| line.strip_prefix("| `bonsaidb_")?.split(['`', '{']).next());
-    // Those of a cluster have a test with one.
+    // The cluster's metrics have their own test.
     let documented = documented
         .filter(|name| !name.starts_with("cluster_"))
         .collect::<Vec<_>>();

@@ -95,7 +95,7 @@ async fn a_server_with_a_full_disk_is_live_but_not_ready() {
 async fn the_status_has_the_storage_and_the_server() {
     let (folder, disk) = (tempfile::tempdir().unwrap(), FaultyFolder::new(0));
     let server = open(&folder, &disk, Permissions::allow_all()).await;
-    // It ends in thousands of years.
+    // It expires in thousands of years.
     server.install_self_signed_certificate(false).await.unwrap();
     let status = get(&server, "/api/status").await;
     let (_, status) = status.split_once("\r\n\r\n").unwrap();

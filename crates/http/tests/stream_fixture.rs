@@ -94,7 +94,7 @@ impl Stream {
         event.data
     }
 
-    /// Whether there is nothing for the client now.
+    /// Whether no event is pending.
     pub async fn is_quiet(&mut self) -> bool {
         let mut next = pin!(self.parts.next());
         let poll = std::future::poll_fn(|context| Poll::Ready(next.as_mut().poll(context)));
@@ -108,7 +108,7 @@ pub fn request(method: Method, target: &str) -> Request {
     request
 }
 
-/// Asks for events.
+/// Builds a request for an event stream.
 pub fn stream(target: &str) -> Request {
     request(Method::Get, target).with_header("Accept", EVENT_STREAM)
 }
@@ -118,7 +118,7 @@ impl Fixture {
         Self::with_retention(1_000_000).await
     }
 
-    /// A shop that keeps so many transactions.
+    /// Creates a shop whose transaction log retains this many transactions.
     pub async fn with_retention(transactions: u64) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let configuration =

@@ -53,7 +53,7 @@ impl Fixture {
         };
         let response = respond(&self.storage, access, request.with_body(body.to_string())).await;
         let Body::Whole(body) = response.body else {
-            panic!("{target} is answered in one piece");
+            panic!("{target} has a complete body");
         };
         (
             response.status,
@@ -61,7 +61,7 @@ impl Fixture {
         )
     }
 
-    /// Begins a task, and returns what came of it.
+    /// Starts a task, and returns its result.
     async fn run(&self, order: Value) -> Value {
         let (status, started) = self.send(Method::Post, "/tasks", order).await;
         assert_eq!(status, 202, "{started}");
@@ -126,7 +126,7 @@ async fn backups_are_full_with_a_path_and_incremental_without() {
     );
     let incremental = IncrementalBackups::new(fixture.storage.as_blocking(), incremental);
     assert_eq!(incremental.list().unwrap().len(), 1);
-    // The storage itself is no place for backups.
+    // A backup into the storage's own folder is rejected.
     let path = fixture.folder.path().join("storage");
     let failed = fixture.run(json!({"name": "backup", "path": path})).await;
     assert_eq!(failed["state"], "failed");

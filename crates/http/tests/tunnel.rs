@@ -47,7 +47,7 @@ impl Handler<Half> for Halving {
     }
 }
 
-/// A server whose program takes WebSockets itself, and says of each that it comes from `peer`.
+/// Starts a server that accepts WebSockets itself, and reports `peer` as their source.
 async fn serve(has_json_api: bool, peer: SocketAddr) -> (TempDir, AsyncClient) {
     let folder = tempfile::tempdir().unwrap();
     let configuration = ServerConfiguration::new(folder.path().join("data"))
@@ -62,7 +62,7 @@ async fn serve(has_json_api: bool, peer: SocketAddr) -> (TempDir, AsyncClient) {
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            #[allow(clippy::result_large_err)] // as the library wants it
+            #[allow(clippy::result_large_err)] // tungstenite dictates the type
             let agree = |_: &server::Request, mut response: server::Response| {
                 let protocol = CURRENT_PROTOCOL_VERSION.parse().unwrap();
                 let headers = response.headers_mut();

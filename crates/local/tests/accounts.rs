@@ -10,7 +10,7 @@ use bonsaidb_local::Storage;
 use bonsaidb_local::argon2::ParamsBuilder;
 use bonsaidb_local::config::{ArgonParams, Builder, StorageConfiguration};
 
-/// With as little work for passwords as there can be.
+/// Opens a storage with the cheapest password hashing.
 fn open(folder: &tempfile::TempDir) -> Storage {
     let mut configuration = StorageConfiguration::new(folder.path());
     let mut params = ParamsBuilder::new();
@@ -19,7 +19,7 @@ fn open(folder: &tempfile::TempDir) -> Storage {
     Storage::open(configuration.with_schema::<()>().unwrap()).unwrap()
 }
 
-/// The hash was read when the login began, which may be long before it is answered.
+/// A login reads the hash when it starts, which may be long before it completes.
 #[test]
 fn a_pending_login_fails_after_a_password_change() {
     let folder = tempfile::tempdir().unwrap();
@@ -31,7 +31,7 @@ fn a_pending_login_fails_after_a_password_change() {
         assert!(matches!(wrong, Err(Error::InvalidCredentials)));
     }
     std::thread::scope(|scope| {
-        // The sixth one is answered later.
+        // The sixth attempt is throttled.
         let login = scope.spawn(|| storage.authenticate_with_password("ada", "former".into()));
         std::thread::sleep(std::time::Duration::from_millis(50));
         storage.set_user_password("ada", "new".into()).unwrap();
@@ -79,7 +79,7 @@ fn there_is_one_first_administrator() {
     assert_eq!(users.len(), 1);
 }
 
-/// Whoever had stolen a password stayed in after it was changed.
+/// Regression: a session with a stolen password survived the password change.
 #[test]
 fn a_new_password_ends_all_sessions_but_the_one_that_sets_it() {
     let folder = tempfile::tempdir().unwrap();
@@ -112,7 +112,7 @@ fn a_password_has_at_most_4096_bytes() {
     assert!(matches!(log_in(4_097), Err(Error::InvalidCredentials)));
 }
 
-/// After a restore, the id went to a new user, whom the old token proved.
+/// Regression: after a restore, a new user got the id, and the old token authenticated as that user.
 #[cfg(feature = "token-authentication")]
 #[test]
 fn tokens_are_deleted_with_their_user_or_role() {

@@ -23,7 +23,7 @@ struct Item;
 #[view(collection = Item, key = u64)]
 struct Held;
 
-/// Holds up the first thread that maps a document.
+/// Blocks the first thread that maps a document.
 static GATE: Mutex<Option<(Sender<()>, Receiver<()>)>> = Mutex::new(None);
 
 impl CollectionMapReduce for Held {
@@ -56,8 +56,7 @@ fn runtime_shutdown_closes_a_storage_held_by_a_task() {
     }
 }
 
-/// The storage was closed in the thread of the runtime, which waited for the disk and for background work; all other
-/// tasks stood still.
+/// Regression: closing ran on the runtime's thread, and blocked all other tasks while it waited for the disk.
 #[tokio::test]
 async fn the_last_drop_does_not_block_and_reopening_waits_for_the_close() {
     let folder = tempfile::tempdir().unwrap();
@@ -76,7 +75,7 @@ async fn the_last_drop_does_not_block_and_reopening_waits_for_the_close() {
     view.query().await.unwrap();
     has_arrived.recv().unwrap();
     drop(db);
-    // Background work of the storage goes on, so it cannot be closed yet.
+    // Background work is still running, so the storage cannot close yet.
     drop(release);
     for _ in 0..10 {
         let db = open().await.unwrap();

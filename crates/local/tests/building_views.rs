@@ -82,7 +82,7 @@ impl<const VERSION: u64, const EAGER: bool> CollectionMapReduce for ByVersion<VE
     }
 }
 
-/// Opens as one release does, and notes what is told.
+/// Opens the database with one release's schema, and records the progress reports.
 fn release<const VERSION: u64, const EAGER: bool>(
     folder: &std::path::Path,
 ) -> (Database, Arc<Mutex<Vec<IndexingProgress>>>) {
@@ -123,7 +123,7 @@ fn views_are_built_from_existing_documents_and_report_progress() {
     check::<3, true>(folder.path());
     drop(release::<0, false>(folder.path())); // removed
     check::<3, true>(folder.path()); // and back
-    // What is built already is not built again.
+    // A complete index is not rebuilt.
     let (db, reports) = release::<3, true>(folder.path());
     assert_eq!(
         db.view::<ByVersion<3, true>>().query().unwrap().len() as u64,
@@ -132,8 +132,7 @@ fn views_are_built_from_existing_documents_and_report_progress() {
     assert!(reports.lock().unwrap().is_empty());
 }
 
-/// A listener that stored a document waited for the view which was being built by the thread that had
-/// called it.
+/// Regression: a listener that stored a document deadlocked on the view that its own thread was building.
 fn use_the_database_from_the_listener<const EAGER: bool>() {
     let folder = tempfile::tempdir().unwrap();
     let (db, _) = release::<0, EAGER>(folder.path());
@@ -166,7 +165,7 @@ fn a_listener_can_use_the_database_while_a_view_is_built() {
 #[collection(name = "selfish", views = [Reentrant])]
 struct Item;
 
-/// Asks for itself while it is brought up to date.
+/// A view whose map function queries the view itself.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = Item, key = u64)]
 struct Reentrant;

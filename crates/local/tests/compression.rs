@@ -51,7 +51,7 @@ with_text!(ByTitle, "by-title", Lazy);
 with_text!(ByTitleAtOnce, "by-title-at-once", Eager);
 with_text!(ByTitleOnce, "by-title-once", Unique);
 
-/// With texts from nothing to several pieces.
+/// Returns a note whose text ranges from empty to several chunks.
 fn note(id: u32) -> Note {
     Note {
         title: format!("note {id}"),
@@ -130,7 +130,7 @@ fn compressed_data_is_readable_under_any_later_configuration() {
         }
         drop(database);
         if count == 6 {
-            // Most stored texts have their first sentence in one piece, and no others.
+            // Most compressed texts contain only their first sentence literally.
             let stored = sentences(folder.path());
             assert!((1..100).contains(&stored), "{stored} sentences");
         }

@@ -18,7 +18,7 @@ fn open(folder: &Path) -> Storage {
     Storage::open(configuration.with_schema::<Note>().unwrap()).unwrap()
 }
 
-/// A storage of two databases with notes, as it was closed and opened again.
+/// Returns a reopened storage with two databases of notes.
 fn storage(folder: &Path) -> Storage {
     let storage = open(folder);
     for name in ["first", "second"] {
@@ -40,7 +40,7 @@ fn a_damaged_document_and_a_lost_database_are_named() {
     let first = storage.database::<Note>("first").unwrap();
     assert_eq!(Note::all(&first).query().unwrap().len(), 500);
 
-    // What was read is still in memory as it was.
+    // Cached pages are still intact.
     let file = folder.path().join("first/data.redb");
     let mut bytes = fs::read(&file).unwrap();
     for at in 0..bytes.len() {

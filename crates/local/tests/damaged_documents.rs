@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 const COUNT: u64 = 400;
-/// The ids of those that are damaged, one after the other, and the last of which has contents that stand apart.
+/// The ids of the damaged documents. Two are adjacent, and the last is stored out of line.
 const DAMAGED: [u64; 4] = [42, 43, 300, COUNT];
 
 /// A note, with an eager view, or a lazy one, or none.
@@ -88,7 +88,7 @@ fn note<const VIEW: u8>(id: u64) -> Note<VIEW> {
     Note(format!("{}end of note {id:03}", "n".repeat(length)))
 }
 
-/// A database with damaged notes. `use_before` is called when they are whole.
+/// Returns a database with damaged notes. `use_before` runs before the damage.
 fn damaged_notes<const VIEW: u8>(use_before: impl FnOnce(&Database)) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<VIEW>(&folder);
@@ -116,7 +116,7 @@ fn damage(folder: &Path, text: &str) {
     fs::write(file, bytes).unwrap();
 }
 
-/// The ids of what can be read, and of what cannot, as errors name it.
+/// Splits results into the ids of readable documents and the ids that errors name.
 fn split<T>(
     items: impl Iterator<Item = Result<T, Error>>,
     id: impl Fn(T) -> u64,
@@ -157,14 +157,14 @@ fn a_stream_continues_after_damaged_documents() {
     let bytes = db.collection::<Note<NONE>>().all().stream().unwrap();
     assert_eq!(split(bytes, |_| 0).1, DAMAGED);
 
-    // The token of a damaged document leads behind it.
+    // The token of a damaged document resumes after it.
     let mut first = notes().stream().unwrap();
     assert!(first.by_ref().nth(41).unwrap().is_err());
     let mut rest = notes().after(&first.token()).stream().unwrap();
     assert!(rest.next().unwrap().is_err());
     assert_eq!(rest.next().unwrap().unwrap().header.id, 44);
 
-    // All or nothing, where that is what was asked for.
+    // `query` returns all documents or fails.
     let error = notes().query().unwrap_err().to_string();
     assert!(error.contains("document 42 of `private.notes`"), "{error}");
     assert_eq!(Note::<NONE>::list(..42, &db).query().unwrap().len(), 41);
@@ -216,7 +216,7 @@ fn a_view_over_damaged_documents<const VIEW: u8>() {
     assert_eq!(keys(), whole());
     assert_eq!(left_out(), DAMAGED);
     assert!(db.view::<Ids<VIEW>>().query().is_err());
-    // What was in a backup.
+    // Overwrite the damaged documents, as from a backup.
     for id in DAMAGED {
         note::<VIEW>(id).overwrite_into(&id, &db).unwrap();
     }
@@ -235,7 +235,7 @@ fn a_view_skips_damaged_documents_until_they_are_overwritten() {
     a_view_over_damaged_documents::<EAGER>();
 }
 
-/// Of a longer document there were more pieces than of the one that takes its place.
+/// The damaged document has more chunks than its replacement.
 #[test]
 fn nothing_is_left_of_a_damaged_document_that_is_overwritten() {
     let folder = damaged_notes::<LAZY>(|_| ());

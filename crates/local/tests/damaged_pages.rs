@@ -107,7 +107,7 @@ fn damaged_pages_are_reported_and_the_rest_is_backed_up() {
         }
     }
     assert_eq!((&read, &errors), (&whole, &gaps));
-    // Going on behind an error does not meet it again.
+    // Resuming after an error does not repeat it.
     let mut first = Note::all(&db).stream().unwrap();
     assert!(first.by_ref().any(|found| found.is_err()));
     let rest = Note::all(&db).after(&first.token()).stream().unwrap();
@@ -153,7 +153,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// A database was in no backup of a series as long as one of its pages was damaged.
+/// Regression: incremental backups omitted a whole database while one of its pages was damaged.
 #[test]
 fn incremental_backups_store_the_readable_data_and_continue() {
     let folder = damaged_storage();
@@ -180,7 +180,7 @@ fn incremental_backups_store_the_readable_data_and_continue() {
         note(COUNT + 1).push_into(&db).unwrap();
     }
 
-    // When all is to be copied again, the last backup has more than could be copied.
+    // If a full copy is needed, the previous backup has more data than is still readable.
     let objects = files(backups.path()).into_iter();
     let largest = objects.max_by_key(|object| fs::metadata(object).unwrap().len());
     fs::remove_file(largest.unwrap()).unwrap();

@@ -20,7 +20,7 @@ use bonsaidb_store::DiskFolder;
 use bonsaidb_testkit::files::{contents, files_with};
 use serde::{Deserialize, Serialize};
 
-/// What is looked for in files. Each thing that is stored has some text around it.
+/// The plaintext to search for in files. Every stored item contains it.
 const MARKER: &str = "0-secret-0";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
@@ -55,12 +55,12 @@ fn configuration(path: &Path) -> StorageConfiguration {
         .unwrap()
 }
 
-/// The files in which something can be read that was stored.
+/// Returns the files that contain the marker.
 fn readable(path: &Path) -> Vec<String> {
     files_with(&DiskFolder::new(path), MARKER)
 }
 
-/// Stores the marker in all ways there are.
+/// Stores the marker in every kind of data.
 fn write(db: &Database, round: u32) {
     for number in 0..30 {
         let letter = Letter {
@@ -102,7 +102,7 @@ fn nothing_can_be_read_without_keys() {
     drop(db);
     storage.close().unwrap();
     assert_eq!(readable(path), [""; 0], "closed");
-    // The option is for what is new.
+    // Without the option, existing databases stay encrypted.
     let storage = Storage::open(configuration(path)).unwrap();
     let db = storage.database::<Letter>("letters").unwrap();
     check(&db, 2);
@@ -186,7 +186,7 @@ fn missing_and_wrong_keys_fail_and_change_nothing() {
         "{refused}"
     );
 
-    // That of another storage, under the id of this one.
+    // Use another storage's key under this storage's id.
     let other = folder.path().join("elsewhere");
     let elsewhere = configuration(&other).unique_id(id.as_u64());
     drop(Storage::open(elsewhere.vault_key_storage(keys("wrong"))).unwrap());

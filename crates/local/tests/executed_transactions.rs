@@ -22,7 +22,7 @@ fn id(number: usize) -> String {
     format!("{number:0ID_BYTES$}")
 }
 
-/// Writes the same documents again; that nothing changes is recorded too.
+/// Rewrites the same documents. The transaction log records unchanged documents too.
 fn write(database: &Database, transactions: usize) {
     for _ in 0..transactions {
         let mut transaction = Transaction::new();
@@ -53,7 +53,7 @@ fn open(path: &Path, recent: Duration) -> Database {
     Database::open::<Name>(configuration).unwrap()
 }
 
-/// A record of 32 MiB was one value, which was read again whenever something beside it was removed.
+/// Regression: a 32 MiB record was one value, which was reread whenever a neighbour was removed.
 #[test]
 fn a_chunked_record_is_listed_whole() {
     let folder = tempfile::tempdir().unwrap();
@@ -70,14 +70,14 @@ fn a_chunked_record_is_listed_whole() {
     assert_eq!(all.len(), 2);
     assert_eq!(changes(&all[0]), (0..DOCUMENTS).map(id).collect::<Vec<_>>());
     assert_eq!(changes(&all[1]), ["short"]);
-    // Long ones are not answered all at once.
+    // A listing of large records is limited in bytes.
     write(&database, 20);
     let first = database.list_executed_transactions(None, None).unwrap();
     assert!((10..20).contains(&first.len()), "{}", first.len());
     assert_eq!(listed(&database).len(), 22);
 }
 
-/// Transactions were kept by their number alone: a million of them could take any space.
+/// Regression: retention counted only transactions, so their size was unbounded.
 #[test]
 fn the_size_limit_holds_across_reopening() {
     let folder = tempfile::tempdir().unwrap();
@@ -111,7 +111,7 @@ fn recent_transactions_are_retained() {
     assert_eq!(listed(&database).len(), 7);
 }
 
-/// Who follows the changes is told that some are gone, instead of going on with the oldest that is kept.
+/// The change feed reports trimmed changes, instead of skipping to the oldest retained one.
 #[test]
 fn reading_trimmed_changes_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
@@ -143,7 +143,7 @@ fn reading_trimmed_changes_is_an_error() {
     );
 }
 
-/// One that began to wait again between the closing of its database and that of the storage waited for ever.
+/// Regression: a waiter that resumed waiting between the closing of its database and of the storage hung forever.
 #[test]
 fn closing_wakes_change_feed_waiters() {
     for _ in 0..20 {

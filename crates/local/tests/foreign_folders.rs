@@ -23,15 +23,14 @@ fn configuration(path: &Path) -> StorageConfiguration {
     configuration.with_schema::<Note>().unwrap()
 }
 
-/// A folder as macOS and Windows have them: names are kept as they were given first, and found in any
-/// case.
+/// A case-insensitive, case-preserving file system, as on macOS and Windows.
 #[derive(Debug, Default)]
 struct IgnoresCase {
     spellings: Mutex<BTreeMap<String, String>>,
 }
 
 impl FolderHooks for IgnoresCase {
-    /// The path as it was given first.
+    /// Returns the path in its original case.
     fn resolve(&self, path: &str) -> String {
         let mut spellings = self.spellings.lock().unwrap();
         let mut found = String::new();
@@ -45,7 +44,7 @@ impl FolderHooks for IgnoresCase {
     }
 }
 
-/// Creating `_Admin` once found the file of `_admin`, and removed it as what was left of something.
+/// Regression: creating `_Admin` found the file of `_admin`, and removed it as a leftover.
 #[test]
 fn names_that_differ_only_in_case_conflict() {
     let path = tempfile::tempdir().unwrap();

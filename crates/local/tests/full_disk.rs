@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
 const ITEMS: u64 = 5_000;
-/// More than a view takes in at once.
+/// More than one indexing batch.
 const MANY_ITEMS: u64 = 20_000;
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -76,7 +76,7 @@ fn check_sums(db: &Database, expected: u64) {
     assert_eq!(grouped.len() as u64, expected);
 }
 
-/// On a full disk a reduce was refused, because the summary that it keeps could not be written.
+/// Regression: a reduce failed on a full disk, because its reduce tree could not be written.
 #[test]
 fn a_reduce_succeeds_when_its_tree_cannot_be_stored() {
     let folder = tempfile::tempdir().unwrap();
@@ -96,7 +96,7 @@ fn a_reduce_succeeds_when_its_tree_cannot_be_stored() {
     check_sums(&db, ITEMS + 1);
 }
 
-/// What a view emits goes to the file of the database at once when there is much of it.
+/// A large view build is bulk-loaded into the database file.
 #[test]
 fn a_view_build_succeeds_after_space_is_freed() {
     let folder = tempfile::tempdir().unwrap();
@@ -117,7 +117,7 @@ fn a_view_build_succeeds_after_space_is_freed() {
     assert!(found.iter().map(|mapping| mapping.key).eq(1..MANY_ITEMS));
 }
 
-/// Where a checkpoint had found the disk full, nothing could be deleted any more to free some space.
+/// Regression: after a checkpoint had found the disk full, deletions failed too.
 #[test]
 fn documents_are_deleted_while_the_file_of_the_database_cannot_be_written() {
     let folder = tempfile::tempdir().unwrap();

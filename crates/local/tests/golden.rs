@@ -38,17 +38,17 @@ use bonsaidb_testkit::files;
 use bonsaidb_testkit::seeds::fault_points;
 use serde::{Deserialize, Serialize};
 
-/// The versions that there are fixtures of.
+/// The versions that have fixtures.
 const VERSIONS: [&str; 7] = ["v1", "v2", "v3", "v4", "v5", "v6", "v7"];
-/// Those whose users are encrypted.
+/// The versions whose fixtures have an encrypted `_admin`.
 const ENCRYPTED: &[&str] = if cfg!(feature = "encryption") {
     &["v7-encrypted", "v8-encrypted", "v9-encrypted"]
 } else {
     &[]
 };
-/// The first ones have no keys.
+/// The number of early versions without key-value entries.
 const WITHOUT_KEYS: usize = 4;
-/// The first ones remember no writes, or with checksums that only the build that wrote them comes to.
+/// The number of early versions without idempotency records, or with checksums specific to their build.
 const WITHOUT_OUTCOMES: usize = 6;
 const LIST: BonsaiAction = BonsaiAction::Server(ServerAction::ListDatabases);
 
@@ -177,7 +177,7 @@ impl<T, E: std::fmt::Debug> IntoResult for Result<T, E> {
     }
 }
 
-/// Makes what `check` expects.
+/// Writes the data that `check` expects.
 fn fill(storage: &Storage) {
     let ada = storage.create_user("ada").unwrap();
     storage.create_user("bo").unwrap();
@@ -196,7 +196,7 @@ fn fill(storage: &Storage) {
     change(&shop, 0..30);
     shop.view::<AmountByOwner>().reduce_grouped().unwrap();
     shop.view::<ByOwnerAtOnce>().reduce().unwrap();
-    // What the index of the lazy view and the summaries have not seen.
+    // Changes that the lazy view and the reduce trees have not indexed yet.
     insert(&shop, 30..60);
     change(&shop, 30..60);
     let notes = storage.create_database::<Notes>("notes", false).unwrap();
@@ -284,14 +284,14 @@ fn check_keys(storage: &Storage) {
     assert_eq!(numbers.get_key("float").into_f64().unwrap(), Some(0.25));
 }
 
-/// Sends a write that a client may repeat.
+/// Sends an idempotent write.
 fn write_once(notes: &Database) -> AppliedWithKeys {
     let token = WriteToken {
         client: [6; 16],
         slot: 1,
         number: 300,
     };
-    // A repetition has the bytes of the first time, whatever this build would write.
+    // A retry must have the original bytes, even if this build would serialize differently.
     let id = bonsaidb_core::document::DocumentId::try_from(&b"once"[..]).unwrap();
     let overwrite = Operation::overwrite(Note::collection_name(), id, b"Pot\x01\xe5after".to_vec());
     let keys = KeyTransaction::new().get("signed");
@@ -375,7 +375,7 @@ pub(crate) fn golden(name: &str) -> PathBuf {
     tests.join(format!("{name}.golden"))
 }
 
-/// Makes the storages that fixtures are of, and gives each to `take` with its name.
+/// Creates the storages for the fixtures, and passes each to `take` with its name.
 fn make(mut take: impl FnMut(&str, &Path)) {
     let folder = tempfile::tempdir().unwrap();
     let storage = Storage::open(configuration(folder.path())).unwrap();
@@ -386,7 +386,7 @@ fn make(mut take: impl FnMut(&str, &Path)) {
     let small = configuration(folder.path()).log_segment_bytes(12_000);
     let storage = Storage::open(small).unwrap();
     fill(&storage);
-    // What a crash would leave: everything is still open.
+    // A copy of the open storage simulates a crash.
     take("crashed", folder.path());
 }
 
@@ -435,7 +435,7 @@ fn a_conversion_continues_after_a_power_loss() {
     }
 }
 
-/// The first commit cut off the page that redb's header pointed to.
+/// Regression: the first commit truncated the page that redb's header pointed to.
 #[test]
 fn a_conversion_whose_write_fails_loses_nothing() {
     let folder = tempfile::tempdir().unwrap();
@@ -468,7 +468,7 @@ fn open_on(disk: &FaultyFolder, folder: &Path) -> Result<Storage, bonsaidb_local
     Storage::open(configuration(folder).on_folder(Arc::new(disk.clone())))
 }
 
-/// The fixtures of this build would hold as well, and packing loses nothing.
+/// Fixtures from this build pass the same checks, and packing them is lossless.
 #[test]
 fn the_current_format_has_the_expected_contents() {
     make(|name, folder| {

@@ -62,7 +62,7 @@ fn debug_text(results: &[OperationResult]) -> String {
     format!("{results:?}")
 }
 
-/// A transaction with every command there is, long contents among them.
+/// Returns a transaction with every kind of operation, including a large document.
 fn everything(db: &Database) -> Transaction {
     let collection = Note::collection_name();
     let note = |text: &str| Note(text.to_owned()).push_into(db).unwrap();
@@ -104,7 +104,7 @@ fn a_retry_returns_the_first_results_and_changes_nothing() {
         drop(db);
         db = open(folder.path());
     }
-    // Other slots and clients have numbers of their own, as have the next ones of this slot.
+    // Other slots, other clients and later numbers are independent writes.
     let others = [
         token(1, 1),
         token(0, 2),
@@ -254,7 +254,7 @@ fn kv_changes_with_documents_apply_once() {
     db.set_numeric_key("open", 1_u64).execute().unwrap();
     let first = format!("{:?}", sell(&db).unwrap());
     assert!(first.contains("UnsignedInteger(3)"), "{first}");
-    // The condition does not hold any more, and need not.
+    // A retry does not check the condition again.
     db.set_numeric_key("open", 0_u64).execute().unwrap();
     for _ in 0..2 {
         assert_eq!(format!("{:?}", sell(&db).unwrap()), first);
@@ -327,8 +327,8 @@ fn open_on(disk: &FaultyFolder, path: &Path) -> Result<Database, bonsaidb_local:
     Ok(Storage::open(configuration)?.create_database::<All>("notes", true)?)
 }
 
-/// A client sends writes until the power fails, at any sync, and repeats the one without an answer: perhaps several
-/// times, as the power fails again.
+/// Writes until the power fails at some sync, and retries the unacknowledged write, possibly through further power
+/// losses.
 fn lose_power(seed: u64) {
     let random = &mut Random::new(seed);
     let folder = tempfile::tempdir().unwrap();
@@ -388,15 +388,14 @@ fn a_retry_after_a_power_loss_applies_once() {
     with_seeds(5, |seed| lose_power(seed * 100));
 }
 
-/// What a slot has seen.
+/// The model of one slot.
 #[derive(Default)]
 struct Slot {
     number: u64,
     last: Option<(Transaction, String)>,
 }
 
-/// Random writes in several slots, repetitions of the last and of earlier ones, and reopenings. The model is the list of
-/// notes as the new writes alone leave it.
+/// Runs random writes, retries and reopens in several slots. The model applies each new write exactly once.
 fn compare_with_model(seed: u64) {
     let random = &mut Random::new(seed);
     let folder = tempfile::tempdir().unwrap();

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 const FOLDER: &str = "BONSAIDB_KILLED_WRITER_FOLDER";
 const ROUNDS: u64 = 4;
-/// Given to the process when its limits are to be small.
+/// The environment variable that makes the child use small limits.
 const SMALL: &str = "BONSAIDB_KILLED_WRITER_IS_SMALL";
 /// Documents that one transaction stores together.
 const BATCH: usize = 3;
@@ -145,7 +145,7 @@ fn acknowledged_writes_survive_a_kill() {
             let numbers = numbers.collect::<Vec<u64>>();
             let (group, ids) = numbers.split_last().unwrap();
             acknowledged.extend(ids.iter().map(|id| (*id, *group)));
-            // What it acknowledged until it is dead counts as well.
+            // Acknowledgements count until the child is dead.
             wanted = wanted.saturating_sub(1);
             if wanted == 0 {
                 child.kill().unwrap();

@@ -101,7 +101,7 @@ fn entries_can_exceed_the_memory_budget() {
     assert_eq!(open(&folder).list_keys("").query().unwrap().len(), 1_500);
 }
 
-/// The thread that removes them goes on in steps, and nothing is left.
+/// The expiry thread works in batches, and removes all entries.
 #[test]
 fn many_entries_expire_at_once() {
     const ENTRIES: u64 = 20_000;
@@ -146,7 +146,7 @@ fn a_transaction_of_many_keys_is_atomic() {
     );
 }
 
-/// While others write without a pause, everything comes to an end: writing what has changed, and closing.
+/// Flushing and closing must finish under continuous writes.
 #[test]
 fn busy_writers_block_neither_compaction_nor_closing() {
     let folder = tempfile::tempdir().unwrap();
@@ -167,7 +167,7 @@ fn busy_writers_block_neither_compaction_nor_closing() {
     for _ in 0..5 {
         db.compact_key_value_store().unwrap();
     }
-    // The writers do not keep keys of other databases from being written.
+    // The writers do not starve the flushes of other databases.
     other.set_numeric_key("k", 1_u64).execute().unwrap();
     other.changes_after(0).next_change().unwrap();
     storage.close().unwrap();
@@ -176,7 +176,7 @@ fn busy_writers_block_neither_compaction_nor_closing() {
     drop((db, other));
     let db = Database::open::<()>(StorageConfiguration::new(folder.path())).unwrap();
     let db = db.storage().database::<()>("keys").unwrap();
-    // What was answered is there.
+    // Acknowledged changes are present.
     let written = db.get_key("n").into_u64().unwrap().unwrap();
     assert_eq!(written, counted.iter().sum::<u64>());
 }
@@ -224,7 +224,7 @@ fn changes_are_written_also_after_a_large_value() {
     assert_eq!(db.get_key("k").query().unwrap(), None);
 }
 
-/// Both read the key first, and so failed as well: there was no way to get rid of it.
+/// Regression: both operations read the damaged entry first and failed, so it could not be removed.
 #[test]
 fn a_damaged_key_can_be_set_and_deleted() {
     let folder = tempfile::tempdir().unwrap();
@@ -250,7 +250,7 @@ fn a_damaged_key_can_be_set_and_deleted() {
     for key in keys {
         db.get_key(key).query().unwrap_err();
     }
-    // What depends on the value still fails.
+    // Operations that read the value still fail.
     db.increment_key_by("counted", 1_u64).execute().unwrap_err();
     let kept = db.set_key("counted", &"new").only_if_vacant();
     kept.execute().unwrap_err();

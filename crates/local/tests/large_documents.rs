@@ -44,7 +44,7 @@ macro_rules! sum_lengths {
 sum_lengths!(ByLength);
 sum_lengths!(ByLengthAtOnce);
 
-/// Ids of which some begin with others and what looks like the number of a piece.
+/// Some of these ids equal another id followed by a chunk number.
 fn id(random: &mut Random) -> Vec<u8> {
     let mut id = vec![0; random.below(12)];
     if random.chance(30) {
@@ -98,7 +98,7 @@ fn documents_of_all_lengths_replace_each_other() {
     assert_eq!(lengths.len(), expected.len());
     db.view::<ByLength>().delete_docs().unwrap();
     check(&db, &BTreeMap::new());
-    // Nothing is left of them.
+    // No chunks remain.
     db.compact().unwrap();
     let file = folder.path().join("default").join("data.redb");
     let length = file.metadata().unwrap().len();

@@ -23,12 +23,12 @@ use serde::{Deserialize, Serialize};
 /// A collection in a release of the program without views and in one with them.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Sale<const VIEWED: bool> {
-    /// Few of them.
+    /// Has few distinct values.
     shop: u64,
-    /// All different.
+    /// Is unique.
     receipt: u64,
     amount: i64,
-    /// Makes what is emitted as long as it has to be.
+    /// Pads the emitted entries.
     note: String,
 }
 
@@ -72,7 +72,7 @@ impl CollectionMapReduce for ByShop {
         if note == COUNTED {
             MAPPED.fetch_add(1, Ordering::Relaxed);
             if FAILS.load(Ordering::Relaxed) && receipt == 9_000 {
-                return Err(Error::other("test", "told to fail"));
+                return Err(Error::other("test", "injected failure"));
             }
         }
         if receipt % 10 == 3 {
@@ -145,7 +145,7 @@ fn open<const VIEWED: bool>(path: &Path, disk: &FaultyFolder) -> Result<Database
     Storage::open(configuration)?.create_database::<Sale<VIEWED>>("sales", true)
 }
 
-/// What a view holds: keys, documents and values, in order.
+/// The entries of a view, in order: key, document id and value.
 type Entries = Vec<(u64, u64, i64)>;
 
 fn entries(db: &Database) -> Result<Entries, Error> {
@@ -156,7 +156,7 @@ fn entries(db: &Database) -> Result<Entries, Error> {
         .collect())
 }
 
-/// All views hold what the documents emit, and reduce to what that sums up to.
+/// Compares the entries and reductions of all views with the documents.
 fn check(db: &Database, random: &mut Random) -> Result<(), Error> {
     let by_shop = entries(db)?;
     let sales = Sale::<true>::all(db).query()?;
@@ -260,7 +260,7 @@ fn a_bulk_built_view_equals_an_incremental_one() {
     }
 }
 
-/// Documents that came after the view, so many that following each is slower.
+/// The backlog is so large that incremental updates would be slower.
 #[test]
 fn a_view_with_a_large_backlog_is_bulk_built() {
     let (folder, disk) = (tempfile::tempdir().unwrap(), FaultyFolder::new(1));
@@ -298,8 +298,8 @@ fn a_map_function_that_fails_leaves_a_view_that_can_be_built_later() {
     for attempt in 0..2 {
         MAPPED.store(0, Ordering::Relaxed);
         let error = db.view::<ByShop>().query().unwrap_err();
-        assert!(error.to_string().contains("told to fail"), "{error}");
-        // What comes long before the document that fails is mapped once.
+        assert!(error.to_string().contains("injected failure"), "{error}");
+        // Batches before the failing document are mapped only once.
         let mapped = MAPPED.load(Ordering::Relaxed);
         assert_eq!(mapped > 5_000, attempt == 0, "{mapped} mapped");
     }
@@ -310,7 +310,7 @@ fn a_map_function_that_fails_leaves_a_view_that_can_be_built_later() {
     check(&db, &mut random).unwrap();
 }
 
-/// In one import, and in two of them.
+/// The duplicates are in one bulk-load batch, or in two.
 #[test]
 fn a_new_unique_view_reports_both_duplicates() {
     for note_bytes in [1, 60_000] {
@@ -398,8 +398,8 @@ fn writes_and_queries_continue_during_a_build() {
     check(&db, &mut Random::new(8)).unwrap();
 }
 
-/// The power fails at every sync while views are built: also between an import and the state that
-/// tells of it. Afterwards documents change, and all views are what the documents emit.
+/// The power fails at every sync of a build, including between a bulk load and its state update. After further changes,
+/// all views must match the documents.
 #[test]
 fn a_build_resumes_after_a_power_loss() {
     let folder = tempfile::tempdir().unwrap();

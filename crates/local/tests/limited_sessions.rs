@@ -117,7 +117,7 @@ fn a_reader_commits_nothing() {
     bank.with_token(token)
         .apply_transaction(check.clone())
         .unwrap();
-    // If the first one had been remembered, this would be refused: it is another transaction with the same token.
+    // If the first result had been stored, this different transaction with the same token would be rejected.
     let mut twice = check.clone();
     twice.operations.extend(check.operations);
     assert_eq!(

@@ -41,7 +41,7 @@ fn a_lost_database_folder_is_an_error() {
     assert!(error.contains(&path), "{error}");
     assert!(!folder.path().join("lost").exists());
 
-    // It can be given up, and made anew.
+    // It can be deleted and created again.
     storage.delete_database("lost").unwrap();
     let anew = storage.create_database::<Note>("lost", false).unwrap();
     assert_eq!(Note::all(&anew).count().unwrap(), 0);
@@ -96,7 +96,7 @@ fn a_storage_without_its_catalog_is_not_treated_as_new() {
         let storage = open(folder.path()).unwrap();
         assert_eq!(count(&storage, "default"), 1);
         assert_eq!(count(&storage, "other"), 0);
-        // The list is whole, so that there is nothing more to recover.
+        // The catalog is complete, so a second recovery finds nothing.
         storage.close().unwrap();
         let databases = recover(folder.path()).list_databases().unwrap();
         assert_eq!(databases.len(), 3);
@@ -131,7 +131,7 @@ fn a_database_missing_from_an_older_catalog_is_not_replaced() {
     assert_eq!(count(&storage, "later"), 1);
 }
 
-/// As when a backup leaves out `*.log`. The last transactions were once lost without a word.
+/// Regression: a copy without the `*.log` files silently lost the last transactions.
 #[test]
 fn a_crashed_storage_does_not_open_without_its_wal() {
     let folder = tempfile::tempdir().unwrap();
@@ -159,7 +159,7 @@ fn a_crashed_storage_does_not_open_without_its_wal() {
     assert_eq!(count(&storage, "default"), 0);
 }
 
-/// What a crash leaves of a storage in which `notes` has three documents in the log alone.
+/// Returns a crashed storage in which three documents of `notes` are only in the WAL.
 fn crashed() -> tempfile::TempDir {
     let (folder, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let storage = open(folder.path()).unwrap();
@@ -169,7 +169,7 @@ fn crashed() -> tempfile::TempDir {
     crashed
 }
 
-/// A start without the file took the database for a deleted one, and dropped its log. With the file back, writes were missing in silence.
+/// Regression: a start without the file treated the database as deleted, and dropped its WAL records.
 #[test]
 fn a_file_that_is_put_back_after_a_crash_gets_its_last_writes() {
     for lost in ["notes", "notes/data.redb", "_admin"] {
@@ -206,11 +206,12 @@ fn the_wal_is_kept_until_a_lost_database_is_deleted() {
     assert!(log_bytes(folder.path()) < 200, "more than a header");
 }
 
-/// Like [`crashed`], but in the place of the file is that of a deleted database of the name, with one document. Returns the right file too.
+/// Like [`crashed`], but with the file of a deleted database of the same name, which has one document. Also returns the
+/// correct file.
 fn crashed_with_a_former_file() -> (tempfile::TempDir, Vec<u8>) {
     let (folder, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let storage = open(folder.path()).unwrap();
-    // Groups of the log whose numbers are used again after closing.
+    // Write WAL groups whose numbers are reused after closing.
     let db = storage.create_database::<Note>("earlier", false).unwrap();
     for _ in 0..20 {
         Note.push_into(&db).unwrap();
@@ -231,7 +232,7 @@ fn crashed_with_a_former_file() -> (tempfile::TempDir, Vec<u8>) {
     (crashed, right)
 }
 
-/// It was taken for the right one, and the writes in the log for those of the deleted database.
+/// Regression: the stale file was accepted, and the WAL records of its successor were dropped.
 #[test]
 fn a_stale_file_is_rejected_while_the_wal_has_writes_of_its_successor() {
     let (folder, right) = crashed_with_a_former_file();

@@ -52,7 +52,7 @@ struct Moment {
     hour: i8,
 }
 
-/// What is known of some magnitudes.
+/// The aggregate of some magnitudes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Magnitudes {
     reports: u64,
@@ -105,7 +105,7 @@ impl CollectionMapReduce for ByNetwork {
     }
 }
 
-/// A series of records. The digest is that of a polynomial, so another order has another one.
+/// The aggregate of a sequence of records. Its polynomial digest depends on their order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Series {
     length: u64,
@@ -283,7 +283,7 @@ fn timeline(quakes: &Quakes) -> Expected<Timeline> {
     Expected::new(quakes, |quake| (quake.moment(), Series::of(quake)))
 }
 
-/// Everything that can be asked of a view, compared.
+/// Compares every kind of query of a view with the expected mappings.
 fn compare_view<V>(
     db: &Database,
     expected: &Expected<V>,

@@ -57,8 +57,8 @@ fn ids_near_the_maximum_do_not_exhaust_the_range() {
     assert_eq!([push(&db), push(&db)], [2, 3]);
 }
 
-/// Transactions that were given ids before the gap was there must not store documents in it: a document that is
-/// deleted again leaves no trace there.
+/// Ids that were allocated before the gap was recorded must not fall into it, because a deleted document leaves no
+/// trace there.
 #[test]
 fn no_id_is_assigned_twice_while_the_last_one_is_taken() {
     const THREADS: usize = 4;

@@ -10,7 +10,7 @@ use bonsaidb_local::BackupLocation;
 type Path = (SchemaName, [String; 3]);
 type Hook = Arc<dyn Fn(&str) -> io::Result<()> + Send + Sync>;
 
-/// Clones are the same place.
+/// A backup location in memory. Clones share their objects.
 #[derive(Clone, Default)]
 pub struct MemoryLocation {
     pub objects: Arc<Mutex<BTreeMap<Path, Vec<u8>>>>,
@@ -18,7 +18,7 @@ pub struct MemoryLocation {
 }
 
 impl MemoryLocation {
-    /// Has `hook` called with the name of each object before it is stored or loaded.
+    /// Sets a hook that gets the name of each object before it is stored or loaded.
     pub fn set_hook(&self, hook: impl Fn(&str) -> io::Result<()> + Send + Sync + 'static) {
         *self.hook.lock().unwrap() = Some(Arc::new(hook));
     }

@@ -83,7 +83,7 @@ const ALL: Range<DocumentId> = Range {
     end: Bound::Unbounded,
 };
 
-/// A connection that a program has written when there were no streams.
+/// A user's connection type, written before streams existed.
 struct Wrapper(Database);
 
 impl HasSession for Wrapper {
@@ -160,7 +160,7 @@ impl Fixture {
         u8::try_from(self.random.below(6)).unwrap()
     }
 
-    /// Changes some documents, and now and then what they are stored in.
+    /// Changes some documents, and occasionally their storage.
     fn mutate(&mut self) {
         for _ in 0..self.random.below(8) {
             let id = self.id();
@@ -226,7 +226,7 @@ impl Fixture {
         (order, limit)
     }
 
-    /// Reads all pages, with changes in between, and returns what they hold together.
+    /// Reads all pages, with changes in between, and concatenates them.
     fn read(&mut self, selection: Selection) -> Page {
         let bytes = [0, 1, 100, 400, 3_000, 50_000, usize::MAX][self.random.below(7)];
         let mut pages = self.db.scan(selection, bytes).unwrap();
@@ -301,7 +301,7 @@ impl Fixture {
         }
     }
 
-    /// What begins behind a mapping has the ones that follow it in the whole result.
+    /// A scan that resumes after a mapping returns the rest of the full result.
     fn compare_resumed_scans(&mut self) {
         let views = [ByTag.view_name(), ByName.view_name()];
         let view = views[self.random.below(2)].clone();
@@ -416,7 +416,7 @@ fn all_pages_come_from_the_initial_snapshot() {
     });
 }
 
-/// Each page has the documents of its mappings: one for each mapping would have the document as often.
+/// Each page includes the documents of its mappings, so splitting these mappings would duplicate the document.
 #[test]
 fn mappings_of_one_long_document_come_together() {
     let fixture = Fixture::new(0);
@@ -491,7 +491,7 @@ fn pages_need_the_permissions_of_their_operation() {
     let db = limited(vec![Statement::for_any().allowing(&query)]);
     let mut pages = db.read_in_pages(tagged(policy, false)).unwrap();
     assert_eq!(next(&mut *pages).mappings.len(), 1);
-    // The documents may not be got.
+    // The session lacks the permission to get documents.
     let pages = db.read_in_pages(tagged(policy, true));
     denied(&pages.unwrap().next_page());
 }

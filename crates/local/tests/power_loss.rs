@@ -123,7 +123,7 @@ fn stored(db: &Database) -> Result<Model, Error> {
         .collect())
 }
 
-/// All views hold what the documents emit, with the revisions of these.
+/// Compares the entries and revisions of all views with the documents.
 fn check_views(db: &Database, model: &Model) -> Result<(), Error> {
     let mut by_owner = model
         .iter()
@@ -170,7 +170,7 @@ fn run(seed: u64) {
         power_off_at_sync: Some(1 + random.below(60) as u64),
         ..Faults::default()
     });
-    // The transaction that was not answered, if it was one that failed.
+    // The unacknowledged transaction, if the power failed during one.
     let unanswered = loop {
         if random.chance(25) {
             match check_views(&db, &acknowledged) {
@@ -214,7 +214,7 @@ fn run(seed: u64) {
     let db = open(&disk, folder.path()).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
     let found = stored(&db).unwrap();
     if found != acknowledged {
-        // It may have happened, but then as a whole.
+        // It may have committed, but only completely.
         let Some(transaction) = unanswered else {
             panic!("seed {seed}: {found:?} instead of {acknowledged:?}");
         };
@@ -239,7 +239,7 @@ fn run(seed: u64) {
     assert!(db.last_transaction_id().unwrap().is_some());
 }
 
-/// What `transaction` makes of a database that holds `before`, and has had ids up to `greatest_id`.
+/// Applies `transaction` to a database with the contents `before` and the high-water mark `greatest_id`.
 fn replay(before: &Model, greatest_id: u64, transaction: Transaction) -> Model {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path()).memory_only();
@@ -257,7 +257,7 @@ fn replay(before: &Model, greatest_id: u64, transaction: Transaction) -> Model {
         used.delete(&db).unwrap();
     }
     for (id, (revision, item)) in before {
-        // Revisions count up to the one that the transaction speaks of.
+        // Raise the revision to the one that the transaction expects.
         for count in 0..revision.id {
             let name = u32::MAX - count;
             let (owner, amount) = (255, 0);

@@ -23,7 +23,7 @@ fn a_subscriber_that_never_reads_keeps_the_newest_messages() {
     let next = sleeper.receiver().receive().unwrap();
     assert_eq!(u64::from(next.payload::<u32>().unwrap()), lost);
     assert_eq!(reader.receiver().lost(), 0);
-    // A message that is too large on its own comes all the same.
+    // A single message over the queue limit is still delivered.
     db.publish(&"t", &"x".repeat(1_000_000)).unwrap();
     let large = reader.receiver().receive().unwrap();
     assert!(large.payload.len() > 1_000_000);

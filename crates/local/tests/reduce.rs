@@ -37,7 +37,7 @@ struct Reading {
 
 /// Whether [`Totals`] fails: 1 with an error, 2 with a panic.
 static FAILURE: AtomicUsize = AtomicUsize::new(0);
-/// Held by tests that let it fail, or would fail with it.
+/// Serializes the tests that set [`FAILURE`] or depend on it.
 static SERIAL: Mutex<()> = Mutex::new(());
 
 fn serial_guard() -> MutexGuard<'static, ()> {
@@ -57,8 +57,8 @@ impl CollectionMapReduce for Totals {
     fn reduce(&self, mappings: &[ViewMappedValue<'_, Self>], _: bool) -> ReduceResult<Self> {
         match FAILURE.load(Ordering::Relaxed) {
             0 => Ok(mappings.iter().map(|mapping| mapping.value).sum()),
-            1 => Err(core::Error::other("test", "told to fail")),
-            _ => panic!("told to panic"),
+            1 => Err(core::Error::other("test", "injected failure")),
+            _ => panic!("injected panic"),
         }
     }
 }
@@ -82,7 +82,7 @@ fn text(reading: &Reading) -> String {
     format!("{}:{}={};", reading.sensor, reading.name, reading.value)
 }
 
-/// All readings in a row: shows every error of order or completeness.
+/// Concatenates all readings, which exposes wrong order and omissions.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = Reading, key = u32, value = String)]
 struct Texts;
@@ -129,7 +129,7 @@ impl CollectionMapReduce for Unreduced {
     }
 }
 
-/// Reduces to more than is stored.
+/// A view whose reductions are too long to be stored.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = Reading, key = u32, value = Vec<u8>)]
 struct Long;
@@ -210,7 +210,7 @@ fn contents(reading: &Reading) -> Vec<u8> {
     <Reading as SerializedCollection>::serialize(reading).unwrap()
 }
 
-/// A view, and how to compute what it answers.
+/// A view, and the function that computes its expected results.
 struct Kind {
     view: ViewName,
     key: fn(&Reading) -> Vec<u8>,
@@ -313,7 +313,7 @@ fn matches(query: Option<&SerializedQueryKey>, key: &[u8]) -> bool {
     }
 }
 
-/// Asks a view everything.
+/// Compares every kind of reduction with the model.
 fn compare(
     db: &Database,
     kind: &Kind,
@@ -416,7 +416,7 @@ fn without_update_the_index_is_reduced_as_it_is() {
     let indexed = model.clone();
     change(&db, &mut model, &mut random, 100, 60);
     compare(&db, kind, &indexed, now, &mut random, "not indexed again");
-    // A query indexes, and leaves the summary behind.
+    // A query updates the index, but not the reduce tree.
     Totals::entries(&db).query().unwrap();
     compare(&db, kind, &model, now, &mut random, "indexed by a query");
 }
@@ -432,7 +432,7 @@ fn a_function_that_fails_fails_its_reduce_and_nothing_else() {
     for failure in [1, 2, 1] {
         FAILURE.store(failure, Ordering::Relaxed);
         let error = Totals::entries(&db).reduce().unwrap_err().to_string();
-        let expected = ["", "told to fail", "told to panic"][failure];
+        let expected = ["", "injected failure", "injected panic"][failure];
         assert!(error.contains(expected), "{error}");
         if failure == 2 {
             assert!(error.contains(&Totals.view_name().to_string()), "{error}");
@@ -477,7 +477,7 @@ fn without_a_function_reduces_are_refused_and_leave_no_trace() {
     assert_eq!(Unreduced::entries(&db).query().unwrap().len(), model.len());
 }
 
-/// Stored in a folder, closed and opened again: what was taken in stays, what was not is.
+/// Both the reduce tree and its pending updates survive a reopen.
 #[test]
 fn reduce_trees_persist() {
     let _alone = serial_guard();
@@ -494,9 +494,9 @@ fn reduce_trees_persist() {
             compare(&db, &kind, &model, policy, &mut random, &context);
         }
         change(&db, &mut model, &mut random, 20, 60);
-        Totals::entries(&db).query().unwrap(); // Indexed, but not taken in.
+        Totals::entries(&db).query().unwrap(); // Update the index, but not the reduce tree.
         drop(db);
-        // Read-only, nothing can be taken in: whatever is asked is read.
+        // A read-only database cannot update the reduce tree, so it scans the entries.
         let db = Database::open::<Reading>(configuration().read_only()).unwrap();
         let kinds = kinds();
         for kind in [&kinds[0], &kinds[1], &kinds[3]] {
@@ -507,8 +507,8 @@ fn reduce_trees_persist() {
     }
 }
 
-/// Writers and readers of an eager view and of a lazy one meanwhile: every answer is that of one
-/// moment. Each transaction moves value from one sensor to another, so the total never changes.
+/// Reductions of an eager and a lazy view read one snapshot under concurrent writes. Each transaction moves a value
+/// between two sensors, so the total is constant.
 #[test]
 fn reduces_see_transactions_whole() {
     let _alone = serial_guard();
@@ -543,7 +543,7 @@ fn reduces_see_transactions_whole() {
                             .unwrap(),
                         );
                     }
-                    let _ = both.apply(db); // Or another writer was faster.
+                    let _ = both.apply(db); // A conflict is harmless.
                 }
             })
         });
@@ -602,9 +602,8 @@ impl CollectionMapReduce for Numbers {
     }
 }
 
-/// A range over 100,000 mappings calls the function some hundred times, and so does a reduce after
-/// a change of twenty of them. The runs are as long as their seed makes them, so the bounds are far
-/// above that.
+/// Reducing 100,000 mappings takes a few hundred calls, and so does a reduce after twenty changes. Node sizes are
+/// random, so the bounds are generous.
 #[test]
 fn reduce_calls_do_not_grow_with_the_mappings() {
     const COUNT: u32 = 100_000;

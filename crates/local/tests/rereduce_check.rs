@@ -204,7 +204,7 @@ fn the_error_shows_the_view_and_the_results() {
     ] {
         assert!(text.contains(part), "{text}");
     }
-    // What is wrong with it stays wrong, with as many mappings as have a summary.
+    // The error remains with enough mappings for a reduce tree.
     let (db, _folder) = scores(&[1; 100]);
     for policy in [AccessPolicy::UpdateBefore, AccessPolicy::NoUpdate] {
         let scores = ScoresByRank::entries(&db).with_access_policy(policy);
@@ -237,7 +237,7 @@ fn associative_functions_pass() {
     }
 }
 
-/// The average of averages again, by a program that is content with it.
+/// The average of averages, declared as approximate.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = Score, key = u32, value = f32)]
 #[view_schema(approximate)]

@@ -71,7 +71,7 @@ fn a_stream_keeps_the_storage_open_until_it_is_dropped_or_has_ended() {
     assert_eq!(Note::all(&open(&folder)).count().unwrap(), COUNT as u64);
 }
 
-/// The moment is that of `stream`, not that of the first document.
+/// `stream` takes the snapshot, before the first document is read.
 #[test]
 fn a_closed_storage_ends_a_stream_with_one_error() {
     let folder = tempfile::tempdir().unwrap();

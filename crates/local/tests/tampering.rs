@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 /// The pages of a file are encrypted in blocks of this length.
 const BLOCK_BYTES: usize = 4096;
 
-/// The header with the key, and what says which pages are in use. An older one of these is an older state of the file, which only the file
-/// system can protect.
+/// The blocks with the key and the commit header. Replaying one of them is a rollback of the file, which encryption
+/// cannot detect.
 const HEADER_BLOCKS: usize = 17;
 
 const FILE: &str = "letters/data.redb";
@@ -53,7 +53,8 @@ fn write(path: &Path, version: &str) -> (Letters, Vec<u8>) {
     (letters, fs::read(path.join(FILE)).unwrap())
 }
 
-/// Reads the letters one by one, and all at once. Returns whether an error was told; what was read has to be right.
+/// Reads the letters singly and as a list. Returns whether an error occurred, and asserts that all returned data is
+/// correct.
 fn detects_error(path: &Path, letters: &Letters) -> bool {
     let Ok(storage) = Storage::open(configuration(path).read_only()) else {
         return true;

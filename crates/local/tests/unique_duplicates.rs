@@ -82,7 +82,7 @@ fn duplicates_under_a_new_unique_view_can_be_deleted() {
     let replaced = user::<true>("dan").overwrite_into(&2, &db);
     assert!(is_violation(replaced.map_err(|error| error.error), [1, 3]));
 
-    // One that is in the index, one that made it fail, and one that was not looked at yet.
+    // One is indexed, one caused the violation, and one was not scanned yet.
     get(1).delete(&db).unwrap();
     assert!(is_violation(db.view::<ByName>().query(), [2, 4]));
     let collection = User::<true>::collection_name();
@@ -104,7 +104,7 @@ fn duplicates_under_a_new_unique_view_can_be_deleted() {
     assert!(is_violation(taken.map_err(|error| error.error), [2, 7]));
 }
 
-/// The one way out was to delete documents: changing one was refused because of the others.
+/// Regression: only deletions could repair the view, because other duplicates made each update fail.
 #[test]
 fn duplicates_under_a_new_unique_view_can_be_changed() {
     for count in [20, 3_000] {
@@ -149,7 +149,7 @@ fn duplicates_under_a_new_unique_view_can_be_changed() {
     }
 }
 
-/// A changed document could get the key of one that the index did not have yet.
+/// Regression: a changed document could get the key of one that the index did not have yet.
 #[test]
 fn a_violated_unique_view_rejects_new_duplicates() {
     let folder = tempfile::tempdir().unwrap();
@@ -173,7 +173,7 @@ fn a_violated_unique_view_rejects_new_duplicates() {
     change(3, "eve").unwrap();
     assert!(is_violation(change(4, "eve"), [3, 4]));
 
-    // Documents that change together are looked at as they are afterwards.
+    // The check uses the final state of the transaction.
     let collection = User::<true>::collection_name();
     let header = |id: u64| {
         let header = User::<true>::get(&id, &db).unwrap().unwrap().header;

@@ -24,7 +24,7 @@ const LAZY: u8 = 0;
 const EAGER: u8 = 1;
 const UNIQUE: u8 = 2;
 
-/// A collection with a view of a policy, or with none, as programs have it one after the other.
+/// One collection in successive programs: with a view of the given policy, or with none.
 #[derive(Debug, Serialize, Deserialize)]
 struct Note<const POLICY: u8>(u64);
 
@@ -79,7 +79,7 @@ impl<const POLICY: u8> ViewSchema for Numbers<POLICY> {
 impl<const POLICY: u8> CollectionMapReduce for Numbers<POLICY> {
     fn map<'doc>(&self, note: CollectionDocument<Note<POLICY>>) -> ViewMapResult<'doc, Self> {
         if note.contents.0 == u64::MAX {
-            return Err(Error::other("serialization", "told to fail"));
+            return Err(Error::other("serialization", "injected failure"));
         }
         note.header.emit_key_and_value(note.contents.0, 1)
     }
@@ -100,7 +100,7 @@ fn write(db: &Database, id: u64, bytes: &[u8]) -> Result<(), Error> {
     db.apply_transaction(Transaction::from(write)).map(drop)
 }
 
-/// Stores notes with the numbers 1 to `count`, the one at `unreadable` as bytes that are none.
+/// Stores the notes 1 to `count`, with undecodable bytes at `unreadable`.
 fn write_notes(db: &Database, count: u64, unreadable: u64) {
     let mut transaction = Transaction::new();
     for number in 1..=count {
@@ -123,7 +123,7 @@ fn numbers<const POLICY: u8>(db: &Database) -> Vec<u64> {
     mappings.iter().map(|mapping| mapping.key).collect()
 }
 
-/// The ids of what views leave out.
+/// Returns the ids of the documents that views skip.
 fn skipped(db: &Database) -> Vec<u64> {
     let documents = db.unreadable_documents().unwrap();
     let ids = documents.iter().map(|document| document.id.as_u64());
@@ -198,7 +198,7 @@ fn a_map_function_that_fails_fails_the_query() {
         .skip_unreadable()
         .query()
         .unwrap_err();
-    assert!(error.to_string().contains("told to fail"), "{error}");
+    assert!(error.to_string().contains("injected failure"), "{error}");
     refused.delete(&db).unwrap();
     assert_eq!(numbers::<LAZY>(&db), [1, 3]);
 }
@@ -252,7 +252,7 @@ fn a_unique_view_build_skips_unreadable_documents() {
     check_eager_build::<UNIQUE>(3_000);
 }
 
-/// Follows changes, looks at all documents again, and is built anew.
+/// Covers the incremental update, the rescan and the rebuild.
 #[test]
 fn all_lazy_update_paths_skip_the_same_documents() {
     const COUNT: u64 = 10_000;
@@ -274,7 +274,7 @@ fn all_lazy_update_paths_skip_the_same_documents() {
     }
 }
 
-/// The same collection in a later version of the program, which knows more.
+/// The same collection in a later program, which decodes more documents.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(from = "Stored", into = "Stored")]
 struct LaterNote<const POLICY: u8>(u64);
@@ -368,8 +368,8 @@ fn text(length: usize) -> Vec<u8> {
     bonsaidb_core::serialization::to_vec(&"t".repeat(length)).unwrap()
 }
 
-/// Opening such a database read all that views had emitted, called the program's deserializers while other threads waited, and
-/// tried no more than a thousand documents.
+/// Regression: opening scanned all emitted keys, ran user deserializers while other threads waited, and retried only a
+/// thousand documents.
 fn check_reindexing<const POLICY: u8>() {
     const UNREADABLE: u64 = 1_100;
     let read = || READ[usize::from(POLICY)].load(Ordering::Relaxed);
@@ -408,7 +408,7 @@ fn check_reindexing<const POLICY: u8>() {
     assert!(once < 9, "{once}");
     assert_eq!(skipped(&db).len() as u64, UNREADABLE + 1);
     drop(db);
-    // Nor does it begin again each time.
+    // Reopening does not rebuild the index.
     let db = open::<LaterNote<POLICY>>(&folder);
     assert_eq!(later_numbers::<POLICY>(&db), [1, 3, 700]);
     assert!(read() < once + 9);
@@ -435,7 +435,7 @@ fn a_read_only_storage_skips_the_same_documents() {
     assert_eq!(skipped(&db), [2, 4]);
 }
 
-/// A document that one program could not read, and whose key another one has since.
+/// An earlier program could not read the document, and another document has taken its key since.
 #[test]
 fn a_newly_readable_duplicate_violates_a_unique_view() {
     let folder = tempfile::tempdir().unwrap();
@@ -458,7 +458,7 @@ fn a_newly_readable_duplicate_violates_a_unique_view() {
     assert_eq!(later_numbers::<{ UNCOUNTED + UNIQUE }>(&db), [1, 3, 4]);
 }
 
-/// A view over bytes, which reads the notes itself. One that could not be read failed its queries.
+/// A document whose view deserializes the bytes itself.
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "notes", views = [OwnNumbers])]
 struct OwnNote(u64);
@@ -471,7 +471,7 @@ impl MapReduce for OwnNumbers {
     fn map<'doc>(&self, document: &'doc BorrowedDocument<'_>) -> ViewMapResult<'doc, Self> {
         let note = Document::<OwnNote>::contents(document)?;
         if note.0 == u64::MAX {
-            return Err(Error::other("serialization", "told to fail"));
+            return Err(Error::other("serialization", "injected failure"));
         }
         document.header.emit_key_and_value(note.0, 1)
     }
@@ -495,12 +495,12 @@ fn a_view_that_deserializes_manually_skips_unreadable_documents() {
     assert_eq!(skipped(&db), [2]);
     let refused = OwnNote(u64::MAX).push_into(&db).unwrap();
     let error = numbers(&db).unwrap_err();
-    assert!(error.to_string().contains("told to fail"), "{error}");
+    assert!(error.to_string().contains("injected failure"), "{error}");
     refused.delete(&db).unwrap();
     assert_eq!(numbers(&db).unwrap(), [1, 3]);
 }
 
-/// The power fails while a later program looks at what was left out.
+/// Cuts the power while a later program reindexes the skipped documents.
 fn check_reindexing_with_power_loss<const POLICY: u8, const LATER: u8>() {
     for seed in fault_points(0..20, 3) {
         let folder = tempfile::tempdir().unwrap();
@@ -523,7 +523,7 @@ fn check_reindexing_with_power_loss<const POLICY: u8, const LATER: u8>() {
             ..Faults::default()
         });
         if let Ok(db) = Database::open::<LaterNote<LATER>>(on(&disk)) {
-            // What fails does so because the power is off.
+            // Errors come from the power loss.
             let _ = db.view::<LaterNumbers<LATER>>().query();
             let _ = LaterNote::<LATER>(5).overwrite_into(&5, &db);
         }
@@ -557,7 +557,7 @@ fn after_a_power_loss_the_same_documents_are_omitted_as_before() {
         });
         while !disk.is_off() {
             let id = 1 + random.below(6) as u64;
-            // What fails does so because the power is off.
+            // Errors come from the power loss.
             let _ = if random.chance(40) {
                 write(&db, id, b"?")
             } else {

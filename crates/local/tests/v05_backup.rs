@@ -187,7 +187,7 @@ fn check(db: &Database) {
     );
     let value = |key| db.get_key(key).query().unwrap();
     let bytes = |bytes: &[u8]| Some(Value::Bytes(bytes.into()));
-    assert_eq!(value("expires-soon"), None); // as it has by now
+    assert_eq!(value("expires-soon"), None); // expired by now
     assert_eq!(value("binary"), bytes(&[0, 1, 255]));
     assert_eq!(value("a._key._c"), bytes(b"odd name"));
     assert_eq!(
@@ -238,7 +238,7 @@ fn documents_kv_entries_and_users_are_restored() {
     let login = storage.authenticate_with_password("mira", password);
     assert_eq!(login.is_ok(), cfg!(feature = "password-hashing"));
 
-    // As 0.5 would have it again, and from there once more.
+    // Back up again in the layout of 0.5, and restore that too.
     let again = folder.path().join("again");
     storage.backup(&again).unwrap();
     let other = open(&folder.path().join("other"));

@@ -52,7 +52,7 @@ counts!(Lazy, "lazy", Lazy, item => item.contents.kind.to_string());
 counts!(Eager, "eager", Eager, item => item.contents.kind.to_string());
 counts!(Unique, "unique", Unique, item => item.header.id.to_string());
 
-/// A closed database with all that there can be.
+/// Returns a closed database with every kind of data.
 fn database() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let db = Database::open::<Item>(StorageConfiguration::new(folder.path())).unwrap();
@@ -100,7 +100,7 @@ fn problems(folder: &Path) -> Vec<String> {
     problems.iter().map(ToString::to_string).collect()
 }
 
-/// Each change, with what is said of it.
+/// Each corruption, with the problems that `verify` must report.
 const CHANGES: [(Change, &[&str]); 14] = [
     (
         |plan| {
@@ -256,7 +256,7 @@ fn inconsistencies_are_reported() {
     }
 }
 
-/// Without the schema, what is stored is compared all the same.
+/// Stored data is cross-checked even without the schema.
 #[test]
 fn databases_of_unknown_schemas_are_verified() {
     let folder = database();

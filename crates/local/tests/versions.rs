@@ -14,7 +14,7 @@ use bonsaidb_local::{Database, Storage};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-/// A program with a lazy, an eager and a unique view, all of them the same in every program but for the documents.
+/// Defines a program with a lazy, an eager and a unique view. The programs differ only in their document type.
 macro_rules! program {
     ($name:ident, $(#[$previous:meta])* { $($field:ident: $type:ty),* }, |$note:ident| $key:expr) => {
         mod $name {
@@ -103,7 +103,7 @@ fn views_index_converted_documents_without_a_rewrite() {
     let refused = second::Note { title }.push_into(&db).unwrap_err().error;
     assert!(refused.is_unique_key_error::<second::Uniquely, _>(&db));
 
-    // Nothing is built twice, and nothing changes when the documents are converted for good.
+    // No view is built twice, and the migration changes no entry.
     drop(db);
     let db = open::<second::Note>(folder.path());
     assert_eq!(second::keys(&db, AccessPolicy::NoUpdate), ["A", "B"]);

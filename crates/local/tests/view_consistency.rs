@@ -102,7 +102,7 @@ fn with_concurrent_writers(reader: impl Fn(&Database) + Sync) {
 
 type QueryResult<V> = MappedDocuments<CollectionDocument<Counter>, V>;
 
-/// What a view answers, each mapping compared with its document.
+/// Queries a view, and compares each mapping with its document.
 fn checked<V>(db: &Database, policy: AccessPolicy) -> QueryResult<V>
 where
     V: SerializedView<Collection = Counter, Key = u64, Value = u64>,
@@ -150,7 +150,7 @@ fn stale_queries_use_the_retained_snapshot() {
     let (_folder, db) = in_memory::<Counter>();
     let counters = (0..DOCUMENTS).map(|name| Counter { name, count: name });
     Counter::push_all(counters, &db).unwrap();
-    // The first query that wants no update asks for the pair, the next run makes it.
+    // The first `NoUpdate` query requests a consistent view snapshot, and the next index update creates it.
     assert!(checked::<ByCount>(&db, AccessPolicy::NoUpdate).is_empty());
     assert_eq!(db.view::<ByCount>().query().unwrap().len(), 40);
     let mut changed = Counter::get(&1, &db).unwrap().unwrap();
@@ -175,7 +175,7 @@ fn without_a_retained_snapshot_changed_documents_are_omitted() {
     let counters = (0..DOCUMENTS).map(|name| Counter { name, count: name });
     Counter::push_all(counters, &db).unwrap();
     assert_eq!(db.view::<ByCount>().query().unwrap().len(), 40);
-    db.compact().unwrap(); // That lets go of the pair.
+    db.compact().unwrap(); // Compaction releases the view snapshot.
     let mut changed = Counter::get(&1, &db).unwrap().unwrap();
     changed.contents.count = 1_000;
     changed.update(&db).unwrap();
@@ -189,7 +189,7 @@ fn without_a_retained_snapshot_changed_documents_are_omitted() {
     let limited = limited.query_with_docs().unwrap();
     let keys = limited.mappings.iter().map(|mapping| mapping.key);
     assert_eq!(keys.collect::<Vec<_>>(), [2, 3]);
-    // Who asks for mappings alone gets what was indexed.
+    // A query without documents returns the stale mappings.
     let stale = db
         .view::<ByCount>()
         .with_access_policy(AccessPolicy::NoUpdate);

@@ -28,7 +28,7 @@ impl CollectionMapReduce for Lengths {
     }
 }
 
-/// The same collection and view in a later version of the program, which forgot to say so.
+/// The same collection in a later program, which changed the view without raising its version.
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "notes", views = [Words])]
 struct LaterNote(String);

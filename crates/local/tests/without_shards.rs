@@ -27,7 +27,7 @@ fn a_sharded_database_is_not_opened() {
     let folder = tempfile::tempdir().unwrap();
     let storage = open(&folder);
     storage.create_database::<()>("notes", false).unwrap();
-    // The list of databases as a build with shards leaves it.
+    // Write the catalog entries of a build with shards.
     for name in ["notes_1of2", "notes_2of2"] {
         let (name, schema) = (name.to_owned(), <()>::schema_name());
         let shard = admin::Database { name, schema };

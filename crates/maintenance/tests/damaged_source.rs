@@ -43,7 +43,7 @@ impl Fixture {
         Storage::open(configuration.unwrap().keep_history(self.keeps_history)).unwrap()
     }
 
-    /// Closes the storage, damages all that has a text in it, and opens it again.
+    /// Closes the storage, corrupts each occurrence of a text, and reopens it.
     fn damage(&self, storage: Storage, text: &str) -> Storage {
         storage.close().unwrap();
         damage(&self.path("one").join("work/data.redb"), text);
@@ -86,7 +86,7 @@ fn delete(storage: &Storage, id: &str) -> u64 {
     db.last_transaction_id().unwrap().unwrap()
 }
 
-/// The notes of a database, which is deleted then.
+/// Returns the notes of a database, and deletes it.
 fn take(storage: &Storage, name: &str) -> Vec<(String, String)> {
     let db = storage.database::<Note>(name).unwrap();
     let notes = Note::all(&db).query().unwrap().into_iter();
@@ -112,7 +112,7 @@ fn first(incomplete: Result<impl std::fmt::Debug, Error>) -> String {
     }
 }
 
-/// No backup was made any more until the record was trimmed.
+/// Regression: all backups failed until the record was trimmed.
 #[test]
 fn a_damaged_transaction_record_forces_one_full_copy() {
     let fixture = Fixture::new(false);
@@ -137,7 +137,7 @@ fn a_damaged_transaction_record_forces_one_full_copy() {
     assert_eq!(take(&storage, "work"), expected);
 }
 
-/// The whole history since the last backup was lost.
+/// Regression: the whole history since the last backup was lost.
 #[test]
 fn a_damaged_history_row_loses_only_its_documents() {
     let fixture = Fixture::new(true);
@@ -189,7 +189,7 @@ fn history_continues_after_an_unreadable_transaction() {
     assert_eq!(take(&storage, "after"), expected);
 }
 
-/// The state before showed what it was overwritten by.
+/// Regression: the restored state had the later contents.
 #[test]
 fn a_damaged_before_image_is_reported_as_missing() {
     let fixture = Fixture::new(true);
@@ -210,7 +210,7 @@ fn a_damaged_before_image_is_reported_as_missing() {
     assert_eq!(take(&storage, "before"), expected);
 }
 
-/// The first deletion could not be taken back.
+/// Regression: the first deletion could not be undone.
 #[test]
 fn the_state_before_the_first_transaction_with_history_can_be_restored() {
     let mut fixture = Fixture::new(false);

@@ -28,7 +28,7 @@ fn view(name: &str) -> ViewName {
     format!("private.places.{name}").parse().unwrap()
 }
 
-/// The part that has types.
+/// The program that knows the Rust types.
 mod program {
     use bonsaidb_core::key::Key;
     use bonsaidb_core::key::time::DaysSinceUnixEpoch;
@@ -290,7 +290,7 @@ fn a_view_with_another_key_type_is_rebuilt() {
     assert_eq!(db.view::<first::Lazily>().query().unwrap().len(), 2);
     drop(db);
 
-    // Nothing can be built here, and nothing is read with the wrong keys.
+    // A read-only storage cannot rebuild the view, and must not decode its keys as the wrong type.
     let reading = configuration(folder.path()).read_only();
     let db = Database::open::<other_views::Note>(reading).unwrap();
     assert!(db.view::<other_views::Lazily>().query().is_err());
@@ -323,7 +323,7 @@ fn a_changed_primary_key_type_is_rejected() {
         }
     }
 
-    // The former program goes on; without documents, the collection takes the new keys.
+    // The old program still works. Once it is empty, the collection accepts the new key type.
     let db = Database::open::<first::Note>(configuration(folder.path())).unwrap();
     note.delete(&db).unwrap();
     drop(db);

@@ -87,7 +87,7 @@ fn notes(db: &Database) -> BTreeMap<u64, Note> {
     notes.map(|note| (note.header.id, note.contents)).collect()
 }
 
-/// A closed storage with a database, and what is in it.
+/// Returns a closed storage with one database, and its contents.
 fn filled() -> (TempDir, BTreeMap<u64, Note>) {
     filled_with(configuration)
 }
@@ -123,7 +123,7 @@ fn damage_note(file: &Path, id: u64) {
     });
 }
 
-/// Recovers the database, and compares it with what was in it.
+/// Recovers the database, and compares it with its original contents.
 fn recover(folder: &Path, expected: &BTreeMap<u64, Note>) -> RecoveredDatabase {
     let recovered = bonsaidb_maintenance::recover_database(configuration(folder), "diary").unwrap();
     eprintln!("{recovered}");
@@ -156,7 +156,7 @@ fn recover(folder: &Path, expected: &BTreeMap<u64, Note>) -> RecoveredDatabase {
     recovered
 }
 
-/// The first transaction of which there is a record.
+/// Returns the oldest transaction in the log.
 fn first_executed(folder: &Path) -> u64 {
     let storage = Storage::open(configuration(folder)).unwrap();
     first_executed_in(&storage.database::<Note>("diary").unwrap())
@@ -194,7 +194,7 @@ fn pages_with_names(file: &Path) -> Vec<Vec<u8>> {
     pages.map(<[u8]>::to_vec).collect()
 }
 
-/// Without the names, nothing may be saved. Then the file stays as it is.
+/// Without the collection names, recovery may fail. It must then leave the file unchanged.
 fn recover_without_names(folder: &Path, file: &Path) {
     let damaged = fs::read(file).unwrap();
     match bonsaidb_maintenance::recover_database(configuration(folder), "diary") {
@@ -249,7 +249,7 @@ fn encrypted_databases_are_recovered_if_their_key_is_intact() {
         assert!(is_encrypted(&file));
         damage(&file, |bytes| bytes[damaged.clone()].fill(0x55));
         if damaged.end <= 65_536 {
-            // It can be used as it is, and its other place is mended by compacting.
+            // The file still opens, and compaction repairs the other copy of the key.
             let storage = Storage::open(configuration(copied.path())).unwrap();
             let problems = storage.verify().unwrap();
             assert_eq!(problems.len(), 1, "{problems:?}");
@@ -299,7 +299,7 @@ fn compressed_databases_are_recovered() {
     assert_eq!(recovered.collections[0].documents, expected.len() as u64);
 }
 
-/// The row that has it may be in a page that is lost.
+/// The high-water mark may be in a lost page.
 #[test]
 fn new_documents_get_free_ids_also_if_the_greatest_is_not_known() {
     let (folder, expected) = filled();
@@ -331,7 +331,7 @@ fn after_a_crash_new_tables_are_recovered() {
     assert_eq!(recovered.collections[0].gaps.len(), 0);
 }
 
-/// Its indexes are those of before: a unique one would take what is there already.
+/// Its indexes are stale, so a unique one could accept duplicates.
 #[test]
 fn a_database_whose_recovery_was_interrupted_is_refused_until_it_is_recovered() {
     let (folder, expected) = filled();
@@ -351,7 +351,7 @@ fn a_database_whose_recovery_was_interrupted_is_refused_until_it_is_recovered() 
     assert!(recover(folder.path(), &expected).was_interrupted);
 }
 
-/// Also those who have seen the last transaction.
+/// This includes readers that have seen the last transaction.
 #[test]
 fn change_feeds_see_a_gap_if_documents_are_lost() {
     let (folder, expected) = filled();
@@ -398,7 +398,7 @@ fn the_wal_is_replayed_after_a_recovery() {
 fn the_admin_database_can_be_recovered() {
     let (folder, expected) = filled();
     let file = folder.path().join("_admin/data.redb");
-    // Users are encrypted where they can be: then this is behind the key.
+    // With encryption, the pages of `_admin` start after the key header.
     let start = if cfg!(feature = "encryption") {
         65_536
     } else {

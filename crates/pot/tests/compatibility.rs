@@ -14,7 +14,7 @@ use uuid::Uuid;
 use crate::types;
 
 types! {
-    /// All that serde has, without types that have two forms.
+    /// The whole serde data model, except types with a separate human-readable form.
     enum Tree {
         Unit,
         Nothing((), Option<u8>),

@@ -62,7 +62,7 @@ proptest! {
         }
     }
 
-    /// Contents are any bytes, also such that only begin as Pot does.
+    /// Contents may be arbitrary bytes, even with Pot's prefix.
     #[test]
     fn malformed_values_are_restored_or_left_alone(value in record(), rounds in vec(vec(any::<(Index, u8)>(), 1..4), 100)) {
         let mut dictionary = Dictionary::default();

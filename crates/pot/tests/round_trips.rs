@@ -132,7 +132,7 @@ proptest! {
         prop_assert_eq!(format!("{:?}", reread::<Common>(kept).unwrap()), format!("{value:?}"));
     }
 
-    /// Keys' values and messages can be written as JSON, by a client without the type.
+    /// An untyped client can write key-value entries and messages as JSON.
     #[test]
     fn json_reads_as_the_type(value in common()) {
         let json = serde_json::from_str::<Value>(&serde_json::to_string(&value).unwrap()).unwrap();

@@ -38,13 +38,13 @@ fn a_failed_order_is_retried_and_a_restart_orders_nothing() {
         let failure = log.failures(1).await;
         assert!(failure.contains("Failed to connect"), "{failure}");
         assert!(failure.contains("again_in=2"), "{failure}");
-        listen(&server, pebble.asks_on).await;
+        listen(&server, pebble.challenge_port).await;
         let chain = certificate(&server).await;
         let certificate = chain.end_entity_certificate();
         assert_eq!(certificate.domains(), ["localhost"]);
 
         let quic = listen_by_quic(&server);
-        for url in [quic, websocket(pebble.asks_on)] {
+        for url in [quic, websocket(pebble.challenge_port)] {
             let client = AsyncClient::new(url).unwrap();
             client.list_databases().await.unwrap();
         }
@@ -53,11 +53,11 @@ fn a_failed_order_is_retried_and_a_restart_orders_nothing() {
         drop(server);
         pebble.stop();
         let server = pebble.server().await;
-        listen(&server, pebble.asks_on).await;
-        let client = AsyncClient::new(websocket(pebble.asks_on)).unwrap();
+        listen(&server, pebble.challenge_port).await;
+        let client = AsyncClient::new(websocket(pebble.challenge_port)).unwrap();
         client.list_databases().await.unwrap();
         assert_eq!(server.certificate_chain().await.unwrap(), chain);
-        // The first order since then is for this reason.
+        // Removing the certificate triggers the first order since the restart.
         server.remove_certificate().await.unwrap();
         let failure = log.failures(2).await;
         assert!(failure.contains("cannot be used"), "{failure}");
@@ -69,13 +69,13 @@ fn a_failed_order_is_retried_and_a_restart_orders_nothing() {
 fn a_certificate_is_renewed_and_used_by_listeners_that_run_already() {
     with_pebble(6, async |pebble, log| {
         let server = pebble.server().await;
-        listen(&server, pebble.asks_on).await;
+        listen(&server, pebble.challenge_port).await;
         let first = certificate(&server).await;
         let quic = listen_by_quic(&server);
         while certificate(&server).await == first {
             sleep(Duration::from_millis(20)).await;
         }
-        for url in [quic, websocket(pebble.asks_on)] {
+        for url in [quic, websocket(pebble.challenge_port)] {
             loop {
                 // It may be renewed once more meanwhile.
                 let renewed = certificate(&server).await.into_end_entity_certificate();
@@ -98,7 +98,7 @@ fn serving_needs_only_a_domain() {
     use clap::Parser;
 
     with_pebble(90 * 24 * 3600, async |pebble, log| {
-        // A first start without HTTPS makes a certificate for the same name, which gives way.
+        // A first start without HTTPS creates a self-signed certificate, which the ordered one replaces.
         let first = pebble.server().await;
         let plain = cli::Command::<NoBackend>::parse_from([
             "server",
@@ -117,8 +117,8 @@ fn serving_needs_only_a_domain() {
 
         let server = pebble.server_called("another-name").await;
         server.install_self_signed_certificate(false).await.unwrap();
-        let [https, http, quic] =
-            [pebble.asks_on, free_port(), free_port()].map(|port| format!("127.0.0.1:{port}"));
+        let [https, http, quic] = [pebble.challenge_port, free_port(), free_port()]
+            .map(|port| format!("127.0.0.1:{port}"));
         let command = [
             "server",
             "serve",
@@ -139,14 +139,17 @@ fn serving_needs_only_a_domain() {
             {
                 sleep(Duration::from_millis(20)).await;
             }
-            let client = AsyncClient::new(websocket(pebble.asks_on)).unwrap();
+            let client = AsyncClient::new(websocket(pebble.challenge_port)).unwrap();
             client.list_databases().await.unwrap();
             let mut stream = connect(http.parse().unwrap()).await;
             let request = b"GET /notes HTTP/1.1\r\nHost: localhost\r\n\r\n";
             stream.write_all(request).await.unwrap();
             let mut answer = String::new();
             stream.read_to_string(&mut answer).await.unwrap();
-            let location = format!("Location: https://localhost:{}/notes\r\n", pebble.asks_on);
+            let location = format!(
+                "Location: https://localhost:{}/notes\r\n",
+                pebble.challenge_port
+            );
             assert!(answer.contains(&location), "{answer}");
             assert_eq!(log.count(), 0);
             server.shutdown(None).await.unwrap();
@@ -179,7 +182,7 @@ fn with_pebble<F: Future<Output = ()>>(lifetime_seconds: u32, test: impl FnOnce(
     }
 }
 
-/// The file with the authorities that are trusted.
+/// Returns the file of trusted root certificates.
 fn trusted(folder: &Path) -> PathBuf {
     folder.join("trusted.pem")
 }
@@ -188,8 +191,8 @@ struct Pebble {
     process: Child,
     folder: PathBuf,
     address: SocketAddr,
-    /// The port on which it looks for the server.
-    asks_on: u16,
+    /// The port on which pebble validates challenges.
+    challenge_port: u16,
 }
 
 impl Pebble {
@@ -198,7 +201,7 @@ impl Pebble {
         let [_, a, b, c] = std::process::id().to_be_bytes();
         let address = SocketAddr::from((Ipv4Addr::new(127, a, b, c), 14_000));
         let management = SocketAddr::new(address.ip(), 15_000);
-        let asks_on = free_port();
+        let challenge_port = free_port();
         let own = rcgen::generate_simple_self_signed([address.ip().to_string()]).unwrap();
         let [certificate, key] = ["certificate.pem", "key.pem"].map(|name| folder.join(name));
         std::fs::write(&certificate, own.cert.pem()).unwrap();
@@ -207,7 +210,7 @@ impl Pebble {
             r#"{{ "pebble": {{
                 "listenAddress": "{address}", "managementListenAddress": "{management}",
                 "certificate": "{}", "privateKey": "{}",
-                "httpPort": 1, "tlsPort": {asks_on}, "certificateValidityPeriod": {lifetime_seconds}
+                "httpPort": 1, "tlsPort": {challenge_port}, "certificateValidityPeriod": {lifetime_seconds}
             }} }}"#,
             certificate.display(),
             key.display()
@@ -232,7 +235,7 @@ impl Pebble {
             process,
             folder,
             address,
-            asks_on,
+            challenge_port,
         }
     }
 
@@ -286,7 +289,7 @@ async fn root(management: SocketAddr, trusted: CertificateDer<'static>) -> Strin
     root.to_owned()
 }
 
-/// Connects to what has just been started.
+/// Connects to a listener that may still be starting.
 async fn connect(address: SocketAddr) -> TcpStream {
     loop {
         match TcpStream::connect(address).await {
@@ -301,7 +304,7 @@ fn free_port() -> u16 {
     unused.local_addr().unwrap().port()
 }
 
-/// Returns when connections are taken.
+/// Starts a listener, and waits until it accepts connections.
 async fn listen(server: &Server, port: u16) {
     let server = server.clone();
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
@@ -339,7 +342,7 @@ impl Log {
         self.0.lock().unwrap().len()
     }
 
-    /// Waits until this many orders have failed, and returns what was said about the last one.
+    /// Waits until this many orders have failed, and returns the last warning.
     async fn failures(&self, count: usize) -> String {
         while self.count() < count {
             sleep(Duration::from_millis(5)).await;

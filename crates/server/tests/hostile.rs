@@ -78,7 +78,7 @@ impl RawClient {
         Some((kind, u32::from_le_bytes([i0, i1, i2, i3]), body))
     }
 
-    /// Returns the kind of the answer.
+    /// Sends a request, and returns the frame kind of the response.
     async fn call(&mut self, session: u64, operation: &Control) -> u8 {
         self.send(REQUEST, 1, &request(session, operation)).await;
         self.receive().await.unwrap().0
@@ -257,7 +257,7 @@ fn unread_responses_cause_back_pressure() {
         sleep(Duration::from_millis(100)).await;
         let memory = resident_bytes();
         assert!(memory < 250 << 20, "{memory}");
-        // All of them come when they are wanted.
+        // All responses arrive once the client reads.
         let mut answered = 0;
         while answered < 200 {
             let (kind, ..) = deaf.receive().await.unwrap();
@@ -267,7 +267,7 @@ fn unread_responses_cause_back_pressure() {
     bonsaidb_testkit::process::isolated(test);
 }
 
-/// The memory of this process, on Linux; elsewhere nothing is known.
+/// Returns this process's resident memory, on Linux only.
 fn resident_bytes() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));

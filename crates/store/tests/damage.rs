@@ -17,7 +17,7 @@ fn key(number: u32) -> Vec<u8> {
     format!("key {number:05}").into_bytes()
 }
 
-/// A database of some size, and what it holds.
+/// Returns a populated database and its contents.
 fn original() -> (FaultyFolder, Content) {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
@@ -80,8 +80,7 @@ fn lacks_rows(snapshot: &Snapshot, table: TableId, content: &Content) -> Result<
     Ok(lacks)
 }
 
-/// Opens, reads and writes. Whatever value is read must have been stored, and what is missing must be told
-/// by an error or by `verify`.
+/// Opens, reads and writes. Every value read must be correct, and an error or `verify` must report all missing data.
 fn exercise(folder: &FaultyFolder, content: &Content) -> Result<(), Error> {
     let (store, database) = open_in(&Arc::new(folder.clone()))?;
     let table = database.table("things")?;
@@ -169,8 +168,7 @@ fn pages_of_zeros_or_garbage_are_errors_or_harmless() {
     });
 }
 
-/// 16 bytes of an inner page were overwritten, and half of the documents were gone without an error: the
-/// checksums of pages were not verified by reads.
+/// Regression: reads did not verify page checksums, so 16 corrupt bytes in a branch page silently hid half of the rows.
 #[test]
 fn damage_to_inner_pages_hides_no_rows() {
     let (original, content) = original();
@@ -272,7 +270,7 @@ fn a_damaged_value_is_named_and_the_others_are_read() {
     // Compaction reports the damage, and leaves the file unchanged.
     let error = database.compact().unwrap_err();
     assert_eq!(error.to_string(), expected);
-    // Writing it anew heals it.
+    // Overwriting repairs it.
     put(&database, table, b"b", b"again");
     assert!(database.verify().unwrap().is_sound());
     database.compact().unwrap();

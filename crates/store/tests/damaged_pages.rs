@@ -22,7 +22,7 @@ fn open(folder: &FaultyFolder) -> Result<(Store, Database), Error> {
     open_with(&Arc::new(folder.clone()), with_keys(small(), true))
 }
 
-/// An encrypted database with enough for pages on three levels, and what it holds.
+/// Returns an encrypted database with a three-level tree, and its contents.
 fn original() -> (FaultyFolder, Content) {
     let folder = FaultyFolder::new(0);
     let (store, database) = open(&folder).unwrap();
@@ -54,7 +54,7 @@ fn damaged(folder: &FaultyFolder, pages: &[usize]) -> FaultyFolder {
 #[derive(Debug, Default)]
 struct ScanResult {
     keys: BTreeSet<Vec<u8>>,
-    /// The keys that damaged pages are reported under, and those beside what they had.
+    /// The key under which each damaged page is reported, and its neighbouring keys.
     gaps: Vec<(Vec<u8>, KeyGap)>,
 }
 
@@ -82,7 +82,7 @@ impl ScanResult {
         Ok(found)
     }
 
-    /// Asserts that all that is missing is where a page is said to be damaged, and returns how much that is.
+    /// Asserts that all missing rows are in reported gaps, and returns their number.
     fn missing(&self, content: &Content) -> usize {
         let missing = content.keys().filter(|key| !self.keys.contains(*key));
         let missing = missing.collect::<Vec<_>>();
@@ -93,7 +93,7 @@ impl ScanResult {
             });
             assert!(
                 is_reported,
-                "{key:?} is missing, and {:?} are told",
+                "{key:?} is missing, and {:?} are reported",
                 self.gaps
             );
         }
@@ -101,7 +101,7 @@ impl ScanResult {
     }
 }
 
-/// Each page in turn: those with rows, and those above them.
+/// Damages each leaf and each branch in turn.
 #[test]
 fn a_damaged_page_loses_only_its_own_rows() {
     let (original, content) = original();
@@ -109,7 +109,7 @@ fn a_damaged_page_loses_only_its_own_rows() {
     let (mut missing, mut leaves) = (0, 0);
     for page in fault_points(17..pages, 5) {
         let folder = damaged(&original, &[page]);
-        // Pages with the list of tables cannot be missed.
+        // The database does not open without its catalog pages.
         let Ok((_store, database)) = open(&folder) else {
             continue;
         };
@@ -131,7 +131,7 @@ fn a_damaged_page_loses_only_its_own_rows() {
             continue;
         };
         leaves += usize::from(lost < 20);
-        // A list that goes on after what was reported does not meet it again.
+        // A scan that resumes after the reported key does not fail there again.
         let behind = read(
             (Bound::Excluded(place), Bound::Unbounded),
             Direction::Ascending,
@@ -177,7 +177,7 @@ fn several_damaged_pages_are_all_named_by_verify() {
         .step_by(20)
         .filter(|page| is_leaf(page).is_some());
     let mut pages = pages.take(3).collect::<Vec<_>>();
-    // Two beside each other as well.
+    // Include two adjacent pages.
     pages.push(pages[0] + 1);
     let (_store, database) = open(&damaged(&original, &pages)).unwrap();
     let problems = database.verify().unwrap().problems;
@@ -197,7 +197,7 @@ fn several_damaged_pages_are_all_named_by_verify() {
     assert!(snapshot.get(table, lost.unwrap()).is_err());
 }
 
-/// The file is written to, and the pages of an older state are where they were.
+/// An old snapshot keeps its pages while the file is written.
 #[test]
 fn old_snapshots_locate_damaged_pages_during_writes() {
     let (original, content) = original();

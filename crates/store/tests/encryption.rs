@@ -101,7 +101,7 @@ fn a_wrong_or_missing_key_fails_and_changes_nothing() {
     open(folder.path(), options(&[1], false)).unwrap();
 }
 
-/// The WAL has what was written last after a crash, and its records need their key as the file does.
+/// Replaying the WAL after a crash needs the key, as the file does.
 #[test]
 fn wal_records_need_their_key() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -140,7 +140,7 @@ fn old_keys_cannot_decrypt_after_rotation() {
     store.close().unwrap();
 }
 
-/// At whatever call the power fails, the database is there as it was, or encrypted.
+/// After a power loss at any call, the database is either unchanged or encrypted.
 #[test]
 fn encrypting_survives_a_power_loss() {
     let mut calls = 0;
@@ -162,7 +162,7 @@ fn encrypting_survives_a_power_loss() {
         let (store, database) = open_with(&folder, options(&[1], false)).unwrap();
         assert!(content(&database, table) == expected, "after {calls} calls");
         assert!(!is_done || database.is_encrypted());
-        // No step is left to do that would not be done again.
+        // An encrypted database leaves no plaintext behind.
         assert!(!database.is_encrypted() || files_with(&*folder, MARKER).is_empty());
         was_encrypted[usize::from(database.is_encrypted())] += 1;
         database.encrypt().unwrap();

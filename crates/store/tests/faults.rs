@@ -74,9 +74,8 @@ fn check(folder: &Arc<FaultyFolder>, acknowledged: u32) {
     put(&database, table, b"after", b"");
 }
 
-/// A file that compaction has replaced is written to once more when its last snapshot is dropped,
-/// by whatever thread that is. What goes wrong then is not reported, so a test that
-/// counted the calls that were reported failed now and then.
+/// Dropping the last snapshot of a compacted file writes to it once more, on any thread. That error is not reported, so
+/// the test cannot require a report for every failed call.
 #[test]
 fn any_io_call_may_fail_without_data_loss() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -101,15 +100,14 @@ fn any_io_call_may_fail_without_data_loss() {
         {
             unreported.push((failed.action, path));
         }
-        // Without power loss first, then with: a failed sync must not have been believed.
+        // Check without a power loss, then with one: a failed sync must not count as durable.
         check(&Arc::new(folder.fork()), acknowledged);
         check(&Arc::new(folder.restart(call)), acknowledged);
     }
-    // When all is in the files, closing cuts the WAL, which is not needed for anything.
+    // After the final checkpoint, closing truncates the WAL, which may fail harmlessly.
     let log = "_log/0000000000000001.log".to_owned();
     let cuts = ["open", "measure", "resize"].map(|action| (action, log.clone()));
-    // Sweeping goes on beside the rest, so a run may have a call more or less than another one.
-    // Nor is the free end of a file.
+    // The sweep runs concurrently, so the number of calls varies. Truncating a file's free end may fail harmlessly too.
     let is_cut =
         |call: &(&str, String)| cuts.contains(call) || ["measure", "resize"].contains(&call.0);
     let others = unreported.iter().filter(|call| !is_cut(call));
@@ -176,7 +174,8 @@ fn a_read_that_fails_is_an_error_of_that_read_alone() {
     assert_eq!(content(&database, table).len(), 201);
 }
 
-/// A header whose sync had failed was read from the cache, and the pages of the durable one were overwritten.
+/// Regression: a header whose sync had failed was read from the cache, and the pages of the durable one were
+/// overwritten.
 #[test]
 fn a_power_loss_after_reopening_from_a_failed_sync_loses_nothing() {
     let failing = |call, seed| {

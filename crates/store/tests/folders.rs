@@ -11,7 +11,7 @@ fn store(folder: &Arc<FaultyFolder>) -> Result<Store, Error> {
     Store::open(Arc::clone(folder) as Arc<dyn Folder>, small())
 }
 
-/// Everything in the folder of a database went with it once, whatever it was.
+/// Regression: deleting a database removed every file in its folder.
 #[test]
 fn deleting_a_database_keeps_foreign_files() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -29,8 +29,7 @@ fn deleting_a_database_keeps_foreign_files() {
     assert_eq!(store.databases().unwrap(), ["test"]);
 }
 
-/// The file that is locked once kept the WAL from ever being given up, where it had something of a
-/// deleted database after a crash.
+/// Regression: after a crash, the lock file kept the WAL records of a deleted database from being purged.
 #[test]
 fn a_stray_file_is_not_a_database() {
     let temporary = tempfile::tempdir().unwrap();
@@ -41,8 +40,7 @@ fn a_stray_file_is_not_a_database() {
     assert!(!store.database_exists("lock").unwrap());
 }
 
-/// A copy shares its place in the WAL with the original, and what was written to one would be found in
-/// both.
+/// A copy shares its WAL stream with the original, so replay would apply the writes of one to both.
 #[test]
 fn a_renamed_or_copied_folder_is_detected() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -67,7 +65,7 @@ fn a_renamed_or_copied_folder_is_detected() {
     }
 }
 
-/// Checkpoints went on into the file that had no name any more, and the WAL let go of what they had.
+/// Regression: checkpoints continued into the unlinked file, and the WAL purged their records.
 #[cfg(unix)]
 #[test]
 fn removing_an_open_file_is_reported_and_its_wal_is_kept() {
@@ -105,7 +103,7 @@ fn a_failed_catalog_update_cancels_the_deletion() {
     assert_eq!(folder.list("").unwrap(), ["_log"]);
 }
 
-/// A database was gone, although deleting it had failed, when the disk refused to sync or to remove files.
+/// Regression: a deletion that failed at a sync or an unlink still removed the database.
 #[test]
 fn a_deletion_that_fails_changes_nothing() {
     for call in 1.. {
@@ -128,8 +126,8 @@ fn a_deletion_that_fails_changes_nothing() {
     }
 }
 
-/// The list is a table of another database, as in a storage. Whenever the power fails, the database is
-/// there with all that was written to it as long as it is listed, and leaves nothing when it is not.
+/// The catalog is a table of another database, as in a storage. After any power loss, a listed database is complete,
+/// and an unlisted one leaves no files.
 #[test]
 fn an_interrupted_deletion_is_completed_or_rolled_back() {
     let (mut kept, mut gone) = (0, 0);
@@ -195,14 +193,13 @@ fn without_log(folder: &FaultyFolder) -> Arc<FaultyFolder> {
     Arc::new(copy)
 }
 
-/// Without its WAL a folder once opened short of everything that was acknowledged since the last
-/// checkpoint.
+/// Regression: a store without its WAL opened, and silently lacked all commits since the last checkpoint.
 #[test]
 fn a_crashed_store_needs_its_wal() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     store.database("other").unwrap();
-    // Also before anything is written: the WAL is there first.
+    // The WAL exists before the first write.
     let table = database.table("things").unwrap();
     put(&database, table, b"a", b"1");
     store.close().unwrap();
@@ -233,7 +230,7 @@ fn a_crashed_store_needs_its_wal() {
     assert_eq!(get(&database, table, b"b"), None);
     put(&database, table, b"c", b"3");
     accepting.close().unwrap();
-    // An old log that is put back does not make a mixture.
+    // An old WAL that is put back must not be replayed.
     for file in closed.files() {
         if file.starts_with("_log/") {
             lost.set_content(&file, closed.content(&file).unwrap());
@@ -245,7 +242,7 @@ fn a_crashed_store_needs_its_wal() {
     store.close().unwrap();
 }
 
-/// Databases that were not opened by the program that accepted the loss were refused again.
+/// Regression: databases that were not opened when the loss was accepted were rejected later.
 #[test]
 fn a_missing_wal_is_accepted_once_for_all_databases() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -258,7 +255,7 @@ fn a_missing_wal_is_accepted_once_for_all_databases() {
     open_in(&lost).unwrap();
 }
 
-/// Closing such a file once would have said that it has everything.
+/// Regression: closing marked such a file as clean.
 #[test]
 fn a_database_whose_final_checkpoint_failed_needs_its_wal() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -277,7 +274,7 @@ fn a_database_whose_final_checkpoint_failed_needs_its_wal() {
     assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
 }
 
-/// Deletes the first file of the WAL, with everything that it has of `test`, after others have filled more.
+/// Deletes the first WAL segment, with all records of `test`, after another database has filled later ones.
 fn without_first_segment() -> (Arc<FaultyFolder>, TableId) {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_with(&folder, small().log_segment_bytes(1_200)).unwrap();
@@ -307,7 +304,7 @@ fn a_missing_segment_fails_the_databases_that_need_it() {
             "{error}"
         );
     }
-    // Opening it in vain does not make the file complete.
+    // A failed open does not mark the file as clean.
     let error = open_in(&without_log(&found)).map(drop).unwrap_err();
     assert!(matches!(error, Error::MissingLog { .. }), "{error}");
 
@@ -323,7 +320,7 @@ fn a_missing_segment_fails_the_databases_that_need_it() {
     assert_eq!(get(&database, table, b"b").as_deref(), Some(&b"2"[..]));
 }
 
-/// A copy that skipped the file which was being written opened as if nothing had been in it.
+/// Regression: a copy without the active segment opened as if that had been empty.
 #[test]
 fn a_missing_last_wal_segment_is_detected() {
     let folder = Arc::new(FaultyFolder::new(0));

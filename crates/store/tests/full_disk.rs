@@ -41,10 +41,9 @@ fn a_full_disk_is_reported_and_writing_resumes() {
     drop(store);
 }
 
-/// The files of the WAL that a refused transaction had begun were cut while parts of it were still
-/// pending. A power loss that kept those and not the cut, or did both the other way around, left a
-/// file with a length that opening took for damage, or one that did not end where the next said it
-/// did. So did closing after a refusal.
+/// Regression: the segments of a rejected transaction were truncated while some of its writes were unsynced. A power
+/// loss could reorder the two, and leave a segment with an invalid length or end. Closing after a rejection had the
+/// same bug.
 #[test]
 fn segments_of_a_rejected_transaction_open_after_any_power_loss() {
     for room in (0..40_000).step_by(1_700) {
@@ -77,7 +76,7 @@ fn roomy(random: &mut Random) -> Options {
         .memory_bytes([0, 1 << 20][random.below(2)])
 }
 
-/// One of two databases, and what is in it: logged rows and derived ones.
+/// One of two databases, with its expected logged and derived rows.
 struct Tracked {
     database: Database,
     logged: Content,

@@ -30,8 +30,7 @@ fn put_many(database: &Database, table: TableId, round: u8) {
     }
 }
 
-/// A user had filled the disk. The next checkpoint failed, and from then on every write was refused, also
-/// those that were to free some space.
+/// Regression: after a checkpoint failed on a full disk, all writes were rejected, including deletions.
 #[test]
 fn a_checkpoint_completes_after_space_is_freed() {
     for memory_bytes in [0, 1 << 20] {
@@ -68,7 +67,7 @@ fn a_checkpoint_completes_after_space_is_freed() {
             Some(&[1; 500][..])
         );
         drop(before);
-        // It stays dirty, for want of room.
+        // The file stays dirty, because the disk is full.
         fill(&folder, Some(DATA));
         store.close().unwrap();
         fill(&folder, None);
@@ -102,7 +101,7 @@ fn full_memtables_reject_writes_until_space_is_freed() {
         put(&database, table, &number.to_be_bytes(), &[7; 1_000]);
     }
     assert_eq!(content(&database, table).len(), 500);
-    // Closing needs no room: the WAL has what the file lacks.
+    // Closing needs no space: the WAL has the missing commits.
     fill(&folder, Some(DATA));
     store.close().unwrap();
     let (_store, database) = open_with(&folder, options()).unwrap();
@@ -149,7 +148,7 @@ fn an_import_on_a_full_disk_fails_and_the_database_stays_usable() {
                 is_refused(&error);
                 let count = content(&database, imported).len();
                 assert_eq!(count, 0);
-                // This takes the place of the first database among those that are open, if it can.
+                // This tries to evict the first database from the file cache.
                 drop(other.snapshot().unwrap());
                 assert_eq!(content(&database, imported).len(), count);
                 fill(&folder, None);
@@ -190,8 +189,7 @@ fn compaction_without_room_leaves_the_old_file_in_use() {
     assert!(database.verify().unwrap().is_sound());
 }
 
-/// The disk was full, and the WAL kept files that only a checkpoint would have set free. That waited for more
-/// to be written, which there was no room for.
+/// Regression: on a full disk, only a checkpoint could free WAL segments, but it waited for more writes.
 #[test]
 fn a_full_wal_triggers_checkpoints_and_deletes_segments() {
     let folder = Arc::new(FaultyFolder::new(0));

@@ -26,7 +26,7 @@ fn open(options: Options) -> (Arc<GateFolder>, Store, Database, TableId) {
 fn wait_until_queued(database: &Database, table: TableId, count: usize) {
     loop {
         let mut seen = 0;
-        // Failing keeps this plan from queueing; but then it waits, so it is left by a panic.
+        // A plan that returns an error would wait for the queue, so leave it by a panic.
         let looked = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             database.transact(|plan| -> Result<(), Error> {
                 seen = entries(plan, table, ALL, Direction::Ascending).len();
@@ -60,7 +60,7 @@ fn commits_that_arrive_during_a_sync_share_the_next_one() {
         folder.open();
     });
     assert_eq!(crate::support::index(&database), LogIndex::from(17));
-    // The first's own was under way, and one more served all fifteen.
+    // The first commit's sync was already running, and one more served the other fifteen.
     assert_eq!(folder.syncs() - before.into_inner(), 1);
 }
 
@@ -154,7 +154,7 @@ fn a_result_that_depends_on_a_queued_write_waits_for_its_sync() {
         while planned.load(Ordering::SeqCst) < 2 {
             thread::yield_now();
         }
-        // Both know of the write, and neither says so.
+        // Both results depend on the queued write, so neither is returned yet.
         assert!(completed.try_recv().is_err());
         assert_eq!(get(&database, table, b"a"), None);
         folder.open();
@@ -208,7 +208,7 @@ fn a_failed_sync_fails_all_waiters() {
     let cause = std::error::Error::source(&refused).unwrap();
     let cause = std::error::Error::source(cause).unwrap();
     assert_eq!(cause.to_string(), "the sync failed (simulated)");
-    // Reads go on as far as the cache has what they need.
+    // Reads of cached data still work.
     let snapshot = database.snapshot().unwrap();
     match snapshot.get(table, b"before") {
         Ok(value) => assert_eq!(value.as_deref(), Some(&b"1"[..])),
@@ -217,8 +217,7 @@ fn a_failed_sync_fails_all_waiters() {
     assert_eq!(snapshot.index(), LogIndex::from(2));
 }
 
-/// A memtable is written to the file as of one write set, although later ones are queued and
-/// entered by then.
+/// A checkpoint ends at one write set, although later ones are already queued and in memory.
 #[test]
 fn a_checkpoint_between_queued_writes_contains_only_the_earlier_one() {
     let (folder, store, database, table) = open(small());
@@ -280,7 +279,7 @@ fn max_merges_never_conflict() {
     assert_eq!(get(&database, table, b"mark"), Some(vec![49, 7]));
 }
 
-/// One thread has many transactions durable at once, each planned on those before.
+/// One sync covers many pipelined transactions of one thread.
 #[test]
 fn transactions_that_one_thread_submits_share_a_sync() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -316,8 +315,7 @@ fn transactions_that_one_thread_submits_share_a_sync() {
     assert_eq!(get(&database, table, b"count"), Some(vec![7]));
 }
 
-/// One that waited for room in memory waited for ever: for its own transactions, which it would have
-/// written later.
+/// Regression: a thread under back-pressure deadlocked on its own unflushed transactions.
 #[test]
 fn a_thread_can_submit_more_than_fits_memory_before_it_waits() {
     let options = small().memtable_bytes_max(20_000);
@@ -344,7 +342,7 @@ fn a_thread_can_submit_more_than_fits_memory_before_it_waits() {
     assert_eq!(found.len(), 500);
 }
 
-/// A leader that panicked left its group as being written, and all other writers waited for ever.
+/// Regression: a leader that panicked never finished its group, and all other writers hung.
 #[test]
 fn a_panicking_leader_fails_all_waiters() {
     let (folder, _store, database, table) = open(small());
@@ -364,7 +362,7 @@ fn a_panicking_leader_fails_all_waiters() {
     });
 }
 
-/// A checkpoint that panicked counted as running, and writers waited for room for ever.
+/// Regression: a checkpoint that panicked counted as running, and writers waited for memory forever.
 #[test]
 fn when_a_checkpoint_panics_writes_are_refused() {
     let options = small().memtable_bytes_max(3_000).log_segment_bytes(1_024);
@@ -378,7 +376,7 @@ fn when_a_checkpoint_panics_writes_are_refused() {
     );
 }
 
-/// A commit whose sync found the disk full was said not to have happened, although it may have.
+/// Regression: a commit whose sync found the disk full was reported as aborted, although it may be durable.
 #[test]
 fn a_commit_whose_sync_finds_the_disk_full_has_an_unknown_outcome() {
     let (folder, _store, database, table) = open(small());

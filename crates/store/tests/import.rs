@@ -102,8 +102,7 @@ fn oversized_rows_and_missing_tables_are_refused() {
     assert!(matches!(error, Err(Error::Closed)), "{error:?}");
 }
 
-/// What is replayed from the WAL after a crash is written over what the file has. A write from
-/// before the import must not be.
+/// WAL replay overwrites rows in the file, so it must not replay a write from before the import.
 #[test]
 fn earlier_writes_do_not_overwrite_imported_rows() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -122,7 +121,7 @@ fn earlier_writes_do_not_overwrite_imported_rows() {
     assert_eq!(get(&database, table, b"l"), None);
 }
 
-/// Imports of keys between, before and after each other, and other writes over them.
+/// Imports interleaved key ranges, and overwrites some of their rows.
 #[test]
 fn imported_rows_behave_like_any_other() {
     with_seeds(3, |seed| {
@@ -194,7 +193,7 @@ fn imported_rows_behave_like_any_other() {
     });
 }
 
-/// Sweeping the rows of a dropped table ends once; rows that came later would stay for ever.
+/// A dropped table is swept only once, so rows imported later would leak.
 #[test]
 fn dropping_a_table_while_rows_are_imported_leaves_nothing_of_it() {
     with_seeds(2, |seed| {

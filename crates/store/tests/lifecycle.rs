@@ -165,7 +165,7 @@ fn the_lock_is_exclusive_until_it_is_released() {
     let temporary = tempfile::tempdir().unwrap();
     let path = temporary.path().join("lock");
     let acquire = |wait, shared| Lock::acquire(&path, wait, shared);
-    // No writer has been here, so there is nothing to share, and nothing is created.
+    // A reader does not create the lock file.
     acquire(Duration::ZERO, true).unwrap();
     assert!(!path.exists());
 
@@ -218,8 +218,7 @@ fn the_lock_is_released_when_the_last_handle_is_dropped_or_the_store_closed() {
     }
 }
 
-/// A thread that closed a store which another one was closing released the lock at once, and others could
-/// write to files that were still being written.
+/// Regression: a second, concurrent close released the lock while the first was still writing.
 #[test]
 fn the_lock_is_held_until_the_first_close_completes() {
     let temporary = tempfile::tempdir().unwrap();
@@ -235,7 +234,7 @@ fn the_lock_is_held_until_the_first_close_completes() {
         scope.spawn(|| store.close().unwrap());
         folder.wait_until_held();
         let second = scope.spawn(|| store.close().unwrap());
-        // It does not end, however long it has.
+        // The second close must keep waiting.
         for _ in 0..10_000 {
             thread::yield_now();
         }

@@ -34,7 +34,7 @@ fn wait_until_swept(database: &Database) {
         if verification.unswept == 0 {
             return;
         }
-        // Far more than it ever takes: this is for the case that no thread sweeps.
+        // A generous timeout, in case no thread sweeps.
         assert!(
             started.elapsed() < Duration::from_secs(30),
             "no thread sweeps"
@@ -66,7 +66,7 @@ fn a_dropped_table_is_missing_at_once_and_its_name_is_free() {
     let anew = database.table("things").unwrap();
     assert_ne!(anew, table);
     assert_eq!(get(&database, anew, b"a"), None);
-    // A reader that began before goes on.
+    // An earlier snapshot still reads the table.
     let value = before.get(table, b"a").unwrap();
     assert_eq!(value.as_deref(), Some(&b"1"[..]));
     wait_until_swept(&database);
@@ -158,7 +158,7 @@ fn compaction_reclaims_space_and_keeps_all_rows() {
     let (store, database) = open_in(&folder).unwrap();
     let table = database.table("things").unwrap();
     fill(&database, table, 20_000);
-    database.compact().unwrap(); // All of it is in the file then.
+    database.compact().unwrap(); // Move all rows into the file.
     let large = folder.content(FILE).unwrap().len();
     let held = database.snapshot().unwrap();
     database
@@ -174,7 +174,7 @@ fn compaction_reclaims_space_and_keeps_all_rows() {
     database.compact().unwrap();
     assert_eq!(content(&database, table), before);
     assert_eq!(crate::support::index(&database), index);
-    // A snapshot of the file that was replaced is still whole.
+    // A snapshot of the replaced file is still complete.
     let all = entries(&held, table, ALL, Direction::Ascending);
     assert_eq!(all.len(), 20_000);
     let value = held.get(table, &19_999_u32.to_be_bytes()).unwrap();
@@ -195,12 +195,12 @@ fn compaction_reclaims_space_and_keeps_all_rows() {
 #[test]
 fn nothing_written_during_compaction_is_lost() {
     let folder = Arc::new(MemoryFolder::new());
-    // Checkpoints happen between the pieces that are copied.
+    // Checkpoints run between the batches of the compaction.
     let options = crate::support::small().memtable_bytes_max(50_000);
     let (store, database) = crate::support::open_with(&folder, options).unwrap();
     let table = database.table("things").unwrap();
     let other = database.table("other").unwrap();
-    // Several pieces to copy.
+    // Enough data for several batches.
     database
         .transact(|plan| {
             for row in 0..40_u32 {

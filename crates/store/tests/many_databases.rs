@@ -70,7 +70,7 @@ fn a_snapshot_keeps_its_database_open_and_its_state() {
     assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"2"[..]));
 }
 
-/// When no other could be closed, a database was closed as soon as it was opened, again and again.
+/// Regression: if no other database could be evicted, a newly opened one was evicted at once, in a loop.
 #[test]
 fn a_database_can_be_used_while_all_others_are_in_use() {
     let store = open(&Arc::new(FaultyFolder::new(0)));
@@ -83,7 +83,7 @@ fn a_database_can_be_used_while_all_others_are_in_use() {
     assert_eq!(content(&last, table).len(), 1);
 }
 
-/// A snapshot was not noticed when the file had been written since: its database was closed under it.
+/// Regression: a snapshot from before a checkpoint was overlooked, and its database was closed.
 #[test]
 fn a_snapshot_from_before_a_checkpoint_keeps_its_database_open() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -103,7 +103,7 @@ fn a_snapshot_from_before_a_checkpoint_keeps_its_database_open() {
     assert_eq!(snapshot.get(table, b"b").unwrap(), None);
 }
 
-/// A database whose file an import opened again was not known to be open, and never closed.
+/// Regression: a file that an import reopened was not tracked, and never closed.
 #[test]
 fn imports_do_not_keep_files_open() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -119,7 +119,7 @@ fn imports_do_not_keep_files_open() {
     assert!(folder.open_files(".redb") <= SEEN_MAX);
 }
 
-/// Every way into a database may meet one that is suspended at that moment.
+/// Any operation may race with the suspension of its database.
 #[test]
 fn threads_that_use_many_databases_lose_nothing() {
     let folder = Arc::new(FaultyFolder::new(0));

@@ -34,7 +34,7 @@ struct Workload {
     imported: usize,
 }
 
-/// The index of a transaction: the first table that is created has one as well.
+/// Returns the log index of a transaction. The creation of the first table also takes one.
 fn index_of(transaction: usize) -> LogIndex {
     LogIndex::from(transaction as u64 + 1)
 }
@@ -66,7 +66,7 @@ impl Workload {
                 2 => self.derive(&database)?,
                 6 => self.import(&database)?,
                 3 => {
-                    // Another stream in the same log.
+                    // Another stream in the same WAL.
                     let table = other.table("things")?;
                     let value = vec![7; self.random.below(2_000)];
                     crate::support::try_put(&other, table, b"a", &value)?;
@@ -169,7 +169,7 @@ impl Workload {
         database.drop_table(other)
     }
 
-    /// Opens what was found, and compares it with what must be there.
+    /// Recovers the database, and compares it with the model.
     fn check(&self, folder: &Arc<FaultyFolder>) {
         let (store, database) =
             open_with(folder, tiny(&mut self.limits.clone())).expect("opening needs no help");
@@ -248,7 +248,7 @@ fn run_and_lose_power(seed: u64, faults: Faults) -> bool {
     let was_off = folder.is_off();
     let mut random = Random::new(!seed);
     let mut found = Arc::new(folder.restart(random.number()));
-    // The power fails again, some of the time, while what it left is opened and repaired.
+    // Sometimes the power fails again during recovery.
     for _ in 0..random.below(3) {
         found.set_faults(Faults {
             power_off_at_call: Some(1 + random.number() % 80),
@@ -303,8 +303,7 @@ fn recovery_works_after_a_power_loss_at_every_sync() {
     });
 }
 
-/// If syncs did nothing, would these tests notice? Also if it were those of the WAL alone, or those
-/// of the files of databases?
+/// The test must detect ignored syncs: of all files, of only the WAL, or of only the database files.
 #[test]
 fn the_test_detects_a_disk_that_ignores_syncs() {
     for end in ["", ".log", "/data.redb"] {
@@ -331,7 +330,7 @@ fn is_detected(seed: u64, end: &'static str) -> bool {
     std::panic::catch_unwind(check).is_err()
 }
 
-/// Several threads share groups; a group is there or it is not, and so is each transaction in it.
+/// Several threads share commit groups. Each group is atomic, and so is each transaction.
 #[test]
 fn groups_of_several_threads_survive_whole_and_in_order() {
     with_seeds(3, |seed| {

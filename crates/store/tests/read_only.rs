@@ -65,7 +65,7 @@ fn a_read_only_folder_is_read_and_left_as_it_is() {
         let database = store.database("test").unwrap();
         let table = database.table("things").unwrap();
         put(&database, table, b"a", b"1");
-        // Not closed in order: forgotten, as by a crash. The lock goes with the process there.
+        // A copy of the open store simulates a crash, which also releases the lock.
         let copy = temporary.path().join("crashed");
         for folder in ["test", "_log"] {
             fs::create_dir_all(copy.join(folder)).unwrap();
@@ -83,7 +83,7 @@ fn a_read_only_folder_is_read_and_left_as_it_is() {
             let lock = Lock::acquire(root.join("lock"), Duration::ZERO, true).unwrap();
             let options = small().read_only(true).lock(lock);
             let store = Store::open(Arc::new(DiskFolder::new(&root)), options).unwrap();
-            // Readers do not keep each other out.
+            // Readers share the lock.
             Lock::acquire(root.join("lock"), Duration::ZERO, true).unwrap();
             let database = store.database("test").unwrap();
             assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));

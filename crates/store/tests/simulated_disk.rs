@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bonsaidb_store::{Folder, OpenMode};
 use bonsaidb_testkit::disk::*;
 
-/// All contents in which a file of three sectors, one of them rewritten, can be found.
+/// Returns all states that a power loss can leave of a three-sector file with one rewritten sector.
 fn found_after_loss(synced: bool) -> BTreeSet<Vec<u8>> {
     (0..400)
         .map(|seed| {

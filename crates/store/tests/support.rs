@@ -24,7 +24,7 @@ pub fn small() -> Options {
     with_keys(options, false)
 }
 
-/// Gives the keys for databases that are encrypted, as all new ones are if `encrypts_all`.
+/// Sets the encryption keys. With `encrypts_all`, all new databases are encrypted.
 #[cfg(feature = "encryption")]
 pub fn with_keys(options: Options, encrypts_all: bool) -> Options {
     let keys = bonsaidb_store::MasterKeys::new().unwrap();

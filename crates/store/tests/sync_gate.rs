@@ -21,7 +21,7 @@ struct Gate {
 #[derive(Debug, Default)]
 struct State {
     is_closed: bool,
-    /// Only files whose paths end like this are held back.
+    /// Only syncs of paths with this suffix are blocked.
     only: String,
     fails: Option<io::ErrorKind>,
     /// Whether the next sync that is let through panics.
@@ -32,19 +32,19 @@ struct State {
 }
 
 impl GateFolder {
-    /// Holds back every sync from now on.
+    /// Blocks all further syncs.
     pub fn close(&self) {
         self.gate.state.lock().unwrap().is_closed = true;
     }
 
-    /// Holds back every sync of files whose paths end like this from now on.
+    /// Blocks all further syncs of paths with this suffix.
     pub fn close_for(&self, end: &str) {
         let mut state = self.gate.state.lock().unwrap();
         state.is_closed = true;
         end.clone_into(&mut state.only);
     }
 
-    /// Lets syncs through, those held back too.
+    /// Unblocks all syncs.
     pub fn open(&self) {
         let mut state = self.gate.state.lock().unwrap();
         state.is_closed = false;
@@ -53,12 +53,12 @@ impl GateFolder {
         self.gate.changed.notify_all();
     }
 
-    /// Lets syncs through as failures.
+    /// Unblocks syncs, and makes them fail.
     pub fn open_failing(&self) {
         self.open_failing_with(io::ErrorKind::Other);
     }
 
-    /// Lets syncs through as failures of this kind.
+    /// Unblocks syncs, and makes them fail with this kind of error.
     pub fn open_failing_with(&self, kind: io::ErrorKind) {
         let mut state = self.gate.state.lock().unwrap();
         state.is_closed = false;
@@ -66,18 +66,18 @@ impl GateFolder {
         self.gate.changed.notify_all();
     }
 
-    /// Lets syncs through, and has the first of them panic.
+    /// Unblocks syncs, and makes the first one panic.
     pub fn open_panicking(&self) {
         self.gate.state.lock().unwrap().panics = true;
         self.open();
     }
 
-    /// Has the thread of checkpoints panic when it removes a file.
+    /// Makes the checkpoint thread panic when it removes a file.
     pub fn break_checkpoints(&self) {
         self.gate.state.lock().unwrap().breaks_checkpoints = true;
     }
 
-    /// Waits until some thread is held in a sync.
+    /// Waits until a thread is blocked in a sync.
     pub fn wait_until_held(&self) {
         let mut state = self.gate.state.lock().unwrap();
         while state.held == 0 {
@@ -91,7 +91,7 @@ impl GateFolder {
     }
 }
 
-/// Opens a folder when a test ends, also by a panic: threads held back would wait for ever.
+/// Unblocks syncs when a test ends or panics, so that no thread hangs.
 pub struct OpenOnDrop<'a>(pub &'a GateFolder);
 
 impl Drop for OpenOnDrop<'_> {

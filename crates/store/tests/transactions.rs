@@ -180,7 +180,7 @@ fn a_panic_in_a_plan_leaves_everything_usable() {
     assert_eq!(get(&database, table, b"a"), None);
     put(&database, table, b"a", b"2");
 
-    // Also while the section is held: every plan of this one conflicts until it is.
+    // Also panic under the lease, which repeated conflicts force the transaction to take.
     let mut attempts = 0;
     let panicked = catch_unwind(AssertUnwindSafe(|| {
         database.transact(|plan| -> Result<(), Error> {
@@ -269,7 +269,7 @@ fn max_merge_keeps_the_maximum_of_all_threads() {
                                 plan.get_for_max_merge(table, b"mark")?;
                             }
                             plan.merge_max(table, b"mark".to_vec(), value.clone());
-                            // The plan sees what it will be at least.
+                            // The plan reads a lower bound of the merged value.
                             let seen = plan.get(table, b"mark")?.unwrap();
                             assert!(*seen >= *value);
                             Ok::<_, Error>(())
@@ -329,7 +329,7 @@ fn derived_writes_take_no_index_and_change_nothing_replicated() {
     assert!(matches!(replicated, Err(Error::ReplicatedInDerived { .. })));
     let created = database.derive(|plan| plan.table("other", Scope::Replicated));
     assert!(matches!(created, Err(Error::ReplicatedInDerived { .. })));
-    // Nor is there a number for an entry of the node where nothing else is written.
+    // A node-local append needs a log index, which only a replicated write provides.
     let appended = database.transact(|plan| {
         plan.append(derived, &[], Vec::new());
         Ok::<_, Error>(())
@@ -382,8 +382,8 @@ fn the_longest_key_and_a_large_value_round_trip() {
     assert_eq!(get(&database, table, b"").as_deref(), Some(&b""[..]));
 }
 
-/// A plan that had lost three times was run while all other writers were kept out. One of these could
-/// hold a lock of the program, for which the plan waited: neither ever went on.
+/// Regression: after three conflicts, a plan ran with all other writers locked out. It deadlocked if one of them held a
+/// user lock that the plan needed.
 #[test]
 fn a_repeatedly_conflicting_plan_does_not_block_writers_forever() {
     let (_store, database, table) = open();

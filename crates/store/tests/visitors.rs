@@ -12,7 +12,7 @@ fn byte(random: &mut Random, end: u8) -> u8 {
     random.number().to_le_bytes()[0] % end
 }
 
-/// A database with rows in the file, in memory above them, and in both; and what it holds.
+/// Returns a database with rows in the file, in the memtable and in both, and its contents.
 fn layered(random: &mut Random) -> (Store, Database, TableId, Content) {
     let options = small().memtable_bytes_max([1_000, 1 << 20][random.below(2)]);
     let (store, database) = open_with(&Arc::new(MemoryFolder::new()), options).unwrap();
@@ -42,7 +42,7 @@ fn layered(random: &mut Random) -> (Store, Database, TableId, Content) {
     (store, database, table, content)
 }
 
-/// All that is visited, when the visit is broken off every now and then.
+/// Collects all visited rows, while it interrupts and resumes the visit.
 fn visited(mut entries: Entries<'_>, random: &mut Random) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut all = Vec::new();
     loop {

@@ -17,7 +17,7 @@ fn key(number: u32) -> Vec<u8> {
     number.to_be_bytes().to_vec()
 }
 
-/// A value with zeros at both ends, as those that fool checks for an end.
+/// Returns a value with zeros at both ends, which could be mistaken for the end of the WAL.
 fn value(number: u32) -> Vec<u8> {
     let mut value = vec![0; 40 + number as usize % 500];
     value[20..24].copy_from_slice(&number.to_be_bytes());
@@ -29,7 +29,7 @@ fn log_files(folder: &FaultyFolder) -> Vec<String> {
     files.filter(|name| name.starts_with("_log/")).collect()
 }
 
-/// Writes `count` values, nothing of which gets to the file, and leaves it all after.
+/// Writes `count` values without a checkpoint, and crashes.
 fn crashed(folder: &Arc<FaultyFolder>, options: Options, count: u32) -> Arc<FaultyFolder> {
     let (_store, database) = open_with(folder, options).unwrap();
     let table = database.table("things").unwrap();
@@ -39,7 +39,7 @@ fn crashed(folder: &Arc<FaultyFolder>, options: Options, count: u32) -> Arc<Faul
     Arc::new(folder.restart(u64::from(count)))
 }
 
-/// Checks that what is there is what was written first, and returns how much that is.
+/// Checks that the rows are a prefix of the writes, and returns their number.
 fn count_found(database: &Database) -> u32 {
     let Some(table) = crate::support::find_table(database, "things") else {
         return 0;
@@ -199,7 +199,7 @@ fn wal_corruption_is_an_error_or_harmless() {
         }));
         let outcome = match opened.expect("a panic got out") {
             Ok(count) => {
-                // Only what was written last can be taken for something that never was.
+                // Only damage to the last groups can be mistaken for a torn write.
                 assert!(count + untraced >= 40, "{count} of 40 left");
                 format!("{count} there")
             }
@@ -245,7 +245,7 @@ fn stale_records_are_not_replayed() {
         put(&database, table, &key(number), &[7; 100]);
         cuts.push(ends(&folder));
     }
-    // The same transactions in another run: all the same but the salts.
+    // A second run with the same transactions differs only in its salts.
     let other = Arc::new(FaultyFolder::new(0));
     let (_other_store, other_database) = open_with(&other, options()).unwrap();
     assert_eq!(other_database.table("things").unwrap(), table);
@@ -271,7 +271,7 @@ fn stale_records_are_not_replayed() {
         assert_eq!(content(&database, table).len(), 6);
         assert_eq!(crate::support::index(&database), LogIndex::from(7));
     }
-    // One group is missing in between, the others stand in their places.
+    // One group is missing, and the others keep their offsets.
     let copy = Arc::new(folder.fork());
     let mut bytes = whole.clone();
     bytes[later].fill(0);
@@ -294,7 +294,7 @@ fn a_missing_segment_is_an_error_and_not_a_loss() {
         let folder = Arc::new(source.fork());
         folder.remove(file).unwrap();
         match open_in(&folder) {
-            // All of it was in the file, and it only was not removed yet.
+            // The segment was fully checkpointed, and only awaited removal.
             Ok((_store, database)) => assert_eq!(count_found(&database), 60),
             Err(Error::CorruptedLog { .. } | Error::MissingLog { .. }) => errors += 1,
             Err(error) => panic!("{error}"),
@@ -336,7 +336,7 @@ fn replay_does_not_resurrect_a_deleted_database() {
     }
 }
 
-/// The WAL has writes under its name that are not its own, but they are older than its file.
+/// The WAL has records of a predecessor with the same name, which are older than the file.
 #[test]
 fn a_database_that_was_created_again_opens_after_a_crash_before_its_first_write() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -348,7 +348,7 @@ fn a_database_that_was_created_again_opens_after_a_crash_before_its_first_write(
     assert_eq!(crate::support::count_tables(&database), 0);
 }
 
-/// Closing cuts the WAL without a sync, so a loss of power can bring back the writes of the deleted one.
+/// Closing truncates the WAL without a sync, so a power loss can resurrect the records of the deleted database.
 #[test]
 fn a_database_that_was_created_again_after_closing_opens_after_a_crash() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -427,7 +427,7 @@ fn databases_share_one_wal_and_its_failure() {
         assert!(try_put(database, *table, b"b", b"1").is_err());
         let error = try_put(database, *table, b"b", b"1").unwrap_err();
         assert!(matches!(error, Error::Poisoned { .. }), "{error}");
-        // Reads go on.
+        // Reads still work.
         assert_eq!(content(database, *table).len(), 60);
     }
     drop(databases);
@@ -446,7 +446,7 @@ fn databases_share_one_wal_and_its_failure() {
 #[test]
 fn writers_wait_for_a_checkpoint_only_when_memory_is_full() {
     let folder = Arc::new(GateFolder::default());
-    // A file has its name for good when it is opened again.
+    // Reopen, so that the file has its final name.
     open_in(&folder).unwrap().0.close().unwrap();
     let options = small().memtable_bytes_max(40_000);
     let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, options).unwrap();
@@ -462,17 +462,17 @@ fn writers_wait_for_a_checkpoint_only_when_memory_is_full() {
                 written.fetch_add(1, Ordering::SeqCst);
             }
         });
-        // The checkpoint hangs, and writing goes on beside it.
+        // Writes continue while the checkpoint is blocked.
         folder.wait_until_held();
         let started = Instant::now();
         while written.load(Ordering::SeqCst) < 70 && started.elapsed() < Duration::from_secs(10) {
             thread::yield_now();
         }
-        // Until memory is full: about 40,000 bytes in values of 400 and what they take beside it.
+        // Writes stop when the memtables are full: about 40,000 bytes, in values of 400 plus overhead.
         thread::sleep(Duration::from_millis(50));
         let stopped = written.load(Ordering::SeqCst);
         assert!(stopped < 90, "{stopped}");
-        // Reading is not held up.
+        // Reads are not blocked.
         assert_eq!(content(&database, table).len(), stopped as usize);
         folder.open();
     });
@@ -480,8 +480,7 @@ fn writers_wait_for_a_checkpoint_only_when_memory_is_full() {
     store.close().unwrap();
 }
 
-/// After a transaction larger than the memory for memtables, every writer waited until it was in the file,
-/// although nothing else was there to be written.
+/// Regression: after a transaction larger than the memtable limit, all writers waited for its checkpoint.
 #[test]
 fn writers_do_not_wait_for_the_checkpoint_of_a_large_transaction() {
     let folder = Arc::new(GateFolder::default());
@@ -561,7 +560,7 @@ fn derived_writes_are_durable_after_the_next_transaction_or_a_flush() {
     assert_eq!(after_crash().as_deref(), Some(&b"1"[..]));
     derive(b"2");
     assert_eq!(after_crash().as_deref(), Some(&b"1"[..]));
-    // A transaction is never there without what was derived before it.
+    // A durable transaction implies that earlier derived writes are durable.
     put(&database, logged, b"b", b"1");
     assert_eq!(after_crash().as_deref(), Some(&b"2"[..]));
     derive(b"3");
@@ -570,7 +569,7 @@ fn derived_writes_are_durable_after_the_next_transaction_or_a_flush() {
     assert_eq!(after_crash().as_deref(), Some(&b"3"[..]));
 }
 
-/// Every call may fail while checkpoints and changes of segments happen all the time.
+/// Any call may fail during constant checkpoints and segment rotations.
 #[test]
 fn any_io_call_may_fail_during_checkpoints() {
     with_seeds(8, |seed| {

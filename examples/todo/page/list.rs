@@ -79,7 +79,7 @@ impl List {
         });
     }
 
-    /// Shows these tasks, which are in the order of their ids. Items that are there stay, so that none loses the focus.
+    /// Renders the tasks, which are sorted by id. Existing items are reused, so that they keep the focus.
     pub fn show(&self, tasks: &[CollectionDocument<Task>]) {
         let mut next = self.tasks.first_element_child();
         for task in tasks {
@@ -170,7 +170,7 @@ impl List {
     }
 }
 
-/// Returns the part of the page with this id.
+/// Returns the element with this id.
 fn part<T: JsCast>(document: &Document, id: &str) -> T {
     let element = document
         .get_element_by_id(id)
@@ -178,7 +178,7 @@ fn part<T: JsCast>(document: &Document, id: &str) -> T {
     element.unwrap_or_else(|| panic!("the page has no `{id}`"))
 }
 
-/// Returns the part of an item that has this tag.
+/// Returns the item's child element with this tag.
 fn child<T: JsCast>(item: &Element, tag: &str) -> T {
     let element = item.query_selector(tag).ok().flatten();
     let element = element.and_then(|element| element.dyn_into().ok());

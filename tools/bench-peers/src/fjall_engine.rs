@@ -46,7 +46,7 @@ struct Fjall {
     documents: Keyspace,
     index: Keyspace,
     rows: Rows,
-    /// Reading what was there and writing what is there now must not be interrupted by another writer.
+    /// Serializes read-modify-write updates.
     changing: Mutex<()>,
 }
 

@@ -5,7 +5,7 @@ pub(crate) fn document(id: u64) -> [u8; 8] {
     id.to_be_bytes()
 }
 
-/// Returns the key of an entry of the index: its key, and the document that it is of.
+/// Returns the key of an index entry: the indexed key, then the document id.
 pub(crate) fn entry(key: u64, id: u64) -> [u8; 16] {
     let mut entry = [0; 16];
     entry[..8].copy_from_slice(&key.to_be_bytes());

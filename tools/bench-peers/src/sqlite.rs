@@ -35,7 +35,7 @@ pub(crate) fn contender() -> Contender {
     }
 }
 
-/// Opens a connection the way both kinds of table are used.
+/// Opens a connection with the settings of both adapters.
 pub(crate) fn connect(path: &Path) -> Outcome<Connection> {
     let connection = Connection::open(path)?;
     connection.busy_timeout(BUSY_TIMEOUT)?;
@@ -74,7 +74,7 @@ impl<'a> Columns<'a> {
     }
 }
 
-/// Integers of SQLite have signs; these sort as the keys do.
+/// Maps a key to a signed SQLite integer, preserving order.
 pub(crate) fn signed(key: u64) -> i64 {
     (key ^ (1 << 63)).cast_signed()
 }
@@ -83,7 +83,7 @@ fn unsigned(key: i64) -> u64 {
     key.cast_unsigned() ^ (1 << 63)
 }
 
-/// Reading is the same whatever else is stored.
+/// The read operations that both SQLite adapters share.
 pub(crate) trait Reading {
     fn connection(&self) -> &Connection;
 

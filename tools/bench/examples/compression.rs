@@ -67,7 +67,7 @@ fn main() -> Outcome {
         let copies = (BYTES_STORED / bytes).max(1);
         let mut measured = [Vec::new(), Vec::new()];
         for round in 0..rounds {
-            // Another one begins in each round.
+            // Alternate the order between rounds.
             for way in [round % 2, (round + 1) % 2] {
                 measured[way].push(measure(&documents, copies, way == 1)?);
             }
@@ -100,7 +100,7 @@ fn earthquakes() -> Outcome<Vec<Vec<u8>>> {
     Ok(documents.collect::<Result<_, _>>()?)
 }
 
-/// All that is published of them.
+/// The complete GeoJSON reports.
 fn reports() -> Outcome<Vec<Vec<u8>>> {
     let mut feed = serde_json::from_slice::<Value>(&fs::read(FEED)?)?;
     records(feed["features"].take())

@@ -65,7 +65,7 @@ fn main() -> Outcome {
     measure_and_print("deleted", pieces - pieces / 2, || Ok(file.delete()?))
 }
 
-/// Bytes that tell where they belong.
+/// Returns bytes that encode their own position.
 fn piece(number: u64) -> Vec<u8> {
     let mut state = number;
     let words = std::iter::repeat_with(|| {

@@ -84,7 +84,7 @@ impl Program {
         Ok(())
     }
 
-    /// One thread, what has changed is written once in a second.
+    /// One thread, with a flush every second.
     fn single_operations(&self) -> Outcome {
         let folder = tempfile::tempdir()?;
         let each_second =
@@ -130,7 +130,7 @@ impl Program {
         })
     }
 
-    /// Sixteen threads. `set-immediate-16` is answered before the change is on the disk, `set-durable-16` after it.
+    /// Sixteen threads. `set-immediate-16` is acknowledged before the sync, and `set-durable-16` after it.
     fn durable_sets(&self) -> Outcome {
         let folder = tempfile::tempdir()?;
         let db = &open(folder.path(), KeyValuePersistence::immediate())?;
@@ -155,7 +155,7 @@ impl Program {
         })
     }
 
-    /// The same sets by Redis on loopback, each of which is answered when it is on the disk.
+    /// The same sets with Redis on loopback, acknowledged after the sync.
     fn redis(&self) -> Outcome {
         if !self.wants("redis-16") {
             return Ok(());
@@ -240,12 +240,12 @@ impl Program {
         })
     }
 
-    /// The longest that one operation takes while many changed entries are taken for a write.
+    /// Measures the maximum latency of an operation while a flush copies many dirty entries.
     fn pause(&self) -> Outcome {
         if !self.wants("pause") {
             return Ok(());
         }
-        // Short ones: entries that take too much memory are written earlier.
+        // Use short keys, because memory pressure would trigger an early flush.
         let names = (0..CHANGED).map(|number| format!("{number:x}"));
         let names = names.collect::<Vec<_>>();
         let folder = tempfile::tempdir()?;
@@ -269,12 +269,12 @@ impl Program {
 }
 
 impl Until {
-    /// Does `operation` with 0, 1 and so on until it is enough, and returns how often in a second.
+    /// Calls `operation` with 0, 1 and so on until the end condition, and returns the rate.
     fn repeat(self, mut operation: impl FnMut(usize) -> Outcome) -> Outcome<f64> {
         let start = Instant::now();
         let mut done = 0;
         loop {
-            // The clock is not part of the operation.
+            // Batch the calls to amortize reading the clock.
             for _ in 0..100 {
                 operation(done)?;
                 done += 1;
@@ -295,7 +295,7 @@ fn rate(done: usize, time: Duration) -> f64 {
     done as f64 / time.as_secs_f64()
 }
 
-/// Has each of sixteen threads do what `operation` returns for it, and returns the sum of their rates.
+/// Runs the closure that `operation` returns on each of sixteen threads, and returns their total rate.
 fn writers<Operation: FnMut(usize) -> Outcome>(
     until: Until,
     operation: impl Fn(usize) -> Operation + Sync,
@@ -334,7 +334,7 @@ fn open(folder: &Path, persistence: KeyValuePersistence) -> Outcome<Database> {
     Ok(Database::open::<()>(configuration)?)
 }
 
-/// A Redis of our own that syncs every write before it answers.
+/// A Redis child process.
 struct Redis {
     process: Child,
     port: u16,
@@ -385,7 +385,7 @@ impl Drop for Redis {
     }
 }
 
-/// Sets a key and waits for the answer.
+/// Sets a key, and waits for the response.
 fn set(connection: &mut TcpStream, key: &str, value: &str) -> Outcome {
     let (key_bytes, value_bytes) = (key.len(), value.len());
     let request =

@@ -19,7 +19,7 @@ Measures databases, each workload in a process of its own, interleaved and sever
   --from FILE        measures nothing, but reports what --json wrote before
   --rounds N         how often each measurement is made (3)
   --documents N      how many documents there are
-  --seconds N        how long each measurement goes on that can go on for any time
+  --seconds N        the duration of each time-bound measurement
   --limit SECONDS    how long a measurement may take in all (600; 60 with --quick)
   --folder PATH      where the databases are, on the disk to be measured (the system's temporary folder)
   --list             prints the names of workloads and databases

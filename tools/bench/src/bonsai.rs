@@ -32,7 +32,7 @@ pub(crate) fn contender(
         version,
         row: "document with revision (SHA-256), change record, transaction record",
         settings,
-        view: Some("lazy view with reduce, made and kept up by the database when it is asked"),
+        view: Some("lazy view with reduce, built and updated by the database on demand"),
         open,
     }
 }

@@ -7,13 +7,13 @@ use std::path::Path;
 /// The error of a measurement.
 pub type Failure = Box<dyn Error + Send + Sync>;
 
-/// A result of whatever a database may fail with.
+/// A result with any database's error.
 pub type Outcome<T = ()> = Result<T, Failure>;
 
 /// The bytes of a document.
 pub type Contents = Vec<u8>;
 
-/// A database to be measured, and what has to be said of it beside its figures.
+/// A database to benchmark, and its description for the report.
 #[derive(Debug, Clone)]
 pub struct Contender {
     /// Its name on the command line and in reports.
@@ -41,18 +41,18 @@ pub enum Rows {
 
 /// An open database.
 pub trait Engine: Send + Sync {
-    /// Returns what one thread works with.
+    /// Returns a client for one thread.
     ///
     /// # Errors
     ///
-    /// Whatever the database fails with.
+    /// Any error of the database.
     fn client(&self) -> Outcome<Box<dyn Client + '_>>;
 
-    /// Closes the database, having done what it does when it is closed.
+    /// Closes the database cleanly.
     ///
     /// # Errors
     ///
-    /// Whatever the database fails with.
+    /// Any error of the database.
     fn close(self: Box<Self>) -> Outcome;
 }
 
@@ -62,51 +62,51 @@ pub trait Client: Send {
     ///
     /// # Errors
     ///
-    /// Whatever the database fails with.
+    /// Any error of the database.
     fn insert(&mut self, id: u64, contents: Contents) -> Outcome<u64>;
 
     /// Stores new documents with ids from `first` on, in one transaction.
     ///
     /// # Errors
     ///
-    /// Whatever the database fails with.
+    /// Any error of the database.
     fn insert_batch(&mut self, first: u64, documents: Vec<Contents>) -> Outcome;
 
-    /// Replaces a document that exists in a transaction of its own, whatever it contained.
+    /// Overwrites an existing document in its own transaction.
     ///
     /// # Errors
     ///
-    /// Whatever the database fails with.
+    /// Any error of the database.
     fn update(&mut self, id: u64, contents: Contents) -> Outcome;
 
-    /// Shows a document to `visit`. Returns whether there is one.
+    /// Passes a document to `visit`. Returns whether it exists.
     ///
     /// # Errors
     ///
-    /// Whatever the database fails with.
+    /// Any error of the database.
     fn get(&mut self, id: u64, visit: &mut dyn FnMut(&[u8])) -> Outcome<bool>;
 
-    /// Shows the documents with ids in a range to `visit`, in the order of ids.
+    /// Passes the documents in an id range to `visit`, in id order.
     ///
     /// # Errors
     ///
-    /// Whatever the database fails with.
+    /// Any error of the database.
     fn list(&mut self, ids: Range<u64>, visit: &mut dyn FnMut(u64, &[u8])) -> Outcome;
 
-    /// Makes the view from the documents there are, so far that it can be queried and reduced.
+    /// Builds the view from the existing documents, until it can be queried and reduced.
     ///
     /// # Errors
     ///
-    /// Whatever the database fails with; that it has no views.
+    /// Any error of the database, or if it has no views.
     fn build_view(&mut self) -> Outcome {
         Err("has no views".into())
     }
 
-    /// Shows id and value of each entry with `key` to `visit`, as of the last write before.
+    /// Passes the id and value of each entry with `key` to `visit`. The result includes all earlier writes.
     ///
     /// # Errors
     ///
-    /// Whatever the database fails with; that it has no views.
+    /// Any error of the database, or if it has no views.
     fn query(&mut self, _key: u64, _visit: &mut dyn FnMut(u64, u64)) -> Outcome {
         Err("has no views".into())
     }
@@ -115,7 +115,7 @@ pub trait Client: Send {
     ///
     /// # Errors
     ///
-    /// Whatever the database fails with; that it has no views.
+    /// Any error of the database, or if it has no views.
     fn reduce(&mut self, _keys: Range<u64>) -> Outcome<u64> {
         Err("has no views".into())
     }

@@ -16,9 +16,9 @@ const VALUE_MAX: u64 = 1_000;
 /// The contents of a document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Document {
-    /// The key that the view has for it.
+    /// Its view key.
     pub key: u64,
-    /// The value that the view has for it.
+    /// Its view value.
     pub value: u64,
 }
 
@@ -70,7 +70,7 @@ fn text(number: u64) -> Vec<u8> {
     text
 }
 
-/// Numbers without visible order, the same from the same seed.
+/// A seeded pseudo-random generator.
 #[derive(Debug, Clone)]
 pub(crate) struct Random(u64);
 
@@ -90,7 +90,7 @@ impl Random {
     }
 }
 
-/// The finisher of `SplitMix64`: a bijection that leaves no order.
+/// The finalizer of `SplitMix64`, a bijective hash.
 fn mix(number: u64) -> u64 {
     let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -35,7 +35,7 @@ impl Histogram {
         self.counts.iter().sum()
     }
 
-    /// Returns the nanoseconds that `percent` of what was recorded did not exceed, if anything was.
+    /// Returns a percentile in nanoseconds, or `None` without samples.
     pub(crate) fn percentile(&self, percent: f64) -> Option<u64> {
         let count = self.count();
         #[allow(
@@ -68,7 +68,7 @@ fn middle(bucket: usize) -> u64 {
     least + (1 << shift) / 2
 }
 
-/// Buckets that have something in them.
+/// The non-empty buckets.
 #[derive(Serialize, Deserialize)]
 #[serde(transparent)]
 struct Sparse(Vec<(usize, u64)>);

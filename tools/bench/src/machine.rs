@@ -73,7 +73,7 @@ pub(crate) fn load() -> Option<f64> {
     text.split_whitespace().next()?.parse().ok()
 }
 
-/// Returns what a program prints; nothing if it is not there or fails.
+/// Returns a program's output, which is empty if it is missing or fails.
 fn command_output(program: &str, arguments: &[&str]) -> String {
     let output = Command::new(program).args(arguments).output();
     let output = output.ok().filter(|output| output.status.success());

@@ -69,7 +69,7 @@ impl Job<'_> {
     }
 }
 
-/// Returns this program to be started again: on Linux the very file that runs, even if it was built anew since.
+/// Returns this executable. On Linux that is the running file, even after a rebuild.
 pub(crate) fn this_program() -> Outcome<Command> {
     let running = Path::new("/proc/self/exe");
     if running.exists() {
@@ -98,7 +98,7 @@ pub(crate) fn write_arguments(contender: &str, folder: &Path, first: u64) -> [Os
     ]
 }
 
-/// Does what a process started by [`Job::execute`] and the like has to do. `None` if this is no such process.
+/// Runs the work of a child process, such as one from [`Job::execute`]. Returns `None` in the parent.
 pub(crate) fn serve(contenders: &[Contender], arguments: &[OsString]) -> Option<Outcome> {
     let (first, rest) = arguments.split_first()?;
     match first.to_str()? {

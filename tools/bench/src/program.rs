@@ -67,7 +67,7 @@ fn list(contenders: &[Contender]) {
     }
 }
 
-/// Writes what was measured, from which everything else can be made again.
+/// Saves the results as JSON, from which all reports can be regenerated.
 fn save_summary(summary: &Summary, outputs: &Outputs) -> Outcome {
     let Some(path) = &outputs.json else {
         return Ok(());

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-/// Returns the most memory that was resident at any one time.
+/// Returns the peak resident memory.
 pub(crate) fn peak_memory_bytes() -> Option<u64> {
     let kibibytes = field("/proc/self/status", "VmHWM:")?;
     kibibytes.checked_mul(1024)
@@ -24,7 +24,7 @@ impl Used {
     }
 }
 
-/// Returns the bytes that this process had the disk write, in whole pages.
+/// Returns the bytes that this process wrote to disk, in whole pages.
 fn written_bytes() -> Option<u64> {
     field("/proc/self/io", "write_bytes:")
 }

@@ -17,10 +17,10 @@ use crate::raw::Raw;
 use crate::summary::{Collected, Summary};
 use crate::workload::{Stage, Workload};
 
-/// The part of a measurement's time that the bare disk gets before it, and again after it.
+/// The duration of each raw disk baseline, as a share of the measurement's duration.
 const RAW_SHARE: f64 = 0.25;
 
-/// Makes all measurements. Calls `keep` with what there is after each round, so that nothing that happens later costs it.
+/// Runs all measurements. Passes the results to `keep` after each round, so that a later failure does not lose them.
 pub(crate) fn run(
     contenders: &[Contender],
     run: &Run,
@@ -135,7 +135,7 @@ impl<'a> Trial<'a> {
         Ok(())
     }
 
-    /// Measures what is wanted, and the bare disk before and after it.
+    /// Measures a selected workload, with a raw disk baseline before and after it.
     fn report(&mut self, workload: Workload, folder: &Path, collected: &mut Collected) -> Outcome {
         fs::create_dir_all(folder)?;
         flush_disks();
@@ -157,7 +157,7 @@ impl<'a> Trial<'a> {
     fn execute(&mut self, workload: Workload, folder: &Path) -> Outcome<Measurement> {
         let before = self.stage;
         if workload.leaves().is_some() {
-            // Nothing can be done with what is left if it fails.
+            // A failure leaves the folder unusable.
             self.stage = None;
         }
         let order = Job {
@@ -175,6 +175,6 @@ impl<'a> Trial<'a> {
 
 /// Flushes the dirty pages of earlier measurements, so that the next one does not pay for them.
 fn flush_disks() {
-    // Without the program, measurements are noisier, no more.
+    // Without `sync`, measurements are only noisier.
     let _ = Command::new("sync").status();
 }

@@ -15,10 +15,10 @@ use crate::workload::Workload;
 
 /// The name of the bare disk in reports.
 pub(crate) const RAW: &str = "raw";
-/// Fewer latencies than this say nothing about one in ten thousand.
+/// The minimum sample size for the 99.99th percentile.
 const ENOUGH_FOR_P9999: u64 = 20_000;
 
-/// Everything worth reporting.
+/// The results of a run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Summary {
     pub machine: Machine,
@@ -50,7 +50,7 @@ pub(crate) struct ResultRow {
     pub unit: String,
     /// The median over the rounds.
     pub per_second: f64,
-    /// Each round's.
+    /// The rate of each round.
     pub rounds: Vec<f64>,
     /// The median over the rounds of the ratio to the bare disk, measured right before and after.
     pub ratio_to_raw: Option<f64>,
@@ -64,9 +64,9 @@ pub(crate) struct ResultRow {
     pub peak_memory_bytes: Option<u64>,
     /// The median over the rounds, of one measurement.
     pub written_bytes: Option<u64>,
-    /// The median over the rounds, of one of what is counted per second.
+    /// The median over the rounds, per unit of work.
     pub written_bytes_per_unit: Option<f64>,
-    /// The median over the rounds of the processor time, in all threads, for one of what is counted per second.
+    /// The median over the rounds of the processor time of all threads, per unit of work.
     pub processor_us_per_unit: Option<f64>,
     pub facts: BTreeMap<String, u64>,
 }
@@ -91,7 +91,7 @@ impl Summary {
     }
 }
 
-/// Measurements while they are made.
+/// The measurements collected so far.
 pub(crate) struct Collected {
     machine: Machine,
     scale: Scale,
@@ -175,7 +175,7 @@ impl Collected {
         }
     }
 
-    /// Returns what came out of so many rounds.
+    /// Aggregates this many rounds.
     pub(crate) fn summary(&self, rounds: u64, contenders: &[Contender]) -> Summary {
         let mut engines = vec![RAW.to_owned()];
         engines.extend(contenders.iter().map(|contender| contender.name.to_owned()));
@@ -251,7 +251,7 @@ impl Rounds {
     }
 }
 
-/// Returns the middle of numbers, or the mean of the two in the middle.
+/// Returns the median.
 fn median(numbers: &[f64]) -> Option<f64> {
     let mut numbers = numbers.to_vec();
     numbers.sort_by(f64::total_cmp);
@@ -264,7 +264,7 @@ fn median(numbers: &[f64]) -> Option<f64> {
     })
 }
 
-/// Returns the upper middle of numbers.
+/// Returns the upper median.
 fn middle(numbers: &[u64]) -> Option<u64> {
     let mut numbers = numbers.to_vec();
     numbers.sort_unstable();
@@ -367,7 +367,7 @@ pub(crate) mod tests {
         let ours = summary.result(Workload::Insert1, "ours").unwrap();
         assert_eq!(ours.rounds, [100.0, 300.0, 200.0]);
         assert!((ours.per_second - 200.0).abs() < 0.1);
-        // Of the ratios 1, 3 and 0.5: the disk was measured anew each time.
+        // The median of the ratios 1, 3 and 0.5: each round has its own baseline.
         assert!((ours.ratio_to_raw.unwrap() - 1.0).abs() < 0.001);
         assert_eq!(ours.operations, 3);
         assert!((ours.p50_us - 50.0).abs() < 1.0);

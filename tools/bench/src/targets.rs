@@ -18,12 +18,11 @@ pub(crate) struct Target {
     pub workload: String,
     /// The compared quantity, as in "x raw".
     pub measure: String,
-    /// Whether this must be reached, or is an aim.
+    /// Whether this is a required target or a stretch target.
     pub required: bool,
     pub wanted: f64,
     pub measured: f64,
-    /// The same from median latencies alone, where one thread does one thing after another: what else the machine did
-    /// disturbs these less. Says nothing of pauses.
+    /// The same figure from median latencies, for single-threaded workloads. It is less noisy, but ignores pauses.
     pub by_latency: Option<f64>,
     pub reached: bool,
 }
@@ -31,15 +30,15 @@ pub(crate) struct Target {
 /// The metric of a target.
 #[derive(Debug, Clone, Copy)]
 enum Measure {
-    /// Our rate by that of the bare disk.
+    /// Our rate divided by that of the raw disk.
     TimesRaw,
-    /// Our rate by that of another database.
+    /// Our rate divided by that of another database.
     Times(&'static str),
     /// Our rate.
     PerSecond,
-    /// The time that half of our operations stay below, in microseconds: less is better.
+    /// Our median latency in microseconds: less is better.
     MedianMicroseconds,
-    /// That time by the one of another workload: less is better.
+    /// Our median latency divided by that of another workload: less is better.
     TimesTheTimeOf(Workload),
 }
 
@@ -89,7 +88,7 @@ const OPENING: [(Workload, Measure, bool, f64); 2] = [
     ),
 ];
 
-/// Holds a run against all targets that it has measured.
+/// Evaluates all targets whose workloads were measured.
 pub(crate) fn evaluate(summary: &Summary) -> Vec<Target> {
     let targets = TARGETS.into_iter().chain(OPENING);
     let evaluated = targets.filter_map(|(workload, measure, required, wanted)| {

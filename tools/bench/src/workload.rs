@@ -19,7 +19,7 @@ pub enum Workload {
     Update16,
     /// A document by its id, straight after changes.
     GetAfterUpdates,
-    /// A view with random keys and a reduce, made from the documents there are.
+    /// The build of a view with random keys and a reduce, over existing documents.
     ViewBuild,
     /// The entries of one key of the view.
     ViewQuery,
@@ -27,18 +27,18 @@ pub enum Workload {
     ViewReduce,
     /// The same over a view with a thousand entries.
     ViewReduceSmall,
-    /// A document changed durably, and the view asked for it.
+    /// A durable update, then a view query for it.
     ChangeThenQuery,
-    /// From a killed process's files to the first document.
+    /// Crash recovery, until the first read.
     OpenAfterKill,
 }
 
 /// The required contents of the folder before a measurement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
-    /// Nothing, and what is in it afterwards is not used.
+    /// An empty folder, which is discarded afterwards.
     Apart,
-    /// Nothing.
+    /// An empty folder.
     Empty,
     /// The documents.
     Loaded,
@@ -47,7 +47,7 @@ pub(crate) enum Stage {
 }
 
 impl Workload {
-    /// All workloads in the order in which they are done: each finds what the ones before have left.
+    /// All workloads in execution order. Each uses the data of the earlier ones.
     pub const ALL: [Self; 13] = [
         Self::Insert1,
         Self::Insert16,
@@ -90,7 +90,7 @@ impl Workload {
             .find(|workload| workload.name() == name)
     }
 
-    /// Returns what it is, for people.
+    /// Returns its title in reports.
     pub const fn title(self) -> &'static str {
         match self {
             Self::Insert1 => "Insert one document per durable commit, 1 thread",
@@ -109,7 +109,7 @@ impl Workload {
         }
     }
 
-    /// Returns whether each operation waits for the disk, so that the bare disk is something to compare with.
+    /// Returns whether each operation syncs, so that the raw disk is a meaningful baseline.
     pub(crate) const fn waits_for_disk(self) -> bool {
         matches!(
             self,
@@ -122,12 +122,12 @@ impl Workload {
         self.waits_for_disk() || matches!(self, Self::Bulk | Self::ViewBuild)
     }
 
-    /// Returns whether one operation comes after the other, so that they are as fast as they take long.
+    /// Returns whether operations are sequential, so that the rate is the inverse of the latency.
     pub(crate) const fn is_of_one_thread(self) -> bool {
         !matches!(self, Self::Insert16 | Self::Update16)
     }
 
-    /// Returns how much of what is counted per second is in one operation, where that is the same at all sizes.
+    /// Returns the units of work per operation, if that is independent of the scale.
     pub(crate) const fn units_per_operation(self) -> Option<f64> {
         match self {
             Self::Bulk | Self::List => Some(1_000.0),
@@ -136,7 +136,7 @@ impl Workload {
         }
     }
 
-    /// Returns what is counted per second.
+    /// Returns the unit of the rate.
     pub const fn unit(self) -> &'static str {
         match self {
             Self::Insert1 | Self::Insert16 | Self::Update16 => "commits",
@@ -150,7 +150,7 @@ impl Workload {
         }
     }
 
-    /// Returns what a latency is of.
+    /// Returns the operation that one latency covers.
     pub const fn operation(self) -> &'static str {
         match self {
             Self::Bulk => "transaction of 1,000",
@@ -173,7 +173,7 @@ impl Workload {
         }
     }
 
-    /// Returns what is in the folder afterwards, if that is more than before.
+    /// Returns the stage of the folder afterwards, if the workload advances it.
     pub(crate) const fn leaves(self) -> Option<Stage> {
         match self {
             Self::Bulk => Some(Stage::Loaded),
@@ -182,7 +182,7 @@ impl Workload {
         }
     }
 
-    /// Returns whether it cannot be done without views.
+    /// Returns whether it needs views.
     pub(crate) const fn needs_view(self) -> bool {
         matches!(
             self,
@@ -194,7 +194,7 @@ impl Workload {
         )
     }
 
-    /// Returns what the database is opened for: a view is there from the moment it is built.
+    /// Returns the schema to open the database with.
     pub(crate) const fn rows(self) -> Rows {
         match self {
             Self::Insert1

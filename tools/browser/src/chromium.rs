@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
 
-/// How long anything may take.
+/// The timeout of any browser operation.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns the folder with the compiled pages, which `.ci/ignored` has made.
@@ -53,11 +53,11 @@ impl Chromium {
     ///
     /// # Errors
     ///
-    /// If there is none, or it does not answer.
+    /// If Chromium is missing or does not respond.
     pub async fn start() -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
         let mut command = Command::new("chromium");
-        // It runs as the superuser only without.
+        // Chromium runs as root only without its sandbox.
         if std::fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0) {
             command.arg("--no-sandbox");
         }
@@ -109,7 +109,7 @@ impl Chromium {
     ///
     /// # Errors
     ///
-    /// If the browser does not.
+    /// If the browser rejects the command.
     pub async fn open(&mut self, url: &str) -> anyhow::Result<Tab> {
         let opened = self
             .call(None, "Target.createTarget", json!({ "url": url }))
@@ -121,7 +121,7 @@ impl Chromium {
         let tab = Tab {
             session: session.to_owned(),
         };
-        // Keys reach it also while another tab is in front.
+        // Deliver key events even while another tab is in front.
         let focus = json!({ "enabled": true });
         self.call(Some(&tab), "Emulation.setFocusEmulationEnabled", focus)
             .await?;
@@ -194,11 +194,11 @@ impl Chromium {
         Ok(())
     }
 
-    /// Types a text into what has the focus.
+    /// Types text into the focused element.
     ///
     /// # Errors
     ///
-    /// If the browser does not.
+    /// If the browser rejects the command.
     pub async fn type_text(&mut self, tab: &Tab, text: &str) -> anyhow::Result<()> {
         self.call(Some(tab), "Input.insertText", json!({ "text": text }))
             .await?;
@@ -209,7 +209,7 @@ impl Chromium {
     ///
     /// # Errors
     ///
-    /// If the browser does not.
+    /// If the browser rejects the command.
     pub async fn press(
         &mut self,
         tab: &Tab,

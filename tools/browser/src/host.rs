@@ -27,7 +27,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::{sleep, timeout};
 
-/// The page, whose program does the rest.
+/// The HTML page that loads the WebAssembly program.
 const PAGE: &str = r#"<!doctype html>
 <title>Conformance suites</title>
 <link rel="icon" href="data:,">
@@ -92,17 +92,17 @@ impl Host {
         Ok(Self { address, events })
     }
 
-    /// Returns where the page is.
+    /// Returns the page's URL.
     #[must_use]
     pub fn url(&self) -> String {
         format!("http://{}/", self.address)
     }
 
-    /// Prints what comes out for each behaviour, and returns the names of those that fail.
+    /// Prints the result of each behaviour, and returns the names of the failed ones.
     ///
     /// # Errors
     ///
-    /// If nothing is heard of the page for longer than `time_limit`.
+    /// If the page sends no event within `time_limit`.
     pub async fn results(&mut self, time_limit: Duration) -> anyhow::Result<Vec<String>> {
         let (mut passed, mut failed) = (0, Vec::new());
         let (mut name, mut begun) = ("the page".to_owned(), Instant::now());
@@ -126,23 +126,23 @@ impl Host {
     }
 }
 
-/// What the present behaviour runs on.
+/// The progress of the run, and the servers of the current behaviour.
 struct HostState {
     address: SocketAddr,
     filter: String,
     sender: mpsc::UnboundedSender<PageEvent>,
-    /// The behaviours that have had their turn.
+    /// The behaviours that have started.
     begun: BTreeSet<String>,
     folder: TempDir,
-    /// The server of the present behaviour, and whether its clients come with TLS.
+    /// The server of the current behaviour, and whether its clients use TLS.
     present: Option<(Server, bool)>,
-    /// What clients reach without TLS, by the number in the address: that server, and handles to it that may do less.
+    /// That server and its restricted handles, for clients without TLS, by the number in their URL.
     reached: HashMap<u64, Server>,
     opened: u64,
 }
 
 impl HostState {
-    /// Returns the names that are left of all `names`.
+    /// Returns those of `names` that have yet to run.
     fn left(&self, names: &str) -> String {
         let left = names
             .lines()
@@ -170,7 +170,7 @@ impl HostState {
             "passed" => PageEvent::Passed,
             "failed" => PageEvent::Failed(text()),
             "over" => PageEvent::Over,
-            _ => bail!("the host knows nothing of `{what}`"),
+            _ => bail!("unknown request `{what}`"),
         };
         self.sender.send(event)?;
         Ok(String::new())
@@ -194,7 +194,7 @@ impl HostState {
         self.listen(server, with_tls).await
     }
 
-    /// Returns the address of the present server for clients that may do what `permissions` say.
+    /// Returns an address of the current server whose clients have `permissions`.
     async fn restrict(&mut self, permissions: Permissions) -> anyhow::Result<String> {
         let connect = Statement::for_any().allowing(&BonsaiAction::Server(ServerAction::Connect));
         let permissions = Permissions::merged([&permissions, &Permissions::from(connect)]);
@@ -204,7 +204,7 @@ impl HostState {
         self.listen(limited, *with_tls).await
     }
 
-    /// Has `server` listen, and returns the address.
+    /// Starts a listener on `server`, and returns its address.
     async fn listen(&mut self, server: Server, with_tls: bool) -> anyhow::Result<String> {
         self.opened += 1;
         if !with_tls {
@@ -222,7 +222,7 @@ impl HostState {
     }
 }
 
-/// Answers the page.
+/// Handles a request from the page.
 async fn handle_request(
     State(state): State<Arc<Mutex<HostState>>>,
     extract::Path(what): extract::Path<String>,
@@ -233,7 +233,7 @@ async fn handle_request(
     response.map_err(failed).into_response()
 }
 
-/// Has a client reach one of the servers.
+/// Connects a client to one of the servers.
 async fn connect(
     State(state): State<Arc<Mutex<HostState>>>,
     extract::Path(number): extract::Path<u64>,

@@ -8,12 +8,11 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-/// Makes a new folder and has the process work in it, so that programs can name theirs as a reader would. It is removed with
-/// what this returns.
+/// Enters a new temporary folder, so that programs can use relative paths. Dropping the result removes it.
 ///
 /// # Panics
 ///
-/// If there can be none.
+/// If the folder cannot be created.
 #[must_use]
 pub fn new_folder() -> TempDir {
     let folder = tempfile::tempdir().expect("there is a place for temporary files");

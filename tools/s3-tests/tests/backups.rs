@@ -33,7 +33,7 @@ fn a_backup_is_restored_with_long_documents_and_odd_names() {
     let backups = server.backups().path("weekly/52");
     let (_folder, storage) = storage();
     let notes = storage.create_database::<Note>("notes", false).unwrap();
-    // The last one is sent in parts.
+    // The last document needs a multipart upload.
     let long = "tree ".repeat(2 << 20);
     let texts = (0..NOTES).map(|number| number.to_string());
     let mut transaction = Transaction::new();
@@ -48,7 +48,7 @@ fn a_backup_is_restored_with_long_documents_and_odd_names() {
     }
     storage.backup(&backups).unwrap();
 
-    // What is gone by the next backup does not come back.
+    // A document deleted before the next backup is not restored.
     Note::get(&7, &notes)
         .unwrap()
         .unwrap()

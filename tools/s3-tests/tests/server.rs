@@ -16,7 +16,7 @@ use tokio::runtime::Builder;
 
 const ACCESS_KEY_ID: &str = "gardener";
 const SECRET_ACCESS_KEY: &str = "green thumbs";
-/// The one that is there.
+/// The only existing bucket.
 pub const BUCKET: &str = "keys";
 
 pub struct Server {

@@ -50,7 +50,7 @@ fn has_note(storage: &Storage) {
     assert_eq!(notes[0].contents.0, "Water the tree");
 }
 
-/// What the key storage says when a storage is opened.
+/// Returns the key storage's error from opening a storage.
 #[track_caller]
 fn refusal(path: &Path, keys: S3VaultKeyStorage) -> String {
     match open(path, keys) {

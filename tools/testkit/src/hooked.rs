@@ -7,10 +7,9 @@ use std::sync::Arc;
 
 use bonsaidb_store::{Backing, Folder, OpenMode};
 
-/// Passes calls on to `inner`, after `hooks` has seen them.
+/// Delegates calls to `inner`, after running `hooks`.
 ///
-/// It counts as durable and knows no free space, whatever `inner` says: a store keeps its log also
-/// over a folder in memory.
+/// It always reports itself as durable, with unknown free space. So a store uses its WAL even if `inner` is in memory.
 #[derive(Debug)]
 pub struct HookedFolder<F, H> {
     /// The folder that has the files.

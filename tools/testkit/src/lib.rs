@@ -12,7 +12,7 @@ pub mod process;
 pub mod seeds;
 #[cfg(feature = "suite")]
 #[allow(
-    clippy::wildcard_imports, // a topic's module of behaviours uses what the file above it does
-    clippy::needless_pass_by_value // what runs in threads and tasks owns what it uses
+    clippy::wildcard_imports, // each module of behaviours shares the imports of its file
+    clippy::needless_pass_by_value // threads and tasks need owned arguments
 )]
 pub mod suite;

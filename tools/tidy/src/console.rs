@@ -12,7 +12,7 @@ const FOLDER: &str = "crates/http/console";
 const BYTES_MAX: usize = 150_000;
 const COMPRESSED_BYTES_MAX: usize = 40_000;
 
-/// What must not be in a file, and why.
+/// The forbidden patterns, each with its reason.
 const FORBIDDEN: [(&str, &str); 8] = [
     ("innerHTML", MARKUP),
     ("outerHTML", MARKUP),
@@ -30,7 +30,7 @@ const FORBIDDEN: [(&str, &str); 8] = [
     ("://", "is an address elsewhere"),
 ];
 const MARKUP: &str = "makes markup of text: use `h` of dom.js";
-/// It names a format, and is not asked for.
+/// An XML namespace, which is never fetched.
 const NAMESPACE: &str = "http://www.w3.org/2000/svg";
 
 /// Checks the files together.
@@ -82,7 +82,7 @@ fn problems(text: &str) -> Vec<String> {
     problems
 }
 
-/// How much a text takes that `gzip` has compressed.
+/// Returns the size of a text after `gzip`.
 fn compressed_bytes(text: &str) -> io::Result<usize> {
     let mut gzip = Command::new("gzip")
         .args(["--best", "--stdout"])

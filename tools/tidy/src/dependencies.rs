@@ -8,7 +8,7 @@
 use crate::Finding;
 use crate::workspace::Package;
 
-/// (package, rank, packages of a lower rank that it knows nothing of)
+/// (package, rank, forbidden dependencies of a lower rank)
 const RANKS: [(&str, u8, &[&str]); 26] = [
     ("bonsaidb-macros", 0, &[]),
     ("bonsaidb-pot", 0, &[]),
@@ -44,7 +44,7 @@ const RANKS: [(&str, u8, &[&str]); 26] = [
 
 const EXAMPLES: u8 = 10;
 const TOOLS: u8 = 11;
-/// What is built on a tool.
+/// The rank of packages that depend on a tool.
 const PEERS: u8 = 12;
 
 /// Checks the dependencies of all packages.
@@ -63,7 +63,7 @@ fn package(package: &Package) -> Vec<Finding> {
         .filter_map(|dependency| {
             let name = &dependency.name;
             let problem = match rank_by_name(name) {
-                _ if unknown.contains(&name.as_str()) => format!("must know nothing of {name}"),
+                _ if unknown.contains(&name.as_str()) => format!("must never depend on {name}"),
                 Some((below, _)) if below < rank => return None,
                 Some(_) => format!("must not depend on {name}, which is not of a lower rank"),
                 None => format!("must not depend on {name}, which is for development only"),
@@ -129,7 +129,7 @@ mod tests {
         let findings = problems("bonsaidb-client", "crates", "bonsaidb-local", false);
         assert_eq!(
             findings,
-            ["bonsaidb-client: must know nothing of bonsaidb-local"]
+            ["bonsaidb-client: must never depend on bonsaidb-local"]
         );
         assert!(!is_allowed("bonsaidb-core", "bonsaidb-store"));
     }

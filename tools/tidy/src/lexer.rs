@@ -2,7 +2,7 @@
 
 /// Returns `text` with comments and the contents of literals replaced by spaces.
 ///
-/// Every byte keeps its place, and so do line ends.
+/// Byte offsets and line breaks are preserved.
 pub(crate) fn code_of(text: &str) -> String {
     let mut blanked = text.as_bytes().to_vec();
     let mut at = 0;

@@ -29,7 +29,7 @@ pub use self::workspace::Workspace;
 pub struct Finding {
     /// The file or package it is about.
     pub location: String,
-    /// What is wrong, and what to do.
+    /// The problem and its remedy.
     pub problem: String,
 }
 

@@ -67,7 +67,7 @@ fn read(root: &Path, path: &Path, pages: &mut BTreeMap<PathBuf, String>) -> io::
     Ok(())
 }
 
-/// Checks the links of `pages`, by path, of which all are there that `exists` knows.
+/// Checks the links of `pages`. `exists` tests whether a path exists.
 fn check_pages(pages: &BTreeMap<PathBuf, String>, exists: &dyn Fn(&Path) -> bool) -> Vec<Finding> {
     let summary = pages.get(Path::new(SUMMARY)).map_or("", String::as_str);
     let listed = links(summary)
@@ -115,7 +115,7 @@ fn links(text: &str) -> Vec<(usize, &str)> {
             None if ticks >= 3 => fence = Some(ticks),
             None => {
                 let prose = line.split('`').step_by(2);
-                // A link may have code as its text, so what is between is looked at from `](` on.
+                // A link's text may contain code, so search from `](` on.
                 for part in prose.flat_map(|part| part.split("](").skip(1)) {
                     if let Some((link, _)) = part.split_once(')') {
                         links.push((number + 1, link));
@@ -127,7 +127,7 @@ fn links(text: &str) -> Vec<(usize, &str)> {
     links
 }
 
-/// Returns the path in the repository that a link leads to, unless it leads elsewhere.
+/// Resolves a link to a repository path, unless it is external.
 fn resolve(page: &Path, link: &str) -> Option<PathBuf> {
     let file = link.split('#').next().unwrap_or_default();
     if file.contains(':') {
@@ -149,7 +149,7 @@ fn resolve(page: &Path, link: &str) -> Option<PathBuf> {
     Some(target)
 }
 
-/// Returns what the headings of a page are called in links.
+/// Returns the anchors of a page's headings.
 fn headings(text: &str) -> BTreeSet<String> {
     let mut headings = BTreeSet::new();
     let mut is_code = false;
@@ -179,7 +179,7 @@ fn headings(text: &str) -> BTreeSet<String> {
 mod tests {
     use super::*;
 
-    /// What is wrong with the links of these pages, beside which there is `a.rs`.
+    /// Returns the link problems of these pages, in a repository that also has `a.rs`.
     fn problems(pages: &[(&str, &str)]) -> Vec<String> {
         let pages = pages
             .iter()

@@ -9,7 +9,7 @@ use crate::Finding;
 use crate::lexer::{code_of, is_part_of_name};
 use crate::workspace::Workspace;
 
-/// Looks for files that no target leads to.
+/// Reports the files that no target reaches.
 pub(crate) fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
     let targets = workspace
         .packages
@@ -49,7 +49,7 @@ fn reachable(targets: Vec<PathBuf>) -> io::Result<BTreeSet<PathBuf>> {
     Ok(alive)
 }
 
-/// A module of which a file is said to be elsewhere.
+/// An out-of-line module declaration.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Module {
     /// The modules around it in the same file.
@@ -60,7 +60,7 @@ pub(crate) struct Module {
 }
 
 impl Module {
-    /// Returns where the file may be, and whether that file's own modules are beside it.
+    /// Returns the possible paths of the file, each with whether its submodules are in the same folder.
     pub fn candidates(&self, file: &Path, owns_folder: bool) -> Vec<(PathBuf, bool)> {
         let beside = file.parent().unwrap_or(Path::new(""));
         if let (Some(path), true) = (&self.path, self.within.is_empty()) {
@@ -82,7 +82,7 @@ impl Module {
     }
 }
 
-/// Takes `..` out of a path, without asking the disk.
+/// Resolves `..` in a path lexically.
 fn normal(path: &Path) -> PathBuf {
     let mut normal = PathBuf::new();
     for part in path {

@@ -129,7 +129,7 @@ fn calls(code: &str, name: &str) -> impl Iterator<Item = usize> {
     })
 }
 
-/// Returns whether the macro call at `at` is a statement whose value goes nowhere.
+/// Returns whether the macro call at `at` is a statement that discards its value.
 fn is_statement(code: &str, at: usize) -> bool {
     let begins = code[..at].trim_end().ends_with([';', '{', '}']);
     begins && after_arguments(&code[at..]).is_some_and(|rest| rest.trim_start().starts_with(';'))

@@ -7,10 +7,10 @@ use std::{env, fs, io};
 
 use serde_json::Value;
 
-/// Folders whose Rust files are judged.
+/// The folders whose Rust files are checked.
 const CHECKED_FOLDERS: [&str; 3] = ["crates", "tools", "examples"];
 
-/// Folders that are workspaces of their own, so that what they need is built on demand only.
+/// The folders that are separate workspaces, so that their dependencies are built only on demand.
 const SEPARATE_WORKSPACES: [&str; 6] = [
     "tools/bench-peers",
     "tools/bindgen",
@@ -25,7 +25,7 @@ const SEPARATE_WORKSPACES: [&str; 6] = [
 pub struct Workspace {
     /// The folder of the workspace.
     pub root: PathBuf,
-    /// The manifests that say what is common to packages.
+    /// The workspace manifests.
     pub(crate) manifests: Vec<PathBuf>,
     pub(crate) packages: Vec<Package>,
 }
@@ -77,7 +77,7 @@ impl Workspace {
         })
     }
 
-    /// Returns the paths of all Rust files to be judged, relative to the root.
+    /// Returns the paths of all Rust files to check, relative to the root.
     pub(crate) fn sources(&self) -> io::Result<Vec<PathBuf>> {
         let mut sources = Vec::new();
         for folder in CHECKED_FOLDERS {

@@ -17,11 +17,11 @@ use bonsaidb::server::cluster::{Labels, Mode, Node, NodeId, PlacementPolicy, Sel
 pub enum Role {
     /// The leader of three voters.
     Leader,
-    /// One of three voters: its writes are forwarded, and its reads are answered from its replica.
+    /// One of three voters: it forwards writes, and serves reads from its replica.
     Follower,
     /// The second node of two, which has a replica and no vote.
     Learner,
-    /// The second node of two, which has no replica but of `_admin`: its reads are forwarded as well.
+    /// The second node of two, which replicates only `_admin`. It forwards reads as well.
     Elsewhere,
 }
 

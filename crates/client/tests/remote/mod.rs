@@ -18,7 +18,7 @@ use bonsaidb_server::{Server, ServerConfiguration, Transport};
 use bonsaidb_testkit::suite::{AsyncFixture, Registry, Schemas};
 use tempfile::TempDir;
 
-/// A way from a client to a server.
+/// A transport between a client and a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TestTransport {
     /// A pipe in memory.
@@ -50,7 +50,7 @@ impl Connect for Pipe {
     }
 }
 
-/// Has `server` listen, and returns what connects clients to it.
+/// Starts a listener on `server`, and returns a client builder for it.
 pub async fn start_listener(
     server: &Server,
     transport: TestTransport,

@@ -173,7 +173,7 @@ fn the_first_node_corrects_its_address() {
     run(first.node().set_host("localhost")).unwrap_err();
 }
 
-/// Once the database had moved away, the status was good, and the node was chosen for it again.
+/// Regression: after the database had moved away, the node looked healthy and was chosen for it again.
 #[test]
 fn a_node_that_has_lost_files_is_reported_and_gets_no_replicas() {
     let [first, second, mut third] = cluster(Mode::Quorum);

@@ -165,7 +165,7 @@ impl Machine {
         assert_eq!(self.storage.verify().unwrap(), []);
     }
 
-    /// Waits until all nodes are there, and no step is under way.
+    /// Waits until all nodes are up, and no membership or placement change is pending.
     #[track_caller]
     pub fn wait_converged(&self) {
         wait(|| {

@@ -1,6 +1,6 @@
 //! Tests of replica placement, of moving databases between nodes, and of rebalancing.
 
-#![allow(clippy::many_single_char_names)] // those of machines
+#![allow(clippy::many_single_char_names)] // the names of nodes
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ impl Machine {
         self.node().id()
     }
 
-    /// Whether any of a database is on its disk.
+    /// Whether the node has any file of the database.
     pub fn has(&self, database: &str) -> bool {
         let store = self.storage.store();
         let index = || {
@@ -371,7 +371,7 @@ fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
     );
 }
 
-/// Without the backup of its node, a database was left out and restoring succeeded.
+/// Regression: without the backup of its node, a database was silently omitted from the restore.
 #[test]
 fn a_combined_restore_reports_a_database_that_no_backup_has() {
     use bonsaidb_local::{Error, RestoreOptions};
@@ -411,7 +411,7 @@ fn a_combined_restore_reports_a_database_that_no_backup_has() {
     }
 }
 
-/// The older backup of another node brought back deleted databases, also in the place of new ones of their names.
+/// Regression: another node's older backup resurrected deleted databases, even over new ones with the same names.
 #[test]
 fn what_was_deleted_before_the_newest_backup_is_not_restored() {
     use bonsaidb_local::{Error, RestoreOptions};

@@ -143,7 +143,7 @@ fn a_retried_write_is_idempotent_on_all_nodes() {
         );
     }
 
-    // The first attempt arrives when the second one was refused, and the reason is gone.
+    // The first attempt arrives after the retry was rejected, and after the conflict is gone.
     let holder = note(0).push_into(&first.notes()).unwrap();
     note(0).push_into(&attempt(&first, 3, true)).unwrap_err();
     holder.delete(&first.notes()).unwrap();
@@ -268,7 +268,7 @@ fn a_backup_that_a_follower_restores_has_its_views_on_all_nodes() {
         .for_each(|machine| machine.expect(0..1_500));
 }
 
-/// A handle that was opened before its tables found the next database of the name.
+/// Regression: a handle opened before its tables existed reached a later database with the same name.
 #[test]
 fn a_handle_does_not_outlive_its_database() {
     let machine = Machine::new().bootstrap();
@@ -297,7 +297,7 @@ fn a_write_to_the_catalog_deletes_no_database() {
     machine.push([0]);
 }
 
-/// Forwarded writes took all blocking threads of the leader, and waited for work that needed one.
+/// Regression: forwarded writes took all blocking threads of the leader, and waited for work that needed one.
 #[test]
 fn more_writes_than_threads_are_forwarded_at_once() {
     let [_leader, replica] = cluster(Mode::Leader);
@@ -315,7 +315,7 @@ fn more_writes_than_threads_are_forwarded_at_once() {
     replica.storage.create_user("last").unwrap();
 }
 
-/// A routed request once held a blocking thread until the quorum answered.
+/// Regression: a routed request held a blocking thread until its quorum committed.
 #[test]
 fn async_requests_wait_for_the_quorum_without_a_thread() {
     let machines = cluster::<3>(Mode::Quorum);

@@ -21,13 +21,13 @@ enum ShelfAction {
     Sort,
 }
 
-/// What the library is asked.
+/// The requests of a lending library.
 #[derive(Actionable, Debug)]
 enum Request {
     /// Needs no permission.
     #[actionable(protection = "none")]
     OpeningHours,
-    /// For those who may lend this book.
+    /// Needs the permission to lend this book.
     #[actionable(protection = "simple")]
     Lend { book: u64, permissions: String },
     /// Needs a permission that depends on the request.
@@ -263,7 +263,7 @@ fn simple_protection_is_one_action_on_one_resource() {
         library.try_dispatch(&Permissions::default(), lend(7)),
         denied("Lend on book.7")
     );
-    // A resource that cannot be named is not answered for either.
+    // The request fails if its resource name cannot be computed.
     let all = Permissions::allow_all();
     assert_eq!(library.try_dispatch(&all, lend(0)), Err(Refusal::Absent));
 }
@@ -295,7 +295,7 @@ fn subactions_go_to_another_dispatcher() {
         library.try_dispatch(&seven, shelf(8)),
         denied("Shelf.Sort on shelf.8")
     );
-    // Both protections count.
+    // Both permission checks apply.
     let all = Permissions::allow_all();
     let locked = |shelf| Request::LockedShelf(ShelfRequest::Sort(shelf));
     assert_eq!(library.try_dispatch(&all, locked(13)), Err(Refusal::Locked));
@@ -393,7 +393,7 @@ fn a_dispatcher_handles_generic_and_multiple_request_types() {
     assert!(wait(refused).is_err());
 }
 
-/// Requests are answered on any thread.
+/// Dispatch futures can run on any thread.
 #[test]
 fn dispatch_futures_are_send() {
     fn assert_send<T: Send>(_: &T) {}

@@ -54,7 +54,7 @@ impl<const N: usize> MapReduce for ByLength<N> {
     }
 }
 
-/// A value without serde, and a format that nevertheless can.
+/// A value without serde traits, for a format that needs none.
 #[derive(Debug, PartialEq)]
 struct NotSerde;
 

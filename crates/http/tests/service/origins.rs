@@ -103,7 +103,7 @@ async fn the_console_forbids_framing_and_external_resources() {
     }
 }
 
-/// Any page could connect to a server on the machine of the one who looked at it.
+/// Regression: any website could connect to a server on its visitor's machine.
 #[tokio::test(flavor = "multi_thread")]
 async fn cross_origin_websockets_need_an_allowed_origin() {
     let fixture = Fixture::new().await;

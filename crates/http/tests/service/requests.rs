@@ -94,7 +94,7 @@ async fn stalled_request_bodies_do_not_block_logins() {
         ours.write_all(head.as_bytes()).await.unwrap();
         waiting.push(ours);
     }
-    // It would wait for half a minute.
+    // A blocked login would wait for half a minute.
     let login = fixture.log_in(&http);
     assert!(timeout(Duration::from_secs(10), login).await.is_ok());
 }

@@ -95,7 +95,7 @@ fn an_interrupted_backup_keeps_the_previous_one_or_is_rejected() {
     second.restore(&backup).unwrap();
     assert_eq!(texts(&second.database::<Office>("work").unwrap()).len(), 10);
 
-    // A first backup has none before it.
+    // A first backup has no predecessor to keep.
     let first = MemoryLocation::default();
     first.set_hook(|name| {
         if name.contains("7$9") {
@@ -109,7 +109,7 @@ fn an_interrupted_backup_keeps_the_previous_one_or_is_rejected() {
     let error = other.restore(&first).unwrap_err();
     assert!(matches!(error, Error::UnfinishedBackup), "{error}");
     assert_eq!(other.list_databases().unwrap().len(), 1);
-    // Made again, it is whole.
+    // A second attempt completes the backup.
     std::fs::remove_dir(&blocked).unwrap();
     storage.backup(&backup).unwrap();
     let third = open(&folder.path().join("third"));
@@ -117,7 +117,7 @@ fn an_interrupted_backup_keeps_the_previous_one_or_is_rejected() {
     assert_eq!(texts(&third.database::<Office>("work").unwrap()).len(), 10);
 }
 
-/// A damaged document or key must not keep the others from being copied, nor take the place of what an earlier backup has of it.
+/// A damaged document or entry must neither stop the backup nor replace its copy from an earlier backup.
 #[test]
 fn damaged_data_is_skipped_and_reported() {
     let folder = tempfile::tempdir().unwrap();

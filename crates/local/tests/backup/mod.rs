@@ -61,7 +61,7 @@ fn texts(db: &Database) -> Vec<String> {
     notes.map(|note| note.contents.text).collect()
 }
 
-/// More than is inserted at once.
+/// Inserts more data than one restore batch holds.
 fn fill(db: &Database) {
     for number in 0..10 {
         let mut note = note(&number.to_string());

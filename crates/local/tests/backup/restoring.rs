@@ -20,7 +20,7 @@ fn restoring_over_documents_changes_nothing() {
     assert!(error.to_string().contains("document 1 "), "{error}");
     assert_eq!(texts(&db), ["one"]);
 
-    // Beside what is there, if the ids are free. A unique view counts as well.
+    // A restore merges into existing documents, unless ids or unique keys conflict.
     Note::get(&1, &db).unwrap().unwrap().delete(&db).unwrap();
     let blocking = note("two").push_into(&db).unwrap();
     let error = storage.restore(&backup).unwrap_err();
@@ -77,7 +77,7 @@ fn a_database_can_be_restored_alone_and_under_another_name() {
     );
     assert_eq!(storage.list_databases().unwrap().len(), 4);
 
-    // Two that differ in case alone, as published versions allowed, which have no list of databases.
+    // Version 0.5 allowed names that differ only in case, and its backups have no list of databases.
     backup
         .objects
         .lock()
@@ -192,7 +192,7 @@ fn an_empty_location_and_unknown_database_names_are_errors() {
     );
 }
 
-/// One after the other, 100,000 documents took an hour from a place that is far away.
+/// Regression: loading 100,000 documents sequentially from a remote location took an hour.
 #[test]
 fn objects_are_loaded_concurrently() {
     let folder = tempfile::tempdir().unwrap();
@@ -203,7 +203,7 @@ fn objects_are_loaded_concurrently() {
     Note::push_all(texts.iter().map(|text| note(text)), &db).unwrap();
     let backup = MemoryLocation::default();
     storage.backup(&backup).unwrap();
-    // None of ten returns before the last of them is asked for.
+    // No load returns until ten are in flight.
     let ten = Barrier::new(10);
     backup.set_hook(move |name| {
         if name.contains('$') {

@@ -6,7 +6,7 @@ use super::*;
 fn a_restore_recovers_all_data() {
     let folder = tempfile::tempdir().unwrap();
     let backup = folder.path().join("backup");
-    // Nothing of the key-value store is written before it is closed.
+    // The key-value store does not flush until the storage closes.
     let lazily = configuration(&folder.path().join("one"))
         .key_value_persistence(KeyValuePersistence::lazy([]));
     let storage = Storage::open(lazily).unwrap();
@@ -42,7 +42,7 @@ fn a_restore_recovers_all_data() {
         .add_permission_group_to_user(user, group.header.id)
         .unwrap();
     storage.backup(&backup).unwrap();
-    first.delete(&work).unwrap(); // Later, and not in it.
+    first.delete(&work).unwrap(); // This change is not in the backup.
 
     let restored = open(&folder.path().join("other"));
     restored.restore(&backup).unwrap();
@@ -97,7 +97,7 @@ fn a_folder_has_a_file_for_each_document() {
     );
     assert!(work.join("_kv/._key._key").exists());
 
-    // The next one takes its place, with what was deleted since, and leaves other files alone.
+    // The next backup replaces it, drops deleted documents, and keeps unrelated files.
     other.delete(&db).unwrap();
     db.delete_key("key").unwrap();
     std::fs::write(work.join("private.notes/no id$"), "mine").unwrap();
@@ -284,7 +284,7 @@ async fn the_async_api_backs_up_and_restores() {
     assert_eq!(Note::all_async(&db).count().await.unwrap(), 1);
 }
 
-/// An eager view refuses to have them written, but not restored.
+/// An eager view rejects writes of such documents, but not their restore.
 #[test]
 fn documents_that_an_eager_view_cannot_read_are_restored() {
     #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -316,5 +316,5 @@ fn documents_that_an_eager_view_cannot_read_are_restored() {
     assert_eq!(Note::all(&db).count().unwrap(), 1);
     Note::by_text(&db).count().unwrap_err();
     note("text").overwrite_into(&1, &db).unwrap();
-    note("text").push_into(&db).unwrap_err(); // The view is unique, as it was.
+    note("text").push_into(&db).unwrap_err(); // The unique constraint still holds.
 }

@@ -120,7 +120,7 @@ impl Run {
         }
     }
 
-    /// What the view of drafts leaves out is known as well.
+    /// Compares the documents that the view of drafts skips.
     pub fn compare_unreadable(&self) {
         let drafts = &self.model.collections[&Draft::collection_name()].stored;
         let unreadable = drafts.iter().filter(|(_, draft)| {
@@ -203,7 +203,7 @@ impl Run {
     }
 }
 
-/// In which order a view's documents are deleted is open.
+/// Sorts deletions, since a view deletes its documents in an unspecified order.
 fn normalize_order(changes: &[Change]) -> Vec<Change> {
     let mut changes = changes.to_vec();
     if changes.iter().all(|(_, _, deleted)| *deleted) {

@@ -40,13 +40,13 @@ impl Run {
         Bytes::from(bytes.unwrap())
     }
 
-    /// An id that may well be in use.
+    /// Returns an id that is likely to be in use.
     pub fn id(&mut self, collection: &CollectionName) -> DocumentId {
         if *collection != Holder::collection_name() {
             let id = self.random.below(25);
             return DocumentId::new::<u64, u64>(&id).unwrap();
         }
-        // The last one early enough that others are given the ids below it.
+        // Take the maximum id early, so that later pushes get lower ids.
         let id = match self.random.below(26) {
             25 => u8::MAX,
             other => u8::try_from(other).unwrap(),
@@ -54,7 +54,7 @@ impl Run {
         DocumentId::new::<u8, u8>(&id).unwrap()
     }
 
-    /// A header that is current as a rule, and otherwise stale or of no document.
+    /// Returns a header that is usually current, and otherwise stale or of a missing document.
     fn header(&mut self, collection: &CollectionName) -> Header {
         let documents = &self.model.collections[collection];
         let ids: Vec<_> = documents.stored.keys().cloned().collect();

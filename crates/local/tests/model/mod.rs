@@ -38,7 +38,7 @@ use self::compare::assert_same;
 use self::reference::*;
 use self::schema::*;
 
-/// Choices that follow from a seed.
+/// Seeded random choices.
 struct Choices(Random);
 
 impl Choices {
@@ -56,7 +56,7 @@ impl Choices {
     }
 }
 
-/// The database under test, what it must be like, and the dice.
+/// The database under test, its reference model, and the random generator.
 struct Run {
     random: Choices,
     model: Model,

@@ -13,7 +13,7 @@ pub struct Stored {
 pub struct Documents {
     pub stored: BTreeMap<DocumentId, Stored>,
     pub greatest: Option<DocumentId>,
-    /// The longest gap that there was between greatest ids: its length, and the id before it.
+    /// The longest gap between high-water marks: its length, and the id before it.
     pub gap: (u64, u64),
     /// The last id that was assigned below the greatest.
     pub last_below: Option<u64>,
@@ -204,7 +204,7 @@ impl Model {
         Ok(())
     }
 
-    /// What the view must hold, by key and then by id.
+    /// Returns the expected mappings, sorted by key and id.
     pub fn mappings(&self, db: &Database, view: &ViewName) -> Vec<map::Serialized> {
         let serialized = db.schematic().view_by_name(view).unwrap();
         let mut mappings = Vec::new();

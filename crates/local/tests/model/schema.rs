@@ -14,7 +14,7 @@ pub struct Item {
     pub text: String,
 }
 
-/// Has a key that runs out.
+/// A document whose small id type can be exhausted.
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "holders", primary_key = u8, views = [ByName])]
 pub struct Holder {

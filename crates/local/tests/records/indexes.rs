@@ -230,7 +230,7 @@ fn a_page_has_the_newest_state_of_cached_documents() {
     assert_eq!(page(), expected);
 }
 
-/// It returned documents under keys that they no longer had.
+/// Regression: the query returned documents under keys that they no longer had.
 #[cfg(feature = "async")]
 #[tokio::test]
 async fn a_tool_without_types_gets_no_documents_from_an_index_that_is_far_behind() {

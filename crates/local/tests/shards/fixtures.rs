@@ -49,7 +49,7 @@ macro_rules! view {
     };
 }
 view!(Sum, Eager, u64, |item| item.amount, |values| values.sum());
-// Its answer for no mappings is not neutral.
+// Its result for no mappings is not an identity element.
 view!(Min, Lazy, u64, |item| item.amount, |values| values
     .min()
     .copied()

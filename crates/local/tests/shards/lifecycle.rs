@@ -100,7 +100,7 @@ fn a_lost_catalog_is_rebuilt_and_a_lost_shard_is_detected() {
     storage.delete_database("items").unwrap();
 }
 
-/// The power fails at every `step`th call of `work`. Returns the storages that are found afterwards.
+/// Cuts the power at every `step`th call of `work`, and returns the recovered storages.
 fn interrupted(
     before: &FaultyFolder,
     path: &Path,

@@ -28,7 +28,7 @@ fn write(db: &Database, random: &mut Random) {
     let item = Item {
         group: u8::try_from(random.below(6)).unwrap(),
         amount: random.number() % 50,
-        // So that shards answer in several pages.
+        // Large enough for several pages from each shard.
         text: format!("{id},{}", "x".repeat(random.below(8_000))),
     };
     match Item::get(&id, db).unwrap() {
@@ -37,7 +37,7 @@ fn write(db: &Database, random: &mut Random) {
     }
 }
 
-/// Asks one question of each kind. Returns each with its encoded answer.
+/// Runs one query of each kind, and returns each with its encoded result.
 fn answers(db: &Database, random: &mut Random) -> Vec<(&'static str, Vec<u8>)> {
     let mut answers = Vec::new();
     macro_rules! note {

@@ -88,7 +88,7 @@ fn cross_shard_operations_are_rejected() {
 async fn small_async_writes_reach_the_shards() {
     use bonsaidb_core::connection::AsyncStorageConnection;
 
-    /// Without eager views, its transactions take the short way.
+    /// Without eager views, its transactions take the fast path.
     #[derive(Debug, serde::Serialize, serde::Deserialize, bonsaidb_core::schema::Collection)]
     #[collection(name = "notes")]
     struct Note(u8);

@@ -11,7 +11,7 @@ use bonsaidb_local::{Database, Storage};
 
 use super::fixtures::{Office, Tag};
 
-/// Documents by collection, and keys by namespace.
+/// Documents by collection, and key-value entries by namespace.
 #[derive(Debug, PartialEq)]
 pub struct Contents {
     schema: SchemaName,
@@ -24,7 +24,7 @@ pub const NAMESPACES: [&str; 3] = ["", "a", "b"];
 pub fn contents(database: &Database) -> Contents {
     let schematic = database.schematic();
     let documents = schematic.collections().filter_map(|collection| {
-        // The list of databases is made anew.
+        // A restore rebuilds the catalog.
         let is_list = collection.name.as_ref() == "databases";
         let all = Range {
             start: Bound::Unbounded,
@@ -64,7 +64,7 @@ pub fn contents(database: &Database) -> Contents {
     }
 }
 
-/// Everything there is in a storage.
+/// Returns all contents of a storage.
 pub fn everything(storage: &Storage) -> BTreeMap<String, Contents> {
     let databases = storage.list_databases().unwrap().into_iter();
     let databases = databases.map(|database| {

@@ -57,7 +57,7 @@ fn verify_finds_damage_and_the_next_backup_repairs_it() {
     assert_eq!(repository.verify().unwrap(), []);
 }
 
-/// One damaged manifest hid all backups, and nothing was removed any more.
+/// Regression: one damaged manifest hid all backups, and stopped pruning.
 #[test]
 fn a_damaged_backup_is_reported_and_others_stay_usable() {
     let folder = tempfile::tempdir().unwrap();
@@ -104,7 +104,7 @@ fn a_damaged_backup_is_reported_and_others_stay_usable() {
     assert_eq!(repository.verify().unwrap(), []);
 }
 
-/// Their objects were to be removed.
+/// Regression: a transient failure was reported as damage.
 #[test]
 fn a_transient_location_failure_is_not_damage() {
     let folder = tempfile::tempdir().unwrap();

@@ -56,7 +56,7 @@ fn backups_of_encrypted_storages_are_encrypted_by_default() {
         .restore()
         .unwrap();
     assert_eq!(everything(&restored), everything(&storage));
-    // It has a vault key of its own, and adds what that opens.
+    // The restored storage encrypts new backups under its own vault key.
     IncrementalBackups::new(&restored, backups.clone())
         .add()
         .unwrap();
@@ -83,7 +83,7 @@ fn backups_of_encrypted_storages_are_encrypted_by_default() {
     assert!(is_readable(&plain));
     IncrementalBackups::new(&outsider, plain).restore().unwrap();
 
-    // A key that is lost together with the storage opens nothing.
+    // A vault key in the storage's folder would be lost with it.
     let beside = open("beside", None);
     beside.create_database::<Office>("work", false).unwrap();
     let error = IncrementalBackups::new(&beside, MemoryLocation::default())
@@ -95,7 +95,7 @@ fn backups_of_encrypted_storages_are_encrypted_by_default() {
     );
 }
 
-/// No backup could be read while one key could not.
+/// Regression: one unreadable key made all backups unreadable.
 #[cfg(unix)]
 #[test]
 fn an_unreadable_key_affects_only_its_backups() {
@@ -182,7 +182,7 @@ fn a_storage_configured_for_encryption_has_no_plain_backups() {
     let storage = Storage::open(configuration.clone()).unwrap();
     storage.create_database::<Office>("work", false).unwrap();
     storage.close().unwrap();
-    // Its databases are encrypted when they are opened, which is for the backup here.
+    // Databases are encrypted when they are opened, here by the backup.
     let configuration = configuration.default_encryption_key(KeyId::Master);
     let storage = Storage::open(configuration).unwrap();
     let repository = IncrementalBackups::new(&storage, folder.path().join("backups"));

@@ -26,7 +26,7 @@ fn change_once(db: &Database, random: &mut Random) {
                 let text = "long ".repeat(random.below(3) * 10_000);
                 transaction.push(Operation::push_serialized::<Note>(&note(text)).unwrap());
             }
-            // The same document again: what it was before the first change counts.
+            // Change the same document twice: the first before-image counts.
             if let Some(first) = notes.first() {
                 for text in ["once", "twice"] {
                     let id = first.header.id;
@@ -109,7 +109,7 @@ fn the_state_after_each_transaction_can_be_restored() {
     }
 }
 
-/// Each write keeps what it replaces, which is what the one before it has written.
+/// Each write's before-image is the value of the previous write.
 #[test]
 fn history_is_complete_when_threads_write_the_same_document() {
     const THREADS: u64 = 4;
@@ -191,7 +191,7 @@ fn unflushed_kv_changes_belong_to_no_transaction() {
     let db = storage.create_database::<Office>("work", false).unwrap();
     db.set_numeric_key("key", 1_u64).execute().unwrap();
     drop(db);
-    storage.close().unwrap(); // This writes it.
+    storage.close().unwrap(); // Closing flushes the key-value store.
     let storage = open();
     let db = storage.database::<Office>("work").unwrap();
     note("text").push_into(&db).unwrap();

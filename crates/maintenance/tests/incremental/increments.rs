@@ -13,7 +13,7 @@ use super::contents::everything;
 use super::fixtures::{Note, Office, note, open, push_long};
 use crate::memory_location::MemoryLocation;
 
-/// Returns how many bytes are stored while `act` does something.
+/// Returns the number of bytes that `act` stores.
 fn stored_by<T>(backups: &MemoryLocation, act: impl FnOnce() -> T) -> (usize, T) {
     let bytes = || {
         backups
@@ -47,7 +47,7 @@ fn only_changes_are_stored() {
     let (second, _) = stored_by(&backups, || repository.add().unwrap());
     assert!(second < 5_000, "{second}");
 
-    // Another storage knows nothing of former transactions, but has the same to store.
+    // Another storage lacks the transaction log, but has the same contents.
     let other = open(&folder.path().join("other"));
     let repository = IncrementalBackups::new(&other, backups.clone());
     repository.restore().unwrap();
@@ -56,7 +56,7 @@ fn only_changes_are_stored() {
     assert_eq!(repository.verify().unwrap(), []);
 }
 
-/// The folder is replaced by a copy, and other transactions get the ids that the last backup knows of.
+/// After the folder is replaced by an older copy, new transactions reuse the ids of the last backup.
 #[test]
 fn an_older_copy_does_not_continue_the_repository() {
     let folder = tempfile::tempdir().unwrap();

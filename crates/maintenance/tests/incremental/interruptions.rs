@@ -106,7 +106,7 @@ fn the_backup_after_a_crash_has_the_recovered_kv_state() {
     assert_eq!(everything(&restored), everything(&storage));
 }
 
-/// A folder that fails at one call, having done nothing, half or all of it.
+/// A backup location that fails one call, before, during or after its effect.
 #[derive(Clone)]
 struct Failing {
     folder: PathBuf,
@@ -230,7 +230,7 @@ fn listed_backups_are_complete_after_any_failure() {
                     done,
                 },
             );
-            // Some failures do no harm, such as of a former backup that cannot be read.
+            // Some failures are harmless, such as an unreadable earlier backup.
             let _ = failing.add().and_then(|_| failing.keep_last(2));
             assert_eq!(whole.verify().unwrap(), [], "{done:?}, {failures}");
             let backups = whole.list().unwrap();

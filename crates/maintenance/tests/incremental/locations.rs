@@ -29,7 +29,7 @@ fn a_backup_to_another_location_does_not_wait() {
     assert!(!other.list().unwrap().is_empty());
 }
 
-/// Backups have tokens and private keys, and every user of the machine could read them.
+/// Regression: backups, with their tokens and private keys, were world-readable.
 #[test]
 #[cfg(unix)]
 fn backup_files_have_owner_only_permissions() {

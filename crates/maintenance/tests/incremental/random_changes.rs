@@ -16,7 +16,7 @@ use bonsaidb_testkit::seeds::with_seeds;
 use super::contents::{NAMESPACES, everything};
 use super::fixtures::{Note, Office, Tag, configuration, note, open};
 
-/// Writes, deletes, and leaves alone.
+/// Makes random writes and deletions.
 fn change(storage: &Storage, random: &mut Random) {
     let name = ["one", "two", "three"][random.below(3)];
     let exists = storage
@@ -103,13 +103,13 @@ fn change_key(keys: &impl KeyValue, key: String, deletes: bool, number: u64) {
     }
 }
 
-/// Adds backups between random changes, and compares what each of them brings back.
+/// Adds backups between random changes, and checks the restore of each.
 fn check_random_changes(seed: u64) {
     let random = &mut Random::new(seed);
     let folder = tempfile::tempdir().unwrap();
     let [path, backups] = ["one", "backups"].map(|name| folder.path().join(name));
     let open_again = |random: &mut Random| {
-        // With few transactions in the record, some backups have to look at everything.
+        // With a short transaction log, some backups need a full scan.
         let kept = if random.chance(30) { 5 } else { 1_000 };
         Storage::open(configuration(&path).transactions_kept(kept)).unwrap()
     };

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// The file did not say that there was a group, so what came after was taken for lost.
+/// Regression: the file did not record that it was replicated, so recovery treated later entries as lost.
 #[test]
 fn enabling_replication_survives_a_crash() {
     for call in 1.. {
@@ -121,8 +121,8 @@ fn an_entry_is_planned_again_when_the_node_creates_a_table_meanwhile() {
     assert_eq!(*seen.lock().unwrap(), [false, true]);
 }
 
-/// A leader admitted a transaction while it applied an entry of the protocol, and both had the same index. Also, the entry counted as
-/// applied when the node failed to add its own part.
+/// Regression: a leader admitted a transaction while it applied a Raft entry, and both got the same index. The entry
+/// also counted as applied if its node-local effects failed.
 #[test]
 fn nothing_is_admitted_while_another_entry_is_applied_and_a_failure_leaves_it_unapplied() {
     let up = single_node(&Arc::new(FaultyFolder::new(1)), 0);

@@ -25,7 +25,7 @@ struct RunningNode {
     database: Database,
     replica: Replica,
     proposals: Arc<Mutex<VecDeque<Proposal>>>,
-    /// Transactions that wait for the group, each with its mark.
+    /// Uncommitted transactions, each with its mark.
     waiting: Vec<(u64, PendingCommit)>,
 }
 
@@ -46,7 +46,7 @@ fn record_locally(plan: &mut Plan<'_>, mark: u64) -> Result<(), Error> {
     Ok(())
 }
 
-/// The same for an entry of another node.
+/// Writes the node-local rows for an entry from another leader.
 fn local_effects(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), Error> {
     let marks = plan.find_table("marks", Scope::Replicated);
     let mut found = Vec::new();
@@ -83,7 +83,7 @@ fn send_snapshot(from: &Replica, to: &Store) -> Result<(), Error> {
 
 impl RunningNode {
     fn open(folder: &Arc<FaultyFolder>, random: &mut Random) -> Self {
-        // A transaction waits for room, for which the group has to agree on what is queued: so there is some for all of that.
+        // The memtables must hold all pending transactions, or back-pressure would block this single thread.
         let room = [20_000, 60_000][random.below(2)];
         let options = tiny(random).memtable_bytes_max(room);
         let (store, database) = open_with(folder, options).unwrap();
@@ -107,9 +107,9 @@ impl RunningNode {
         }
     }
 
-    /// Takes in a copy of another node.
+    /// Installs a snapshot of another node.
     fn install(self, from: &Replica) -> Self {
-        // The first time, the connection ends.
+        // The first transfer is interrupted.
         let state = from.snapshot().unwrap().state();
         let cut_off = self.store.receive("test", state).unwrap();
         let second = self.store.receive("test", state);

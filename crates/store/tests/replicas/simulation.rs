@@ -22,9 +22,9 @@ const WAITING_MAX: usize = 20;
 struct Node {
     folder: Arc<FaultyFolder>,
     up: Option<RunningNode>,
-    /// The last entry that is on the disk for sure.
+    /// The last durable entry.
     synced: u64,
-    /// Up to where this node knows that entries count.
+    /// The commit index that this node knows.
     committed: u64,
 }
 
@@ -40,10 +40,10 @@ struct Cluster {
     snapshot_count: usize,
 }
 
-/// Whether there is this entry, or was.
+/// Whether the log has this entry, or has purged it.
 fn has_entry(entries: &RaftLog, id: EntryId) -> bool {
     if id.index <= entries.purged().index {
-        return true; // They were agreed on.
+        return true; // Purged entries are committed.
     }
     let before = LogIndex::from(id.index.as_u64() - 1);
     entries.read(before, id.index).first().map(|entry| entry.id) == Some(id)
@@ -88,7 +88,7 @@ impl Cluster {
         self.nodes[node].synced = last;
     }
 
-    /// Two nodes or more agree on who leads: one that has all that any of them has.
+    /// A majority elects a leader whose log is at least as recent as theirs.
     fn elect(&mut self) {
         let mut voters = (0..NODES)
             .filter(|node| self.up(*node).is_some())
@@ -103,7 +103,7 @@ impl Cluster {
         let Some(leader) = voters.iter().copied().max_by_key(last) else {
             return;
         };
-        // The former one hears of it now, or later.
+        // The old leader learns of the election now or later.
         let hears = self.random.chance(50);
         if let Some(former) = self.leader.take()
             && let Some(up) = self.up(former)
@@ -127,7 +127,7 @@ impl Cluster {
         entries.append([(id, step)]).unwrap();
     }
 
-    /// The leader takes proposals, or refuses them, or has something else to say in between.
+    /// The leader appends or rejects proposals, or inserts its own entries between them.
     fn take_proposals(&mut self) {
         let Some(leader) = self.leader else {
             return;
@@ -150,7 +150,7 @@ impl Cluster {
         }
     }
 
-    /// Hands some entries to a follower, in the place of what it has there.
+    /// Sends entries to a follower, replacing its conflicting ones.
     fn replicate(&mut self, to: usize) {
         let Some(leader) = self.leader.filter(|leader| *leader != to) else {
             return;
@@ -206,7 +206,7 @@ impl Cluster {
         self.snapshot_count += 1;
     }
 
-    /// The leader finds out what is on enough disks, and applies some of it.
+    /// The leader advances the commit index, and applies some entries.
     fn commit(&mut self) {
         let Some(leader) = self.leader else {
             return;
@@ -225,7 +225,7 @@ impl Cluster {
             LogIndex::from(agreed.saturating_sub(1)),
             LogIndex::from(agreed),
         );
-        // Only what was appended in its own term.
+        // Only an entry of the current term commits by a majority.
         if entry
             .first()
             .is_some_and(|entry| entry.id.term == self.term)
@@ -235,7 +235,7 @@ impl Cluster {
         }
     }
 
-    /// Up to where a node has the entries of the leader on its disk.
+    /// Returns the node's durable match index.
     fn matched(&self, leader: usize, node: usize) -> u64 {
         let synced = self.nodes[node].synced;
         let (Some(from), Some(up)) = (self.up(leader), self.up(node)) else {
@@ -279,7 +279,7 @@ impl Cluster {
         self.collect(node);
     }
 
-    /// Takes the answers that there are.
+    /// Collects the results of completed transactions.
     fn collect(&mut self, node: usize) {
         let Some(up) = &mut self.nodes[node].up else {
             return;
@@ -297,7 +297,7 @@ impl Cluster {
         }
     }
 
-    /// Takes the lead when everything is applied and nothing is under way.
+    /// Starts accepting writes once all entries are applied.
     fn lead(&mut self) {
         if let Some(leader) = self.leader
             && let Some(up) = self.up(leader)
@@ -354,7 +354,7 @@ impl Cluster {
         let node = &mut self.nodes[node];
         assert!(last >= node.synced, "{last} instead of {}", node.synced);
         assert!(applied <= node.committed);
-        // The others may have had enough disks without this one, and know what counts.
+        // A majority may have committed entries that this node had not synced.
         node.committed = applied;
         (node.folder, node.up, node.synced) = (folder, Some(up), last);
     }
@@ -387,7 +387,7 @@ impl Cluster {
         }
     }
 
-    /// Lets everything come to an end, and compares.
+    /// Runs until all work is complete, and compares the replicas.
     fn finish(mut self) -> [usize; 2] {
         (0..NODES).for_each(|node| self.start(node));
         self.elect();
@@ -447,7 +447,7 @@ fn replicas_converge_and_keep_acknowledged_writes() {
         snapshot_count += installs;
     });
     eprintln!(
-        "{acknowledged} transactions were acknowledged, {snapshot_count} copies were taken in"
+        "{acknowledged} transactions were acknowledged, {snapshot_count} snapshots were installed"
     );
     let is_replay = std::env::var_os("BONSAIDB_SEED").is_some();
     assert!(is_replay || (acknowledged > 100 && snapshot_count > 0));

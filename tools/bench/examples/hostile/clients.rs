@@ -31,7 +31,7 @@ async fn connect(from: Ipv4Addr, port: u16) -> Result<TcpStream> {
 
 pub struct Http {
     stream: BufReader<TcpStream>,
-    /// Whole lines that each request has.
+    /// The header lines of every request.
     pub headers: String,
 }
 
@@ -109,7 +109,7 @@ impl Socket {
         Ok(self.stream.send(Message::binary(bytes)).await?)
     }
 
-    /// Sends all that there is credit for.
+    /// Sends as much as the flow-control credit allows.
     pub async fn flush(&mut self) -> Result<()> {
         loop {
             let mut bytes = Vec::new();
@@ -164,7 +164,7 @@ impl Socket {
             .map_err(|_| "the request is not taken".into())
     }
 
-    /// Returns the answer, or `None` for a fault.
+    /// Returns the response, or `None` for a fault.
     pub async fn call(&mut self, request: Vec<u8>) -> Result<Option<Vec<u8>>> {
         self.enqueue(request)?;
         match self.event().await? {

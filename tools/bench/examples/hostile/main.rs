@@ -71,7 +71,7 @@ fn main() -> Result<()> {
         .get(2)
         .map(|row| row.parse::<usize>())
         .transpose()?;
-    // Unread answers make all other requests of their user wait, which would hide what those cost.
+    // Unread responses pause all other requests of their user, which would hide the cost of those.
     let computing = READER
         .iter()
         .copied()
@@ -170,7 +170,7 @@ fn measure(attacks: Vec<(Attack, Ipv4Addr)>, time: Duration) -> Result<String> {
     ))
 }
 
-/// Connects anew, and returns how many requests a second succeed, one after the other. Any failure ends the benchmark.
+/// Reconnects, and returns the rate of sequential requests. Any failure ends the benchmark.
 async fn rate(work: Work, ready: &Ready, time: Duration) -> Result<f64> {
     let (started, mut count) = (Instant::now(), 0_u32);
     let mut http = Http::connect(Ipv4Addr::LOCALHOST, ready.port, Some(&ready.user)).await?;

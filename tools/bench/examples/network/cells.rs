@@ -20,7 +20,7 @@ const LENGTH: Duration = Duration::from_secs(2);
 /// Connections, and requests in flight on each.
 const DEPTHS: [(usize, usize); 5] = [(1, 1), (1, 16), (1, 256), (16, 1), (16, 16)];
 
-/// Connections that do nothing.
+/// The number of idle connections.
 const IDLE: usize = 10_000;
 /// Fewer by QUIC: each client has a socket with megabytes of buffers, and all are in this process.
 const IDLE_QUIC: usize = 1_000;
@@ -37,7 +37,7 @@ pub struct Contender {
 /// A cell of the table.
 #[derive(Clone, Copy, Debug)]
 pub struct Cell {
-    /// `get`, `insert`, or `idle`: each connection asks once, and stays.
+    /// `get`, `insert`, or `idle`, where each connection sends one request and stays open.
     pub operation: &'static str,
     /// `quic`, `websocket` or `http`.
     pub transport: &'static str,
@@ -57,13 +57,13 @@ impl Cell {
     }
 }
 
-/// Writes bytes as text.
+/// Encodes bytes in hexadecimal.
 pub fn hexadecimal(bytes: &[u8]) -> String {
     let digits = bytes.iter().map(|byte| format!("{byte:02x}"));
     digits.collect::<Vec<_>>().concat()
 }
 
-/// Reads them again.
+/// Decodes hexadecimal text.
 pub fn bytes_of(text: &str) -> Vec<u8> {
     let digits = text.as_bytes().chunks(2);
     let digits = digits.filter_map(|byte| u8::from_str_radix(str::from_utf8(byte).ok()?, 16).ok());
@@ -91,7 +91,7 @@ pub fn all() -> Vec<Cell> {
     cells
 }
 
-/// Measures all cells, or is one of the servers.
+/// Measures all cells, or runs as a server child process.
 pub fn run(cells: &[Cell], contenders: &[Contender]) -> Outcome {
     let arguments = std::env::args().skip(1).collect::<Vec<_>>();
     if let [command, name, folder, cell] = &arguments[..]
@@ -174,7 +174,7 @@ fn measure(contender: &Contender, folder: &Path, cell: Cell) -> Outcome<(f64, f6
     measured
 }
 
-/// Returns how much memory the server has for each connection when there are `wanted`, and how many there are.
+/// Returns the server's memory per connection with up to `wanted` connections, and their actual number.
 async fn memory_of_each(
     server: &Child,
     completed: &AtomicU64,

@@ -19,7 +19,7 @@ use tokio_tungstenite::{accept_async, client_async};
 
 use super::cells::{Cell, Contender, Outcome, bytes_of, hexadecimal};
 
-/// About as long as a small document with what is around it.
+/// About the size of a small document with its envelope.
 const MESSAGE: usize = 300;
 
 pub const CONTENDER: Contender = Contender {
@@ -79,7 +79,7 @@ fn serve(runtime: &Runtime, _: &Path, cell: Cell) -> Outcome<String> {
     })
 }
 
-/// Returns what a future is ready with, without waiting.
+/// Returns a future's output if it is ready.
 async fn now_or_never<T>(future: impl Future<Output = T>) -> Option<T> {
     tokio::select! {
         biased;

@@ -71,7 +71,7 @@ impl Bench<'_> {
         self.repeat_in_threads(threads, |client, random| self.update_one(client, random))
     }
 
-    /// Measures reading while what was changed last is not where everything else is.
+    /// Measures reads while recent updates are still in memtables or logs.
     pub(super) fn get_after_updates(&self) -> Outcome<Timed> {
         let mut client = self.engine.client()?;
         self.expect_all()?;
@@ -92,7 +92,7 @@ impl Bench<'_> {
         Ok(1)
     }
 
-    /// Reads every document, so that whatever caches there are have seen it. Returns the sum of the values.
+    /// Reads every document to warm the caches. Returns the sum of the values.
     pub(super) fn expect_all(&self) -> Outcome<u64> {
         let mut client = self.engine.client()?;
         let mut sum = 0;
@@ -104,7 +104,7 @@ impl Bench<'_> {
 }
 
 impl Timed {
-    /// Returns the time of one thing, which ends now.
+    /// Finishes the timing of a single operation.
     pub(super) fn once(units: u64, started: Instant, before: Used) -> Self {
         let mut timed = Self {
             units,
@@ -118,7 +118,7 @@ impl Timed {
     }
 }
 
-/// Lists documents that have to be there. Returns the sum of their values.
+/// Lists documents that must exist. Returns the sum of their values.
 fn expect_documents(client: &mut dyn Client, ids: Range<u64>) -> Outcome<u64> {
     let (mut next, mut sum) = (ids.start, 0);
     client.list(ids.clone(), &mut |id, contents| {

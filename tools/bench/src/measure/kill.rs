@@ -18,7 +18,7 @@ use crate::process;
 use crate::resources::Used;
 
 const WRITERS: usize = 4;
-/// A killed process need not have left much, but something.
+/// The writer needs only enough time to leave some work for recovery.
 const SECONDS_MAX: f64 = 1.5;
 
 pub(super) fn open_after_kill(
@@ -61,7 +61,7 @@ fn write_and_kill(contender: &Contender, folder: &Path, scale: Scale) -> Outcome
     let (first_acknowledgement, first) = std::sync::mpsc::channel();
     let reader = thread::spawn(move || {
         let (mut ids, mut line) = (Vec::new(), String::new());
-        // A line that was not finished is not something it said.
+        // An incomplete line is no acknowledgement.
         while lines.read_line(&mut line).is_ok_and(|read| read > 0) && line.ends_with('\n') {
             ids.extend(line.trim().parse::<u64>());
             if ids.len() == 1 {
@@ -71,7 +71,7 @@ fn write_and_kill(contender: &Contender, folder: &Path, scale: Scale) -> Outcome
         }
         ids
     });
-    // If it ends without a word, the channel closes.
+    // The channel closes if the writer exits without output.
     if first.recv().is_ok() {
         thread::sleep(Duration::from_secs_f64(scale.seconds.min(SECONDS_MAX)));
     }
@@ -87,7 +87,7 @@ fn write_and_kill(contender: &Contender, folder: &Path, scale: Scale) -> Outcome
     }
 }
 
-/// Writes documents with ids from `first` on, and says so, until this process is killed.
+/// Writes documents with ids from `first` on, and prints each acknowledgement, until this process is killed.
 pub(crate) fn write_until_killed(contender: &Contender, folder: &Path, first: u64) -> Outcome {
     let engine = (contender.open)(folder, Rows::View)?;
     let next = AtomicU64::new(first);

@@ -19,7 +19,7 @@ use crate::histogram::Histogram;
 use crate::resources::{self, Used};
 use crate::workload::Workload;
 
-/// Processor time is counted in hundredths of a second: less than this is no measurement.
+/// Processor time has a resolution of 10 ms, so shorter times are not reported.
 const PROCESSOR_SECONDS_MIN: f64 = 0.05;
 
 /// The size of a run.
@@ -39,11 +39,11 @@ pub(crate) struct Measurement {
     pub seconds: f64,
     pub latencies: Histogram,
     pub peak_memory_bytes: Option<u64>,
-    /// From the beginning of what was timed until the database was closed.
+    /// The bytes written from the start of the timing until the database was closed.
     pub written_bytes: Option<u64>,
-    /// In all threads, while the time was taken; if it was long enough to be counted.
+    /// The processor time of all threads during the timing, if it is long enough to report.
     pub processor_seconds: Option<f64>,
-    /// Numbers that belong to this workload alone.
+    /// Workload-specific figures.
     pub facts: BTreeMap<String, u64>,
 }
 
@@ -78,7 +78,7 @@ struct Bench<'a> {
     seed: u64,
 }
 
-/// Measures `workload` on what is in `folder`.
+/// Measures `workload` on the database in `folder`.
 pub(crate) fn measure(
     contender: &Contender,
     workload: Workload,
@@ -140,7 +140,7 @@ impl Bench<'_> {
     }
 }
 
-/// Reads a document that has to be there.
+/// Reads a document that must exist.
 fn read(client: &mut dyn Client, id: u64) -> Outcome<Document> {
     let mut document = None;
     client.get(id, &mut |contents| document = Document::parse(contents))?;

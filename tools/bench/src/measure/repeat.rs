@@ -9,11 +9,11 @@ use crate::document::Random;
 use crate::measure::{Bench, Timed, nanoseconds};
 use crate::resources::Used;
 
-/// The part of the time that is spent before anything is counted.
+/// The warm-up, as a share of the measurement's duration.
 const WARMING: f64 = 0.1;
 
 impl Bench<'_> {
-    /// Calls `work` for the time that was asked for, at least once; it returns how many units it did.
+    /// Calls `work` for the configured duration, and at least once. `work` returns its number of units.
     pub(super) fn repeat(
         &self,
         client: &mut dyn Client,
@@ -24,7 +24,7 @@ impl Bench<'_> {
         for_seconds(self.scale.seconds, || work(client, &mut random))
     }
 
-    /// Calls `work` from many threads at once for the time that was asked for.
+    /// Calls `work` from many threads for the configured duration.
     pub(super) fn repeat_in_threads(
         &self,
         threads: u64,

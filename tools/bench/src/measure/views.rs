@@ -13,7 +13,7 @@ const SMALL: u64 = 1_000;
 const SAMPLE: u64 = 20_000;
 
 impl Bench<'_> {
-    /// Builds the view, and checks it against the documents when the time is taken.
+    /// Builds the view, and checks it against the documents after the timing.
     pub(super) fn build_view(&self) -> Outcome<Timed> {
         let sum = self.expect_all()?;
         let mut client = self.engine.client()?;
@@ -28,7 +28,7 @@ impl Bench<'_> {
         Ok(timed)
     }
 
-    /// Keys are drawn from documents there are, before the time is taken.
+    /// Queries keys that are sampled from the documents before the timing.
     pub(super) fn query_view(&self) -> Outcome<Timed> {
         let mut client = self.engine.client()?;
         let mut random = Random::new(!self.seed);
@@ -50,7 +50,7 @@ impl Bench<'_> {
 
     pub(super) fn reduce_view(&self) -> Outcome<Timed> {
         let mut client = self.engine.client()?;
-        // A lazy view takes in now what it does not know yet.
+        // Let a lazy view catch up first.
         client.reduce(0..u64::MAX)?;
         self.repeat(client.as_mut(), |client, random| {
             client.reduce(range(random))?;

@@ -47,7 +47,7 @@ fn environment(summary: &Summary) -> String {
     });
     format!(
         "{}. {}, {} threads, {memory} of memory; {}, {}. {}, {} build, commit {}. {} documents of {} bytes; {} rounds, {} s \
-         for each measurement that can go on.{load}\n\n",
+         for each time-bound measurement.{load}\n\n",
         machine.date,
         machine.processor,
         machine.threads,
@@ -141,7 +141,7 @@ fn table(summary: &Summary, workload: Workload) -> String {
 
 type Cell = fn(&ResultRow) -> String;
 
-/// Returns the headings of the columns that say something about a workload, and what is in them.
+/// Returns the headings and cells of the columns that apply to a workload.
 fn columns(workload: Workload, rows: &[&ResultRow]) -> Vec<(String, Cell)> {
     let mut columns: Vec<(String, Cell)> =
         vec![(format!("{} per second", workload.unit()), |row| {

@@ -26,7 +26,7 @@ text { font: 12px system-ui, sans-serif; fill: #7d7d7d }
 @media (prefers-color-scheme: dark) { text { fill: #ccc } }
 ";
 
-/// Returns the picture as SVG. The first database of the summary is taken for ours.
+/// Returns the chart as SVG. The first database of the summary is highlighted as ours.
 pub(crate) fn plot(summary: &Summary) -> String {
     let ours = summary
         .engines

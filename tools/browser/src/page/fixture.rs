@@ -8,14 +8,14 @@ use bonsaidb_testkit::suite::{AsyncFixture, Schemas};
 
 use super::call_host;
 
-/// Where this page is.
+/// The fixture for clients in this page.
 #[derive(Clone, Copy)]
 pub struct Browser {
     is_secure: bool,
 }
 
 impl Browser {
-    /// A world of WebSockets with TLS, or without.
+    /// A fixture of WebSockets with TLS, or without.
     pub const fn new(is_secure: bool) -> Self {
         Self { is_secure }
     }

@@ -14,10 +14,10 @@ use web_sys::XmlHttpRequest;
 
 use self::fixture::Browser;
 
-/// Runs a behaviour in a world.
+/// Runs a behaviour in a fixture.
 type Behaviour = fn(Browser) -> Pin<Box<dyn Future<Output = ()>>>;
 
-/// Runs the behaviours that the host wants.
+/// Runs the behaviours that the host selects.
 pub fn start() {
     panic::set_hook(Box::new(|panic| {
         call_host("failed", panic.to_string().as_bytes());
@@ -41,7 +41,7 @@ pub fn start() {
     });
 }
 
-/// Returns all behaviours by WebSockets, and some by those with TLS, by name.
+/// Returns the behaviours by name: all over `ws://`, and some over `wss://`.
 fn behaviours() -> BTreeMap<String, (Behaviour, Browser)> {
     let (mut all, mut secure) = (
         Vec::<(&str, Behaviour)>::new(),
@@ -58,7 +58,7 @@ fn behaviours() -> BTreeMap<String, (Behaviour, Browser)> {
     all.chain(secure).collect()
 }
 
-/// Tells the host something, and returns its answer. Nothing else runs until it is there.
+/// Sends a synchronous request to the host, and returns the response.
 fn call_host(what: &str, content: &[u8]) -> String {
     let response = XmlHttpRequest::new().and_then(|request| {
         request.open_with_async("POST", what, false)?;

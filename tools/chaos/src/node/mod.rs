@@ -18,7 +18,7 @@ use self::slow_disk::SlowFolder;
 use crate::bench::{Blob, InProcess};
 use crate::schema;
 
-/// Small enough for checkpoints and new log segments in a short run.
+/// Small enough for checkpoints and WAL rotations in a short run.
 const SMALL_BYTES: usize = 256 << 10;
 
 #[derive(clap::Args)]

@@ -60,7 +60,7 @@ impl Disk {
         }
     }
 
-    /// Counts one call. Returns whether it is to fail although the power stays on.
+    /// Counts one call. Returns whether it must fail with an injected I/O error.
     fn call(&mut self, action: &'static str, target: Target<'_>) -> io::Result<bool> {
         let is_sync = action == SYNC;
         let off = || error(io::ErrorKind::Other, "the power is off");
@@ -105,7 +105,7 @@ impl Disk {
         })
     }
 
-    /// Counts one call that fails without having done anything when it is to fail.
+    /// Counts one call whose injected failure has no effect.
     pub fn plain_call(&mut self, action: &'static str, target: Target<'_>) -> io::Result<()> {
         if self.call(action, target)? {
             return Err(error(io::ErrorKind::Other, "the call failed"));
@@ -143,8 +143,8 @@ impl Disk {
         }
     }
 
-    /// A sync that fails leaves some of what was pending, and forgets the rest: a later sync does
-    /// not write it any more. That is what operating systems do.
+    /// A failed sync persists some pending writes and drops the rest, as operating systems do. A later sync does not
+    /// retry them.
     pub fn sync(&mut self, file: usize) -> io::Result<()> {
         let fails = self.call(SYNC, Target::File(file))?;
         let is_swallowed = self.is_named(file, self.faults.swallow_syncs);
@@ -201,7 +201,7 @@ impl Disk {
         for change in &self.pending_names[..kept] {
             apply_names(change, &mut names);
         }
-        // A folder is not removed before what was in it.
+        // A folder exists as long as it has files.
         let folders = names.keys().map(|name| parent(name).to_owned());
         found
             .folders

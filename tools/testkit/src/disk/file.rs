@@ -14,7 +14,7 @@ pub(super) struct File {
     pub handles: usize,
 }
 
-/// The bytes of a file. What is past `written` is zeros, which take no memory.
+/// The bytes of a file. Those after `written` are implicit zeros.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Content {
     written: Vec<u8>,

@@ -61,10 +61,10 @@ pub struct Faults {
     pub error_at_call: Option<u64>,
     /// Only this many more bytes can be written.
     pub room_bytes: Option<usize>,
-    /// Nothing more can be written to files whose names end so.
+    /// Writes to files with this suffix find the disk full.
     pub full_files: Option<&'static str>,
-    /// Syncs of files whose names end so report success and do nothing, as a disk with a broken
-    /// cache does. Those of all files and folders with an empty end.
+    /// Syncs of files with this suffix succeed without effect, like a disk with a broken cache. An empty suffix matches
+    /// all files and folders.
     pub swallow_syncs: Option<&'static str>,
 }
 
@@ -79,7 +79,7 @@ pub struct Counts {
     pub bytes: usize,
 }
 
-/// One call that failed because it was the n-th.
+/// A call that failed by injection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailedCall {
     /// The attempted operation.
@@ -121,7 +121,7 @@ impl FaultyFolder {
             .count()
     }
 
-    /// Replaces the faults to come, and starts counting anew.
+    /// Replaces the fault schedule, and resets the counters.
     pub fn set_faults(&self, faults: Faults) {
         let mut disk = self.disk();
         disk.faults = faults;
@@ -149,15 +149,14 @@ impl FaultyFolder {
         self.disk().is_off = true;
     }
 
-    /// Switches the power off, if it is on, and returns the folder as it is found afterwards. The
-    /// seed decides which of the pending changes are there.
+    /// Cuts the power, and returns the folder's state after a restart. The seed decides which pending changes survive.
     #[must_use]
     pub fn restart(&self, seed: u64) -> Self {
         self.power_off();
         self.crash_image(seed)
     }
 
-    /// Returns the folder as it would be found if the power failed now.
+    /// Returns the state that a power loss would leave now.
     #[must_use]
     pub fn crash_image(&self, seed: u64) -> Self {
         Self::on(self.disk().after_power_loss(seed))

@@ -71,7 +71,7 @@ mod behaviours_async {
             .view::<ByRating>()
             .with_access_policy(AccessPolicy::UpdateAfter);
         assert_eq!(keys(&stale.query().await.unwrap()), [-1, 0, 2, 3]);
-        // The index catches up by itself: nothing here asks for it.
+        // The index catches up in the background.
         loop {
             let found = db
                 .view::<ByRating>()
@@ -152,7 +152,7 @@ mod behaviours_async {
         fixture: &F,
     ) {
         let db = tagged_notes_async(fixture).await;
-        // Without an index there is nothing to answer from.
+        // The index does not exist yet.
         let first = found_async(&db, AccessPolicy::UpdateAfter).await;
         assert_eq!(ratings(&first), [-1, 0, 2, 3]);
         let mut note = Note::get_async(&4, &db).await.unwrap().unwrap();

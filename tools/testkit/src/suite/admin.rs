@@ -295,7 +295,7 @@ mod behaviours_async {
         let role = Role::assume_identity_async("role", &storage).await.unwrap();
         role.list_available_schemas().await.unwrap();
         assert_error!(role.list_databases().await, Error::PermissionDenied(_));
-        // The session that began before has all of it too.
+        // The existing session gets the new permissions too.
         ada.list_databases().await.unwrap();
         ada.list_available_schemas().await.unwrap();
     }
@@ -347,7 +347,7 @@ mod behaviours_async {
         ada.list_databases().await.unwrap();
         storage.delete_user("ada").await.unwrap();
         assert_error!(ada.list_databases().await, Error::PermissionDenied(_));
-        // Not even after another one has got the name.
+        // Not even if a new user takes the name.
         storage.create_user("ada").await.unwrap();
         storage
             .add_permission_group_to_user("ada", "all")

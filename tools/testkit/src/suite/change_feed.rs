@@ -30,7 +30,7 @@ mod behaviours_async {
     const WRITERS: u32 = 3;
     const EACH: u32 = 60;
 
-    /// One task follows while the others write. Returns the ids it has seen.
+    /// One task reads the change feed while the others write. Returns the ids that it received.
     async fn write_or_follow<D: AsyncConnection>(db: D, task: u32) -> Vec<u64> {
         let mut seen = Vec::new();
         if task == 0 {

@@ -221,7 +221,7 @@ mod behaviours_async {
             "a failed update leaves the header alone"
         );
 
-        // The revision counts even if nothing would change.
+        // The revision is checked even if the contents are equal.
         theirs.contents.text = String::from("ours");
         assert_error!(theirs.update_async(&db).await, Error::DocumentConflict(..));
         let read = Note::get_async(&1, &db).await.unwrap();

@@ -70,7 +70,7 @@ mod behaviours_async {
         created.await.unwrap()
     }
 
-    /// Reads a file by its id, anew.
+    /// Reloads a file by its id, and reads it.
     async fn read<C: FileConfig, D: AsyncConnection + Clone>(id: u32, db: &D) -> Vec<u8> {
         let file = C::get_async(id, db).await.unwrap().unwrap();
         let contents = file.contents().await.unwrap();
@@ -149,7 +149,7 @@ mod behaviours_async {
         writer.flush().await.unwrap();
         drop(writer);
         assert_eq!(read::<Photos, _>(file.id(), &db).await, bytes);
-        // All blocks but the last are full: none is removed but those that are not needed.
+        // Truncation removes only whole blocks that are no longer needed.
         file.truncate(1_000, Truncate::RemovingEnd).await.unwrap();
         assert_eq!(file.len().await.unwrap(), 1_000);
     }

@@ -34,9 +34,9 @@ pub trait AsyncFixture: Send + Sync + 'static {
         + Unpin
         + 'static;
 
-    /// Opens the storage. A second call comes after every handle of the first was dropped, and only in the behaviours of
-    /// [`durability!`](crate::durability): then the storage holds what it held. A world that behaviours
-    /// [share](crate::conformance) is opened once by each, and is empty each time.
+    /// Opens the storage. Only the behaviours of [`durability!`](crate::durability) call it again, after dropping all
+    /// handles, and expect the same data. A fixture that behaviours [share](crate::conformance) is opened once by each,
+    /// and must be empty each time.
     async fn open(&self, schemas: Schemas) -> Self::Storage;
 
     /// Returns whether the storage is remote. A client checks no schema when it opens a database, and knows no
@@ -45,7 +45,7 @@ pub trait AsyncFixture: Send + Sync + 'static {
         false
     }
 
-    /// Returns a handle to `storage` that may do what `permissions` say, and nothing else.
+    /// Returns a handle to `storage` with exactly these permissions.
     async fn restricted(&self, storage: &Self::Storage, permissions: Permissions) -> Self::Storage;
 }
 
@@ -112,7 +112,7 @@ pub(crate) async fn tagged_notes_async<F: AsyncFixture>(fixture: &F) -> F::Datab
     db
 }
 
-/// Runs `work` on its own task for each number below `count`, all at once, and returns what they return, by number.
+/// Runs `work` concurrently on a task for each number below `count`, and returns the results in that order.
 #[cfg(not(target_family = "wasm"))]
 pub(crate) async fn concurrently_async<D, T, Work, Running>(
     count: u32,
@@ -135,7 +135,7 @@ where
     results
 }
 
-/// The same where there is one thread, and no runtime that has tasks: all are polled in turn.
+/// The single-threaded form for browsers, which polls all futures in turn.
 #[cfg(target_family = "wasm")]
 pub(crate) async fn concurrently_async<D, T, Work, Running>(
     count: u32,
@@ -173,7 +173,7 @@ where
         .collect()
 }
 
-/// Runs `work` on its own thread for each number below `count`, all at once, and returns what they return, by number.
+/// Runs `work` concurrently on a thread for each number below `count`, and returns the results in that order.
 pub(crate) fn concurrently<D, T, Work>(count: u32, on: &D, work: Work) -> Vec<T>
 where
     D: Clone + Send,
@@ -203,7 +203,7 @@ pub(crate) async fn succeeds_async<T: Send + 'static, E: Send + 'static>(
     matches!(tokio::spawn(work).await, Ok(Ok(_)))
 }
 
-/// The same where a panic ends the program: nothing panics at this side of a network.
+/// The form for browsers, where a panic aborts. Only the server runs code that panics.
 #[cfg(target_family = "wasm")]
 pub(crate) async fn succeeds_async<T: Send + 'static, E: Send + 'static>(
     work: impl Future<Output = Result<T, E>> + Send + 'static,

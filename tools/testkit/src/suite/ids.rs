@@ -143,7 +143,7 @@ mod behaviours_async {
         insert::<u8, _>(&db, 7).await;
         insert::<u8, _>(&db, 254).await;
         assert_eq!(push::<u8, _>(&db).await.unwrap(), u8::MAX);
-        // Behind the last ones of before, in the longest gap.
+        // Ids continue in the longest gap.
         assert_eq!(push::<u8, _>(&db).await.unwrap(), 8);
         insert::<u8, _>(&db, 9).await;
         assert_eq!(push::<u8, _>(&db).await.unwrap(), 10);

@@ -278,11 +278,11 @@ mod behaviours_async {
             std::thread::yield_now();
         }
         assert_eq!(read(&db, "soon").await, None);
-        // A number that has expired counts as 0, and its expiration does not go on.
+        // An expired number counts as 0, and loses its expiration.
         let counted = run(&db, "soon", increment(5_u64, true)).await;
         assert_eq!(value(counted), Some(number(5_u64)));
         assert_eq!(read(&db, "soon").await, Some(number(5_u64)));
-        // One that has not keeps it.
+        // An unexpired number keeps its expiration.
         run(&db, "later", increment(1_u64, true)).await;
         assert_eq!(read(&db, "later").await, Some(number(2_u64)));
     }
@@ -486,7 +486,7 @@ mod behaviours_async {
         assert_eq!(applied.documents.len(), 2);
         let outputs = applied.keys.into_iter().map(value).collect::<Vec<_>>();
         assert_eq!(outputs, [Some(number(7_u64)), Some(number(7_u64))]);
-        // A condition that does not hold, a key that cannot be counted, a document that conflicts.
+        // A failed condition, an increment of a non-number, and a document conflict.
         let unmet = keys().only_if("notes", Some(5_u64));
         let unmet = db.apply_transaction_with_keys(push(1), unmet).await;
         assert!(unmet.unwrap().is_none());
@@ -501,7 +501,7 @@ mod behaviours_async {
         assert_error!(conflicting, Error::DocumentConflict(..));
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 2);
         assert_eq!(read(&db, "notes").await, Some(number(7_u64)));
-        // Many at once, while the key changes alone as well.
+        // Run many concurrently, with standalone changes of the same key.
         concurrently_async(4, &db, note_and_count::<F::Database>).await;
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 62);
         assert_eq!(read(&db, "notes").await, Some(number(87_u64)));

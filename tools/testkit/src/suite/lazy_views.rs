@@ -41,7 +41,7 @@ fn tags(mappings: &ViewMappings<ByTag>) -> Vec<(&str, u64)> {
         .collect()
 }
 
-/// Sorted by key and id: among equal keys, the order is open.
+/// Sorts by key and id, since the order among equal keys is unspecified.
 fn sorted_tags(mappings: &ViewMappings<ByTag>) -> Vec<(&str, u64)> {
     let mut tags = tags(mappings);
     tags.sort_unstable();

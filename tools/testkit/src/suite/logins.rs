@@ -226,7 +226,7 @@ mod behaviours_async {
             ids.push(login.unwrap().session().unwrap().id.unwrap().0);
         }
         ids.sort_unstable();
-        // They cannot be guessed from others.
+        // Session ids are not sequential.
         assert!(ids.windows(2).all(|pair| pair[1] - pair[0] > 1 << 20));
     }
 }

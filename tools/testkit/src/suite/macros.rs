@@ -90,14 +90,14 @@ macro_rules! behaviour_tests {
     };
 }
 
-/// One test for everything that every kind of connection must do: `conformance!(blocking, crate::Local::in_memory())` or
-/// `conformance!(asynchronous, ..)`. The expression makes a world, and is evaluated in a module of its own for each test.
+/// Generates a test for each behaviour of the suite: `conformance!(blocking, crate::Local::in_memory())` or
+/// `conformance!(asynchronous, ..)`. Each test evaluates the expression, in a nested module, to create its fixture.
 ///
-/// For a world that is expensive to start, `blocking_by_topic` makes one test of each topic. Its behaviours share the world, which
+/// For a fixture that is expensive to start, `blocking_by_topic` makes one test of each topic. Its behaviours share the fixture, which
 /// must be empty again each time it is opened.
 ///
 /// Where there is no test harness, `conformance!(listed, tests)` pushes the name of each test and a function to a list.
-/// The function takes a world.
+/// The function takes a fixture.
 #[macro_export]
 macro_rules! conformance {
     ($how:ident, $fixture:expr) => {
@@ -127,9 +127,9 @@ macro_rules! conformance {
     };
 }
 
-/// A fixed sample of [`conformance!`](crate::conformance), called like it. It is for a kind of connection that differs from a fully
-/// tested one only in what carries the operations. It has nearly each topic, and what a carrier can break: large values, errors, streams,
-/// concurrency, sessions and messages from the server.
+/// Generates a fixed sample of [`conformance!`](crate::conformance), with the same arguments. It is for connections
+/// that differ from a fully tested one only in their transport or medium. It covers nearly every topic, and large
+/// values, errors, streams, concurrency, sessions and server push.
 #[macro_export]
 macro_rules! sample {
     ($how:ident, $fixture:expr) => {
@@ -162,7 +162,7 @@ macro_rules! sample {
     };
 }
 
-/// One test for everything that must outlive the storage's handles. Called like [`conformance!`](crate::conformance).
+/// Generates the tests of durability across reopening. It takes the arguments of [`conformance!`](crate::conformance).
 #[macro_export]
 macro_rules! durability {
     ($how:ident, $fixture:expr) => {

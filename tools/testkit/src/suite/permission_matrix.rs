@@ -27,9 +27,9 @@ const TOPIC: &[u8] = b"topic";
 #[derive(Clone, Copy)]
 enum Permission {
     None,
-    /// The action on what it is tried on.
+    /// The action on its target resource.
     Own,
-    /// The action on something else.
+    /// The action on another resource.
     Other,
     /// The action on everything.
     Any,
@@ -116,7 +116,7 @@ fn prerequisite(action: BonsaiAction) -> Option<Statement> {
         .then(|| Statement::for_resource(database).allowing(&BonsaiAction::Database(create)))
 }
 
-/// The header of the note as it never was: a session that may change the note gets a conflict.
+/// Returns a header with a wrong revision, so that an authorized change fails with a conflict.
 fn stale() -> Header {
     Header {
         id: DocumentId::from_u64(1),
@@ -234,7 +234,7 @@ mod behaviours_async {
                         let update = Operation::update(Note::collection_name(), stale(), contents);
                         let update = Transaction::new().with(update);
                         match db.apply_transaction(update).await {
-                            // It was allowed, and would have been done.
+                            // A conflict shows that the action was authorized.
                             Err(Error::DocumentConflict(..)) => Ok(()),
                             updated => updated.map(drop),
                         }
@@ -328,7 +328,7 @@ mod behaviours_async {
         let mut on = prepare(&storage).await;
         for action in BonsaiAction::EVERY.iter().copied() {
             if matches!(action, BonsaiAction::Server(ServerAction::Connect)) {
-                continue; // A server asks for it when a client connects.
+                continue; // The server checks this action when a client connects.
             }
             let name = action.name().to_string();
             for (means, group, permission) in [

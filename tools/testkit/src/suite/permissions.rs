@@ -413,7 +413,7 @@ mod behaviours_async {
         let db = three_notes(fixture).await;
         let insert = document(DocumentAction::Insert);
         let limited = restricted(fixture, &db, vec![allow(the_collection(), insert)]).await;
-        // The insert would fail, the overwrite may not be tried: what is not allowed comes first.
+        // The insert would conflict, and the overwrite is forbidden. The permission error comes first.
         let transaction = Transaction::new()
             .with(Operation::insert_serialized::<Note>(Some(&1), &Note::new("taken")).unwrap())
             .with(Operation::overwrite_serialized::<Note, u64>(&2, &Note::new("b")).unwrap());

@@ -271,7 +271,7 @@ mod behaviours_async {
             .remove_permission_group_from_user("ada", "all")
             .await
             .unwrap();
-        // At once, but for the moment that it takes to look.
+        // The revocation takes effect after a short delay.
         for number in 1.. {
             db.publish(&"t", &number).await.unwrap();
             pause_async().await;

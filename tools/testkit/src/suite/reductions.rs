@@ -182,7 +182,7 @@ mod behaviours_async {
             Error::ReduceUnimplemented
         );
         assert_eq!(db.view::<TagPositions>().query().await.unwrap().len(), 1);
-        // The default of a wrong grouping would do: with a reduce function nothing of this fails.
+        // The same call succeeds on a view with a reduce function.
         assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 1);
     }
 

@@ -328,7 +328,7 @@ mod behaviours_async {
             error.contains("broken") && error.contains("named"),
             "{error}"
         );
-        // Going on later does not meet it again.
+        // Resuming does not repeat the error.
         let rest = Named::all_async(&db).after(&documents.token());
         assert_eq!(rest.query().await.unwrap().len(), 1);
         let next = documents.next().await.unwrap().unwrap();
@@ -363,7 +363,7 @@ mod behaviours_async {
         let some = some.database::<Basic>("basic").await.unwrap();
         assert!(Note::all_async(&some).stream().await.is_ok());
         assert!(some.view::<ByTag>().stream().await.is_ok());
-        // The documents may not be got.
+        // The session lacks the permission to get documents.
         let view = some.view::<ByTag>();
         assert_error!(view.stream_with_docs().await, Error::PermissionDenied(_));
     }

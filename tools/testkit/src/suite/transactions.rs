@@ -394,7 +394,7 @@ mod behaviours_async {
         assert_eq!(db.collection::<Line>().all().count().await.unwrap(), 2_000);
     }
 
-    /// Even numbers move money between the two accounts, odd ones look whether it is all there.
+    /// Even-numbered tasks transfer money between two accounts, and odd-numbered ones check the total.
     async fn transfer_or_read<D: AsyncConnection>(db: D, number: u32) {
         for _ in 0..20 {
             let accounts = Account::all_async(&db).query().await.unwrap();

@@ -27,7 +27,7 @@ fn serve(runtime: &Runtime, _: &Path, _: Cell) -> Outcome<String> {
     runtime.block_on(serve_router(router))
 }
 
-/// Serves from now on. Returns the port.
+/// Starts serving in the background, and returns the port.
 pub async fn serve_router(router: Router) -> Outcome<String> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port();

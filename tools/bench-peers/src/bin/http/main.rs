@@ -6,7 +6,7 @@
 //! `PATH` must lead to PostgreSQL's programs `initdb` and `postgres`. `docs/reference/benchmarks.md` has the figures.
 
 mod bonsai;
-#[allow(dead_code)] // Both measurements have it.
+#[allow(dead_code)] // Shared with the network benchmark.
 #[path = "../../../../bench/examples/network/cells.rs"]
 mod cells;
 mod client;

@@ -22,7 +22,7 @@ use crate::ours::database::DOCUMENTS;
 
 /// More were not faster on two processors.
 const CONNECTIONS: usize = 16;
-/// PostgreSQL does not run for root: then it runs as `nobody`.
+/// PostgreSQL refuses to run as root, so root starts it as `nobody`.
 const USER: u32 = 65_534;
 
 pub const CONTENDER: Contender = Contender {
@@ -55,7 +55,7 @@ fn serve(runtime: &Runtime, folder: &Path, _: Cell) -> Outcome<String> {
         command
     };
     while folder.join("postmaster.pid").exists() {
-        std::thread::sleep(Duration::from_millis(50)); // The one of the measurement before is about to end.
+        std::thread::sleep(Duration::from_millis(50)); // The previous measurement's server is still exiting.
     }
     if !folder.exists() {
         std::fs::create_dir(folder)?;

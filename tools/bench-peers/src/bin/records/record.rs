@@ -31,11 +31,11 @@ pub trait Database<R>: Sized {
     /// Inserts records in one transaction. `first` is the id that the first one gets.
     fn insert(&mut self, first: u64, records: Vec<R>) -> Result;
     fn get(&mut self, id: u64) -> Result<Option<R>>;
-    /// Passes each record on, without keeping them all.
+    /// Visits each record without collecting them.
     fn scan(&mut self, each: impl FnMut(R)) -> Result;
     /// Returns a page of the author's records, the newest first.
     fn newest(&mut self, author: u32) -> Result<Vec<R>>;
-    /// Gives each of the records, whose ids ascend, its next status, in one transaction.
+    /// Advances the status of these records in one transaction. The ids are ascending.
     fn advance(&mut self, ids: &[u64]) -> Result;
     /// Counts by the index.
     fn count(&mut self, groups: Range<Group>) -> Result<u64>;
@@ -61,7 +61,7 @@ impl Random {
     }
 }
 
-/// Returns 12 hexadecimal digits in no order, and different ones for each id.
+/// Returns 12 pseudo-random hexadecimal digits that are unique for the id.
 pub fn reference(id: u64) -> String {
     format!(
         "{:012x}",

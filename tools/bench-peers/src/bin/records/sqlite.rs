@@ -11,7 +11,7 @@ use crate::record::{Database, Group, PAGE, STATUSES};
 
 /// A record as a row.
 pub trait Columns: Sized {
-    /// Their definitions, behind the id.
+    /// The column definitions after the id.
     const COLUMNS: &str;
 
     fn insert(&self, statement: &mut Statement<'_>) -> Result;

@@ -169,7 +169,7 @@ pub fn measure<R: Record, D: Database<R>>(folder: &Path, scale: Scale) -> Result
     ])
 }
 
-/// Returns how long loading takes, without the making of the records.
+/// Returns the load time, excluding record generation.
 fn load<R: Record, D: Database<R>>(
     folder: &Path,
     scale: Scale,
@@ -194,7 +194,7 @@ fn load<R: Record, D: Database<R>>(
     Ok(time)
 }
 
-/// Returns how often a second `work` is done.
+/// Returns the calls of `work` per second.
 fn rate(time: Duration, mut work: impl FnMut() -> Result) -> Result<f64> {
     let (started, mut count) = (Instant::now(), 0.);
     loop {

@@ -31,11 +31,11 @@ enum Rule {
     FilesBeforeList,
     ListTogether,
     UnlistTogether,
-    /// All files are marked as deleted before the list changes.
+    /// All files are marked as deleted before the catalog changes.
     MarkBeforeUnlist,
     /// Opening takes the mark off a file that is still listed.
     UnmarkListed,
-    /// A handle that finds a shard by name compares the id on the list with its own.
+    /// A handle that finds a shard by name compares the catalog's id with its own.
     HandlesCompareIds,
 }
 
@@ -90,7 +90,7 @@ impl Lifecycle {
         self.without != Some(rule)
     }
 
-    /// The steps on files and those on the list, as the two rules have them.
+    /// Returns the file and catalog steps, in the order that the rules prescribe.
     fn steps(
         &self,
         file: fn(usize) -> Step,

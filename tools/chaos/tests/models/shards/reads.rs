@@ -29,7 +29,7 @@ enum Rule {
     MergeInOrder,
     /// Otherwise the limit is divided among the shards.
     WholeLimitForEach,
-    /// A partial reduction that equals the answer for no mappings must not change the result: its shard may be empty by now.
+    /// A partial result that equals the empty reduction must not change the total: its shard may be empty by now.
     DoubtEmptyValues,
     /// Partial reductions are combined only if their order makes no difference.
     TryBothOrders,

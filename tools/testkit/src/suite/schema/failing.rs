@@ -7,8 +7,8 @@ use bonsaidb_core::schema::{
 };
 use serde::{Deserialize, Serialize};
 
-/// A document that brings its lazy views into trouble: mapping fails for `fail` and panics for `panic`, reducing fails for
-/// `fail reduce` and panics for `panic reduce`.
+/// A document that triggers failures in its lazy views: mapping fails for `fail` and panics for `panic`; reducing fails
+/// for `fail reduce` and panics for `panic reduce`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Collection)]
 #[collection(name = "troubled", authority = "suite", views = [Failing, Panicking, Healthy])]
 pub struct Troubled(pub String);
@@ -76,7 +76,7 @@ impl CollectionMapReduce for Healthy {
     }
 }
 
-/// A document that brings its eager view into trouble: mapping fails for `fail` and panics for `panic`.
+/// A document that triggers failures in its eager view: mapping fails for `fail` and panics for `panic`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Collection)]
 #[collection(name = "eagerly-troubled", authority = "suite", views = [FailingEagerly])]
 pub struct EagerlyTroubled(pub String);

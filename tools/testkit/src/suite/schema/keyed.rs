@@ -50,7 +50,7 @@ impl<K: SampleKey> Collection for Keyed<K> {
     }
 }
 
-/// The documents of [`Keyed`] by the key that they are.
+/// Indexes each document of [`Keyed`] by the key that it contains.
 #[derive(Debug)]
 pub struct ByKey<K>(PhantomData<fn() -> K>);
 
@@ -100,7 +100,7 @@ pub struct CompositeKey {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Key)]
 pub struct Version(pub u32);
 
-/// A key that is one of several names.
+/// An enum key without fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Key)]
 pub enum Color {
     /// The first.
@@ -111,7 +111,7 @@ pub enum Color {
     Blue,
 }
 
-/// A key that is one of several names with fields.
+/// An enum key with fields.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Key)]
 #[repr(u8)]
 pub enum Shape {

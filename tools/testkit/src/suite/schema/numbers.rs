@@ -26,7 +26,7 @@ impl Collection for Number {
 
 impl DefaultSerialization for Number {}
 
-/// Numbers by what remains when they are divided by ten.
+/// Numbers by their value modulo ten.
 #[derive(Clone, Debug, View)]
 #[view(collection = Number, key = u32, value = u32, name = "by-remainder")]
 pub struct ByRemainder;
