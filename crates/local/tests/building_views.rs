@@ -162,7 +162,7 @@ fn a_listener_can_use_the_database_while_a_view_is_built() {
 }
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
-#[collection(name = "selfish", views = [Reentrant])]
+#[collection(name = "reentrant", views = [Reentrant])]
 struct Item;
 
 /// A view whose map function queries the view itself.
@@ -188,7 +188,7 @@ fn a_map_function_that_waits_for_its_own_view_is_an_error() {
     Item.push_into(&db).unwrap();
     let error = db.view::<Reentrant>().query().unwrap_err();
     assert!(
-        error.to_string().contains("private.selfish.Selfish"),
+        error.to_string().contains("private.reentrant.Reentrant"),
         "{error}"
     );
     *DATABASE.lock().unwrap() = None;
