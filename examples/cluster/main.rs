@@ -144,7 +144,9 @@ impl Server {
         let status = self.run(&["cluster", "status"]);
         // The command fails if a server is missing, but still prints the list.
         let status = status.unwrap_or_default();
-        status.lines().any(|line| line.ends_with("leads, this one"))
+        status
+            .lines()
+            .any(|line| line.ends_with("leader, this node"))
     }
 }
 

@@ -169,7 +169,7 @@ async fn change_one_document(browser: &mut Browser, one: &Tab, two: &Tab) -> any
     browser.click(one, "Save").await?;
     browser.see(one, "Revision 1 was stored meanwhile").await?;
     browser.see(one, "Water the flowers").await?;
-    browser.click(one, "Save mine over it").await?;
+    browser.click(one, "Overwrite with mine").await?;
     browser.expect(one, REVISION, "rev 2").await?;
     browser
         .expect(two, TEXTS, &format!("{SCRIPT}, Water both trees"))
@@ -183,7 +183,7 @@ async fn follow_a_view(browser: &mut Browser, one: &Tab, two: &Tab) -> anyhow::R
     browser.click(two, "By key").await?;
     browser.expect(two, GROUPS, "green2").await?;
     browser.click(one, "Delete").await?;
-    browser.see(one, "Delete it for good?").await?;
+    browser.see(one, "Delete it permanently?").await?;
     browser.click(one, "Delete").await?;
     browser.expect(one, TEXTS, SCRIPT).await?;
     browser.expect(two, GROUPS, "green1").await?;

@@ -163,7 +163,7 @@ fn a_link_makes_the_first_administrator_once() {
     let link = std::fs::read_to_string(file).unwrap();
     let (page, secret) = link.trim().split_once("#first=").unwrap();
     assert_eq!(page, format!("http://{port}/admin/"));
-    assert!(lines.any(|line| line.contains("serving by HTTP")));
+    assert!(lines.any(|line| line.contains("serving over HTTP")));
     std::thread::spawn(move || lines.for_each(drop));
     while TcpStream::connect(&port).is_err() {
         std::thread::yield_now();
@@ -439,7 +439,7 @@ fn a_login_to_a_remote_server_is_saved() {
     folder.fails(
         &["--url", "ws://localhost:1", "info"],
         6,
-        "no server answers",
+        "no server responds",
     );
     folder.fails(&["home", "list", "notes"], 3, "`home` is not a folder");
     // An unrelated folder with the name of a saved login.
@@ -628,7 +628,7 @@ fn the_environment_sets_the_log_level() {
         let mut serve = folder.command(&["serve", "--http", &address]);
         let output = serve.env("RUST_LOG", levels).output().unwrap();
         let log = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(log.contains("serving by QUIC"), is_logged, "{log}");
+        assert_eq!(log.contains("serving over QUIC"), is_logged, "{log}");
     }
 }
 

@@ -192,7 +192,7 @@ async fn a_replica_serves_apis_json_and_metrics() {
         replica
             .get("/api/status")
             .await
-            .contains("follows, this one")
+            .contains("learner, this node")
     );
     assert!(
         replica

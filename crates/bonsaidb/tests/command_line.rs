@@ -454,7 +454,7 @@ fn a_login_to_an_unreachable_server_names_the_address() {
         .output()
         .unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
-    let expected = format!("no server answers at {url}");
+    let expected = format!("no server responds at {url}");
     assert!(errors.contains(&expected), "{errors}");
     assert_eq!(output.status.code(), Some(6));
 }

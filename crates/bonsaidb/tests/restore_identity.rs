@@ -70,7 +70,7 @@ fn restores_keep_counters_and_revisions_and_start_a_new_epoch() {
         );
         let paged = Note::all(&db).after(&token).query().unwrap_err();
         assert!(
-            paged.to_string().contains("restored or created again"),
+            paged.to_string().contains("restored or recreated"),
             "{paged}"
         );
     }

@@ -140,14 +140,14 @@ impl BackupsCommand {
                     let last = repository.list()?.pop().ok_or(Error::NoBackup)?;
                     // Never fall back to an older backup silently.
                     let last = last.map_err(|unreadable| {
-                        failed(format!("{unreadable}. Choose another one by --backup"))
+                        failed(format!("{unreadable}. Choose another one with --backup"))
                     });
                     last?.number
                 };
                 let restored = repository.restore_backup(number, &options);
                 restored.map_err(|error| match error {
                     Error::Core(bonsaidb_core::Error::DocumentConflict(..)) => failed(
-                        "some of these documents are there already: restore into a new folder, or choose a database by --only, and another name by --as",
+                        "some of these documents already exist: restore into a new folder, or choose a database with --only and a new name with --as",
                     ),
                     error => error,
                 })

@@ -185,7 +185,7 @@ pub fn read_certificate(path: Option<&Path>) -> Result<Option<Certificate>> {
     let Some(path) = path else { return Ok(None) };
     let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
     let certificate = Certificate::from_der(bytes).map(Some);
-    certificate.with_context(|| format!("{} is no certificate", path.display()))
+    certificate.with_context(|| format!("{} is not a certificate", path.display()))
 }
 
 pub(crate) fn no_certificate_needed() -> anyhow::Error {

@@ -125,7 +125,7 @@ async fn create_token(client: &AsyncClient) -> Result<Token> {
 fn write(logins: &BTreeMap<String, SavedLogin>) -> Result<()> {
     let path = path()?;
     let folder = path.parent().unwrap_or(&path);
-    fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
+    fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     let json = serde_json::to_vec_pretty(logins)?;
     bonsaidb_local::write_secret(&path, |file| file.write_all(&json))
         .with_context(|| format!("cannot write {}", path.display()))

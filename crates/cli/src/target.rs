@@ -245,7 +245,7 @@ fn unreachable(error: Error, url: &Url) -> anyhow::Error {
         error,
         Error::Other { .. } | Error::Networking(Connect(_) | ConnectTimeout)
     ) {
-        return failure(UNREACHABLE, format!("no server answers at {url}: {error}"));
+        return failure(UNREACHABLE, format!("no server responds at {url}: {error}"));
     }
     error.into()
 }

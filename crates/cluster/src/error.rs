@@ -31,14 +31,16 @@ pub enum Error {
     #[error("invalid invitation: copy it from `cluster add`")]
     InvalidInvitation,
     /// The invitation was used, or is too old.
-    #[error("the invitation is mistyped, used already, or too old: ask for another one")]
+    #[error(
+        "the invitation is mistyped, already used, or expired: create another one with `cluster add`"
+    )]
     UsedInvitation,
     /// The request is invalid, or unsafe in the current state of the cluster.
     #[error("{0}")]
     Refused(String),
     /// A member has the address that a new node wants.
     #[error(
-        "node {node:016x} has the address {address}: `cluster remove` it first, or name another address by `--reached-at`"
+        "node {node:016x} has the address {address}: `cluster remove` it first, or choose another address with `--reached-at`"
     )]
     AddressTaken {
         /// The address.

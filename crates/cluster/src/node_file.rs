@@ -172,7 +172,7 @@ impl NodeFile {
             }
             Ok(bytes) if bytes == QUARANTINE_MARKER => {
                 return Err(io::Error::other(
-                    "this data was set aside by a node: `list`, `export` and `backup` read it",
+                    "this data was quarantined by a node: `list`, `export` and `backup` read it",
                 ));
             }
             read => read?,

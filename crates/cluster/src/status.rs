@@ -243,17 +243,17 @@ impl Status {
         self.leader.map(|_| lags.sum())
     }
 
-    /// The role of a node: `leads`, `votes`, `follows`, `is leaving` or `is missing`, with `, this one` for the
+    /// The role of a node: `leader`, `voter`, `learner` (non-voting), `leaving` or `missing`, with `, this node` for the
     /// reporting node.
     pub fn state(&self, node: NodeId) -> String {
         let role = match self.nodes.get(&node) {
-            Some(one) if one.is_up && one.is_leaving => "is leaving",
-            Some(one) if one.is_up && self.leader == Some(node) => "leads",
-            Some(one) if one.is_up && self.voters.contains(&node) => "votes",
-            Some(one) if one.is_up => "follows",
-            _ => "is missing",
+            Some(one) if one.is_up && one.is_leaving => "leaving",
+            Some(one) if one.is_up && self.leader == Some(node) => "leader",
+            Some(one) if one.is_up && self.voters.contains(&node) => "voter",
+            Some(one) if one.is_up => "learner",
+            _ => "missing",
         };
-        [role, if node == self.node { ", this one" } else { "" }].concat()
+        [role, if node == self.node { ", this node" } else { "" }].concat()
     }
 
     /// The step that is under way for a database, if any. There is none while it [waits for a missing node](Self::is_placed).

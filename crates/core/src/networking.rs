@@ -15,7 +15,7 @@ pub enum Error {
     #[error("the server could not be reached in time: is it running, at this address?")]
     ConnectTimeout,
     /// The server did not respond in time. It may still execute the request.
-    #[error("the server did not answer in time; whether it executed the request is not known")]
+    #[error("the server did not respond in time; whether it executed the request is not known")]
     RequestTimeout,
     /// The connection was closed.
     #[error(

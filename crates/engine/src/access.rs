@@ -100,8 +100,7 @@ impl<'a> Access<'a> {
             Request::Select(selection) => self.select(selection)?.into(),
             Request::Reduce(query) => Response::Reduced(self.reduce(query)?.into()),
             Request::ReduceGrouped(ViewQuery { after: Some(_), .. }) => {
-                let text =
-                    "`reduce_grouped` cannot begin with `after`: ask for a range of keys instead";
+                let text = "`reduce_grouped` cannot begin with `after`: select a key range instead";
                 return Err(core::Error::invalid_request(text).into());
             }
             Request::ReduceGrouped(query) => {

@@ -44,7 +44,7 @@ pub enum Error {
     },
     /// Two different transactions used the same idempotency token.
     #[error(
-        "write {number} of slot {slot} was another transaction: each one needs a number of its own"
+        "write {number} of slot {slot} was another transaction: an idempotency token must not be reused"
     )]
     ReusedWriteToken {
         /// The slot of the client.
@@ -53,20 +53,22 @@ pub enum Error {
         number: u64,
     },
     /// A key of the key-value store is too long.
-    #[error("a key and its namespace have {bytes} bytes together, and may have 524,288")]
+    #[error("a key and its namespace have {bytes} bytes together; the limit is 524,288")]
     KeyTooLong {
         /// The length of the key and its namespace.
         bytes: usize,
     },
     /// A key-value entry, or all entries of a transaction together, exceed 256 MiB.
-    #[error("a value, or the values of a transaction, have {bytes} bytes and may have 268,435,456")]
+    #[error(
+        "a value, or the values of a transaction, have {bytes} bytes; the limit is 268,435,456"
+    )]
     ValueTooLong {
         /// The length of the values.
         bytes: usize,
     },
     /// An increment or decrement met a key that holds bytes.
     #[error(
-        "the key holds bytes, which cannot be incremented or decremented: set it by `set_numeric_key`"
+        "the key holds bytes, which cannot be incremented or decremented: set it with `set_numeric_key`"
     )]
     NotANumber,
     /// A condition of a key-value transaction does not hold. It aborts the plan; callers get `None`.
@@ -113,7 +115,7 @@ pub enum Error {
     CommandLinePassword(#[from] ReadPasswordError),
     /// The backup location is empty.
     #[error(
-        "there is no backup in this place: give the folder that one was made to, and not one above or below it"
+        "there is no backup in this location: specify the backup's own folder, not a parent or a subfolder"
     )]
     NoBackup,
     /// A full restore was attempted on a location with incremental backups.
@@ -123,7 +125,7 @@ pub enum Error {
     IsIncrementalBackup,
     /// The backup was interrupted.
     #[error(
-        "the backup was not finished: make it again, or restore another one. To restore what it has all the same, remove the \
+        "the backup was not finished: make it again, or restore another one. To restore its partial contents, remove the \
          object `databases` in `_backup` of database `_admin` from it"
     )]
     UnfinishedBackup,
@@ -150,7 +152,7 @@ pub enum Error {
     },
     /// No incremental backup has the state of a database after a transaction.
     #[error(
-        "no backup has database `{database}` as it was after transaction {transaction}: that is in none yet, history was not kept then, or the \
+        "no backup has database `{database}` as it was after transaction {transaction}: the transaction is not backed up yet, history was disabled then, or the \
          backup is damaged or was removed"
     )]
     StateNotInBackups {
@@ -161,7 +163,7 @@ pub enum Error {
     },
     /// A restore into an existing database exceeds the 1 GiB of one transaction.
     #[error(
-        "database `{database}` already exists, so the restore is one transaction and limited to 1 GiB: delete it first, or restore it under another name by `Storage::restore_with`"
+        "database `{database}` already exists, so the restore is one transaction and limited to 1 GiB: delete it first, or restore it under another name with `Storage::restore_with`"
     )]
     RestoreTooLarge {
         /// The database.
@@ -180,7 +182,7 @@ pub enum Error {
         path: PathBuf,
     },
     /// The operation needs the files of a database, and this node has no replica.
-    #[error("this node does not have database `{0}`: `cluster status` says which nodes do")]
+    #[error("this node does not have database `{0}`: `cluster status` shows which nodes do")]
     Elsewhere(String),
     /// Databases exist, but the admin database with their catalog is missing.
     #[error(
@@ -204,7 +206,7 @@ pub enum Error {
     },
     /// A database of this name has documents on disk, but is not in the catalog.
     #[error(
-        "{} has documents, but is not on the list of databases: put it there by `Storage::recover`, or move \
+        "{} has documents, but is not on the list of databases: add it with `Storage::recover`, or move \
          the folder away",
         path.display()
     )]
@@ -214,8 +216,7 @@ pub enum Error {
     },
     /// The schema of a database outside of the catalog cannot be inferred from its file.
     #[error(
-        "{} does not say which schema it has, and not exactly one of those registered has its collections: \
-         register the one that it was made with",
+        "{} does not record its schema, and its collections match no single registered schema: register the one that it was created with",
         path.display()
     )]
     UnknownSchema {
@@ -225,7 +226,7 @@ pub enum Error {
     /// The folder has files of the published BonsaiDb 0.5, which this version does not read.
     #[error(
         "{} was written by BonsaiDb 0.5, whose files this version does not read: make a backup with 0.5, and \
-         restore it into a new folder by `Storage::restore`",
+         restore it into a new folder with `Storage::restore`",
         path.display()
     )]
     PublishedFormat {

@@ -10,7 +10,7 @@ pub enum Error {
     #[error(transparent)]
     Database(core::Error),
     /// The name of a file is empty, or has a `/` in it.
-    #[error("the name of a file must not be empty, and has no `/` in it")]
+    #[error("the name of a file must not be empty or contain `/`")]
     InvalidName,
     /// A path is empty, or does not begin with `/`.
     #[error("the path of a file must begin with `/`")]

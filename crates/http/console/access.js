@@ -12,7 +12,7 @@ const SECTIONS = {
   groups: { title: "Groups", show: groups },
   roles: { title: "Roles", show: roles },
   tokens: { title: "Tokens", show: tokens },
-  may: { title: "Who may do what?", show: may },
+  may: { title: "Check permissions", show: may },
 };
 
 export default function accessPage() {

@@ -7,7 +7,7 @@ export const API = new URL("../api", location.href.split("#")[0]).href;
 /** An error response (RFC 9457). */
 class Problem extends Error {
   constructor(status, { detail, type = "", ...rest }) {
-    super(detail || `The server answers with status ${status}.`);
+    super(detail || `The server responded with status ${status}.`);
     Object.assign(this, rest, { status, kind: type.replace("urn:bonsaidb:", "") });
   }
 }
@@ -38,7 +38,7 @@ export async function send(method, to, { body, headers, signal } = {}) {
     response = await fetch(API + to, { method, body, headers, signal });
   } catch (error) {
     if (signal?.aborted) throw error;
-    throw new Problem(0, { detail: "The server does not answer. Is it running?" });
+    throw new Problem(0, { detail: "The server does not respond. Is it running?" });
   }
   if (response.status === 401 && !to.startsWith("/login") && (await logIn())) {
     return send(method, to, { body, headers, signal });

@@ -14,7 +14,7 @@ export function curl(method, to, body, headers = []) {
   return parts.join(" ");
 }
 
-/** The same at the command line of the program. */
+/** The equivalent command of the application's command line. */
 export const commandLine = (database, ...words) => ["bonsaidb", ...words, "--database", database].map(quoted).join(" ");
 
 /** A button that copies the text that `make` returns. */

@@ -59,17 +59,17 @@ export default function documentEditor(saved) {
     if (draft) stored.revision = draft.revision;
     text = h("textarea", { class: "code", "aria-label": "Document as JSON", spellcheck: "false", autocapitalize: "none", autocomplete: "off", input: remember, keydown: shortcut }, draft?.text ?? stored.text);
     trouble = h("div", { class: "trouble", role: "alert" });
-    const id = isNew && h("input", { name: "id", spellcheck: "false", autocapitalize: "none", placeholder: "given by the database" });
+    const id = isNew && h("input", { name: "id", spellcheck: "false", autocapitalize: "none", placeholder: "assigned by the database" });
     const save = button("Save", () => store(id?.value), { class: "primary save", title: "Ctrl+S" });
     fill(element,
       head(),
       isNew && field("Id", id),
       text,
       trouble,
-      h("div", { class: "row" }, save, !isNew && dangerous("Delete", "Delete it for good?", remove)),
+      h("div", { class: "row" }, save, !isNew && dangerous("Delete", "Delete it permanently?", remove)),
       !isNew && copies(),
     );
-    if (draft) note("These changes of yours are not saved yet.", button("Discard them", discard));
+    if (draft) note("You have unsaved changes.", button("Discard them", discard));
     if (isNew) text.focus();
   }
 
@@ -172,7 +172,7 @@ export default function documentEditor(saved) {
       stored = now;
       draw();
     };
-    note(`Revision ${revision(now.revision)} was stored meanwhile. What differs:`, button("Save mine over it", over), button("Take the stored one", take));
+    note(`Revision ${revision(now.revision)} was stored meanwhile. Differences:`, button("Overwrite with mine", over), button("Discard mine", take));
     trouble.firstChild.firstChild.after(compare(indent(text.value), now.text));
   }
 

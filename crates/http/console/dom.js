@@ -54,7 +54,7 @@ export function field(label, input, hint) {
   return h("label", { class: "field" }, h("span", { class: "label" }, label), input, hint && h("small", {}, hint));
 }
 
-/** A check box or a radio button with its label behind. */
+/** A check box or a radio button followed by its label. */
 export function choice(label, properties, type = "checkbox") {
   return h("label", { class: "choice" }, h("input", { type, ...properties }), h("span", {}, label));
 }
@@ -78,7 +78,7 @@ export function form(properties, action, ...children) {
   return element;
 }
 
-/** A table that can be scrolled sideways, also by keys. */
+/** A table that scrolls horizontally, also with the keyboard. */
 export function table(label, heads, rows, properties = {}) {
   const head = heads.map((one) => (one instanceof Node ? one : one ? h("th", { scope: "col" }, one) : h("td")));
   const content = h("table", properties, h("thead", {}, h("tr", {}, head)), h("tbody", {}, rows));

@@ -37,7 +37,7 @@ function fixField(found, detail) {
 
 const steps = (path = "") => path.split(/[.[\]]+/).filter(Boolean);
 
-/** A copy with `value` at the end of a path. `undefined` if it is there already, so that it was no help. */
+/** A copy with `value` at the end of a path. `undefined` if that changes nothing. */
 function put(found, [step, ...rest], value) {
   if (step === undefined) return JSON.stringify(found) === JSON.stringify(value) ? undefined : value;
   const inner = put(found?.[step], rest, value);
@@ -45,7 +45,7 @@ function put(found, [step, ...rest], value) {
   return Array.isArray(found) ? found.with(step, inner) : { ...found, [step]: inner };
 }
 
-/** A value of what serde calls `expected`. */
+/** A sample value of the type that a serde error names as `expected`. */
 function valueOf(expected) {
   if (/^[uif]\d|^usize|number|integer/.test(expected)) return 0;
   if (/^a bool/.test(expected)) return false;

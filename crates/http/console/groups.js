@@ -11,7 +11,7 @@ export default async function groups(place) {
   return named(place, {
     section: "groups",
     kind: "group",
-    about: "A group says what its members may do.",
+    about: "A group grants permissions to its members.",
     all,
     heads: ["allows"],
     cells: (group) => [group.statements.map((one) => h("div", {}, inWords(one)))],
@@ -45,9 +45,9 @@ function statement(stored) {
   const search = h("input", { list: "actions", placeholder: "Add: type to search", "aria-label": "Add an action", change: add });
   const element = h("fieldset", { class: "panel column" },
     h("legend", { class: "unseen" }, "Statement"),
-    field("Actions", actions, "One in each line, or all"),
+    field("Actions", actions, "One per line, or all"),
     search,
-    field("On", area("resources", stored.resources.map(asText).join("\n")), "One in each line: bonsaidb.DATABASE, bonsaidb.DATABASE.COLLECTION, or * for everything"),
+    field("On", area("resources", stored.resources.map(asText).join("\n")), "One per line: bonsaidb.DATABASE, bonsaidb.DATABASE.COLLECTION, or * for everything"),
     h("div", {}, button("Remove", () => element.remove(), { class: "quiet" })));
   element.stored = stored;
   return element;

@@ -49,7 +49,7 @@ function read(text) {
   let token;
   const next = () => {
     const found = TOKEN.exec(text);
-    if (!found) throw new SyntaxError("this is no JSON");
+    if (!found) throw new SyntaxError("invalid JSON");
     token = found[1];
   };
   const value = () => {

@@ -38,7 +38,7 @@ export default function keysPage() {
     const now = place;
     const { items, after } = await read(...others(), ["limit", LIMIT]);
     if (place !== now) return;
-    if (!items.length) return list.showMessage(h("h2", {}, "No keys"), h("p", {}, "Keys are for what changes often or expires: counters, sessions, caches."));
+    if (!items.length) return list.showMessage(h("h2", {}, "No keys"), h("p", {}, "The key-value store is for data that changes often or expires: counters, sessions, caches."));
     const row = ({ key, value, ttl }) => {
       const isOpen = key === place.query.get("key");
       const link = h("a", { href: address(names(), [...others(), ["key", key]]), title: key, "aria-current": isOpen && "true" }, key);
@@ -85,8 +85,8 @@ export default function keysPage() {
       heading(key ?? "New key", address(names(), others())),
       form({ class: "column" }, save,
         isNew && field("Key", h("input", { name: "key", required: true, spellcheck: "false", autocapitalize: "none", autofocus: true })),
-        field("Value", value, "JSON. What is none is stored as text."),
-        field("Expires after", h("input", { name: "ttl", type: "number", min: 1, placeholder: "never", value: items[0]?.ttl }), "Seconds from when it is saved. Empty for never"),
+        field("Value", value, "JSON. Other input is stored as a string."),
+        field("Expires after", h("input", { name: "ttl", type: "number", min: 1, placeholder: "never", value: items[0]?.ttl }), "Time to live in seconds. Empty for no expiration"),
         h("div", { class: "row" }, h("button", { class: "primary" }, "Save"),
           isNumber && [button("− 1", add(-1), { "aria-label": "Subtract 1" }), button("+ 1", add(1), { "aria-label": "Add 1" })],
           !isNew && dangerous("Delete", "Delete this key?", remove))));

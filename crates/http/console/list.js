@@ -41,7 +41,7 @@ export default function documentList(changed) {
       const parts = [...rangeParameters(values.get("range")), ["where", values.get("where").trim()]].filter(([, value]) => value);
       go(names(), values.has("desc") ? [...parts, ["desc", ""]] : parts);
     };
-    const hint = "A filter, with ==, <, &&, ||, in, contains() and more. All documents are read for it.";
+    const hint = "A filter, with ==, <, &&, ||, in, contains() and more. It scans all documents.";
     fill(list.bar,
       form({ class: "row", role: "search" }, find,
         rangeField("Id", query, about.id),
@@ -68,14 +68,14 @@ export default function documentList(changed) {
 
   async function showNothing() {
     const { database, about } = place;
-    if (chosen) return list.showMessage(h("p", {}, "No document is like that."), h("a", { href: address(names()) }, "Show all"));
+    if (chosen) return list.showMessage(h("p", {}, "No document matches."), h("a", { href: address(names()) }, "Show all"));
     const example = h("div");
     list.showMessage(
       h("h2", {}, `Nothing in ${about.name} yet`),
       newDocument("New document"),
       h("p", {}, "Or from a terminal:"),
       example,
-      h("p", { class: "faint" }, "Tokens for $TOKEN are made under ", h("a", { href: "#/access/tokens" }, "Access"), "."));
+      h("p", { class: "faint" }, "Create a token for $TOKEN under ", h("a", { href: "#/access/tokens" }, "Access"), "."));
     const fields = JSON.stringify(await neededFields(database, about.name));
     fill(example, command(curl("POST", target(["db", database, "docs", about.name]), fields)));
   }
@@ -84,7 +84,7 @@ export default function documentList(changed) {
   async function search(page, signal) {
     while (page.next && page.items.length < LIMIT) {
       const halt = h("button", { type: "button", class: "quiet", click: () => searching.abort("stop") }, "Stop");
-      fill(list.status, `${long(page.items.length)} found, searching on… `, halt);
+      fill(list.status, `${long(page.items.length)} found, still searching… `, halt);
       try {
         const more = await get(target(["db", place.database, "docs", place.about.name]) + page.next, signal);
         page = { items: [...page.items, ...more.items], next: more.next };
@@ -151,7 +151,7 @@ export default function documentList(changed) {
   return {
     element: list.element,
     show,
-    /** The documents were counted. */
+    /** Updates the document count. */
     counted: () => place && items.length && fill(list.status, pagination().text),
     refresh: () => show(place, true),
     /** A sample document, as the template for a new one. */

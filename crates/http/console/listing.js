@@ -32,10 +32,10 @@ export function listing() {
 export const searchField = (label, name, value, placeholder, title) =>
   field(label, h("input", { name, value, placeholder, title, spellcheck: "false", autocapitalize: "none" }));
 
-/** A field for a range of keys: `42`, `DE`, or `10..20`. `of` says what the keys are. */
+/** A field for a range of keys: `42`, `DE`, or `10..20`. `of` describes the key type. */
 export function rangeField(label, query, of) {
   const example = of === "String" ? "a, or a..f" : of?.startsWith("(") ? "DE, or DE,1..DE,9" : "42, or 10..20";
-  return searchField(label, "range", rangeText(query), example, `All that begin with this, or those from..to. Keys are ${of}.`);
+  return searchField(label, "range", rangeText(query), example, `A prefix, or a range from..to. Keys are ${of}.`);
 }
 
 /** Parses the range input into query parameters. */

@@ -6,7 +6,7 @@ import { address, go } from "./router.js";
 import { describe } from "./sidebar.js";
 
 const EVENTS_MAX = 500;
-const STATES = { live: "Listening. What happens shows up here.", lost: "Connecting…", off: "The connection has ended." };
+const STATES = { live: "Listening. Events appear here.", lost: "Connecting…", off: "The connection has ended." };
 
 export default function livePage() {
   const choices = h("div", { class: "panel" });
@@ -53,7 +53,7 @@ export default function livePage() {
       const shown = deleted ? h("del", {}, name) : h("a", { href: address(["data", database, collection, keyText(id)]) }, name);
       return [shown, deleted && " deleted", " "];
     };
-    const content = event.changes ? event.changes.map(change) : event.topic !== undefined ? [h("span", { class: "tag" }, keyText(event.topic)), " ", h("code", {}, JSON.stringify(event.message))] : h("span", { class: "problem" }, `${event.lost} messages were lost: they came faster than they were taken.`);
+    const content = event.changes ? event.changes.map(change) : event.topic !== undefined ? [h("span", { class: "tag" }, keyText(event.topic)), " ", h("code", {}, JSON.stringify(event.message))] : h("span", { class: "problem" }, `${event.lost} messages were lost: they arrived faster than this page could read them.`);
     events.prepend(h("li", {}, time, h("span", {}, content)));
     while (events.children.length > EVENTS_MAX) events.lastChild.remove();
   }

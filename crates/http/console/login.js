@@ -44,7 +44,7 @@ async function showLoginDialog() {
 
 /** Makes the first administrator, by the secret of the link that `serve` prints. */
 export function makeFirst(secret) {
-  const hint = "You can do everything here, and let others in.";
+  const hint = "This account has all permissions, and can create other users.";
   return dialog("The first administrator", (done) =>
     form({}, async (values) => {
       await post("/login/first", { secret, username: values.get("username"), password: values.get("password") });
@@ -60,7 +60,7 @@ function changePassword(user) {
     form({}, async (values) => {
       await post("/login/password?cookie", { password: values.get("password"), new: values.get("new") });
       done(true);
-      notify("The password is changed. Other logins have ended.");
+      notify("The password is changed. Your other sessions were logged out.");
     }, h("input", { name: "username", autocomplete: "username", value: user, hidden: true }),
     password("current-password", "Present password"), password("new-password", "New password", "new"),
     h("div", { class: "row" }, h("button", { class: "primary" }, "Change"), button("Cancel", () => done(false)))),
@@ -70,7 +70,7 @@ function changePassword(user) {
 const explainFirst = () => () =>
   h("div", {},
     h("p", {}, "The server prints a link when it starts, or names a file that has it. Open that to become the first administrator. It works once, for 30 minutes: start the server again for a new one."),
-    h("p", {}, "Or make a user at the command line, and reload this page:"),
+    h("p", {}, "Or create a user at the command line, and reload this page:"),
     h("pre", {}, "admin user create ada --password\nadmin group create administrators --allow-all\nadmin user add-group ada administrators"),
     button("Reload", () => location.reload(), { class: "primary" }));
 

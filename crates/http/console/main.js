@@ -74,7 +74,7 @@ function showFrame(name) {
 }
 
 const noDatabases = () =>
-  h("div", { class: "middle" }, h("h2", {}, "No databases"), h("p", {}, "You see none. Create one under Operations, or ask for the permission to list them."), h("a", { href: "#/operations" }, "Operations"));
+  h("div", { class: "middle" }, h("h2", {}, "No databases"), h("p", {}, "No databases are visible. Create one under Operations, or ask for the permission to list them."), h("a", { href: "#/operations" }, "Operations"));
 
 async function listDatabases() {
   const databases = await get("/db").catch((error) => {
@@ -98,11 +98,11 @@ async function start() {
 
 function begin() {
   start().catch((error) => {
-    const isStranger = error.status === 401;
+    const isAnonymous = error.status === 401;
     const again = async () => {
-      if (!isStranger || (await logIn())) begin();
+      if (!isAnonymous || (await logIn())) begin();
     };
-    fill(main, h("div", { class: "middle", role: "alert" }, problem(error), button(isStranger ? "Log in" : "Try again", again)));
+    fill(main, h("div", { class: "middle", role: "alert" }, problem(error), button(isAnonymous ? "Log in" : "Try again", again)));
   });
 }
 

@@ -8,8 +8,8 @@ export const above = (text, section, label) =>
   h("div", { class: "bar" }, h("p", { class: "faint" }, text), label && h("a", { class: "button primary", href: address(["access", section], [["new", ""]]) }, label));
 
 /**
- * `kind` is what one is called. `cells` makes the columns `heads` of one, and `fields` its fields; a new one begins as `blank`.
- * `store(name, values, isNew)` sends what was entered.
+ * `kind` names the record type. `cells` renders a record under the columns `heads`, and `fields` renders its form. `blank` is a new record.
+ * `store(name, values, isNew)` saves the form.
  */
 export function named({ name, query, again }, { section, kind, about, all, heads, cells, blank, fields, store }) {
   const row = (one) => {

@@ -15,14 +15,14 @@ export default function operationsPage() {
   let timer;
 
   async function showStatus() {
-    // Not all who may see databases may see this.
+    // The status needs more permissions than the list of databases.
     const statusRequest = get("/status").catch((error) => ({ status: error.message }));
     const [status, all] = await Promise.all([statusRequest, get("/db")]);
     const { databases: sizes = [], slowest: slow = [], cluster, ...rest } = status;
     fill(nodes, cluster && nodesOf(cluster));
     fill(facts, Object.entries(rest).map(fact));
     showDatabases(all, sizes);
-    fill(slowest, h("h2", {}, "Slowest requests"), slow.length ? generic("Slowest requests", slow) : h("p", { class: "faint" }, "None was slow."));
+    fill(slowest, h("h2", {}, "Slowest requests"), slow.length ? generic("Slowest requests", slow) : h("p", { class: "faint" }, "No slow requests."));
   }
 
   function showDatabases(all, sizes) {
@@ -35,7 +35,7 @@ export default function operationsPage() {
       const size = sizes.find((one) => one.name === name) ?? {};
       const link = h("a", { href: address(["data", name]) }, name);
       return h("tr", {}, h("th", { scope: "row" }, link), h("td", {}, schema), h("td", { class: "number" }, bytes(size.bytes ?? size.file_bytes)),
-        h("td", { class: "end" }, button("Compact", () => begin({ name: "compact", database: name }), { class: "quiet" }), dangerous("Delete", `Delete ${name} and all in it?`, remove(name))));
+        h("td", { class: "end" }, button("Compact", () => begin({ name: "compact", database: name }), { class: "quiet" }), dangerous("Delete", `Delete ${name} and all its data?`, remove(name))));
     };
     const create = async (values) => {
       await post("/db", Object.fromEntries(values));
@@ -55,14 +55,14 @@ export default function operationsPage() {
     const back = (values) => begin({ name: "backup", path: values.get("path") || undefined });
     fill(tasks, h("h2", {}, "Tasks"), running,
       form({ class: "row" }, back,
-        field("Back up to", h("input", { name: "path", placeholder: "the usual folder", title: "A folder of the server's machine. Without one, it is that of serve --backups.", spellcheck: "false" })),
+        field("Back up to", h("input", { name: "path", placeholder: "the default folder", title: "A folder of the server's machine. Defaults to that of serve --backups.", spellcheck: "false" })),
         h("button", {}, "Back up"),
         button("Verify all", () => begin({ name: "verify" }))));
   }
 
   async function begin(task) {
     await post("/tasks", task);
-    notify("It has begun.");
+    notify("The task has started.");
     showRunning(await get("/tasks"));
   }
 
@@ -76,7 +76,7 @@ export default function operationsPage() {
         showRunning(await get("/tasks"));
       };
       const part = isRunning && progress !== null && `${Math.round(100 * progress)} %`;
-      const damage = state === "done" && name === "verify" && (problems.length ? count(problems.length, "problem") : "all is well");
+      const damage = state === "done" && name === "verify" && (problems.length ? count(problems.length, "problem") : "no problems");
       return h("tr", {}, h("th", { scope: "row" }, name, database && ` ${database}`), h("td", {}, bar || h("span", { class: `tag ${state}` }, state)),
         h("td", {}, h("span", { class: "faint" }, [part, left, detail, damage].filter(Boolean).join(" · ")), problems.map((one) => h("p", { class: "problem" }, where(one), one.detail))),
         h("td", { class: "end" }, isRunning && button("Cancel", cancel, { class: "quiet" })));

@@ -19,7 +19,7 @@ export default async function may({ query }) {
       by.length > 0 && h("ul", {}, by.map(reason))));
   };
   const list = [
-    above("Says whether a user may do something, and what allows it."),
+    above("Checks a user's permission, and lists the statements that grant it."),
     form({ class: "row bar" }, submit,
       field("May", h("select", { name: "user" }, users.map(({ name }) => h("option", { selected: name === query.get("user") }, name)))),
       field("do", h("input", { name: "action", list: "actions", required: true, value: query.get("action") ?? "Database.Document.Get" })),

@@ -82,7 +82,7 @@ function resolve(description, one) {
   return resolve(description, parts.reduce((value, name) => value?.[name.replaceAll("~1", "/")], description));
 }
 
-/** A value that a schema allows, to begin with. */
+/** A sample value that satisfies a schema. */
 function sample(description, schema, depth = 0) {
   const { type, properties = {}, example, examples, items, anyOf, oneOf, default: initial, const: only } = resolve(description, schema) ?? {};
   const given = example ?? examples?.[0] ?? initial ?? only;
@@ -97,7 +97,7 @@ function sample(description, schema, depth = 0) {
 }
 
 function shown(text) {
-  if (!text) return "Done. There is nothing to say.";
+  if (!text) return "Done. The response has no body.";
   try {
     return indent(text);
   } catch {

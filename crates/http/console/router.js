@@ -14,7 +14,7 @@ export function route() {
   return { names, query: new URLSearchParams(query.join("?")) };
 }
 
-/** An address that was typed may have a `%` too many. */
+/** A typed URL may have a stray `%`. */
 function decode(name) {
   try {
     return decodeURIComponent(name);

@@ -14,7 +14,7 @@ export function documentTable(element, items, { hrefOf, viewOf }) {
   const head = (name) => {
     const href = name !== undefined && viewOf?.(name);
     const text = name ?? "document";
-    return h("th", { scope: "col", class: isNumber(name) && "number" }, href ? h("a", { href, title: "In the order of this field" }, text) : text);
+    return h("th", { scope: "col", class: isNumber(name) && "number" }, href ? h("a", { href, title: "Sort by this field" }, text) : text);
   };
   const heads = ["id", "rev", ...columns.map(head)];
   const layout = JSON.stringify(columns);

@@ -2,7 +2,7 @@
 import { get, target } from "./api.js";
 import { fill, h } from "./dom.js";
 
-/** Describes the collections and views of a database, without how many documents there are: counting many takes a while. */
+/** Describes the collections and views of a database, without the document counts, which can be slow. */
 export const describe = (database) => get(target(["db", database], "brief"));
 
 /** Describes them with document counts. */

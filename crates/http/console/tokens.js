@@ -9,7 +9,7 @@ export default async function tokens({ again }) {
   const [all, users, roles] = await Promise.all([get("/tokens"), get("/users"), get("/roles")]);
   const remove = (id) => async () => {
     await send("DELETE", target(["tokens", id]));
-    notify("Nothing can log in with that token any more.");
+    notify("The token is revoked.");
     await again();
   };
   const row = ({ id, user, role, created }) =>
@@ -20,12 +20,12 @@ export default async function tokens({ again }) {
     const [, kind, name] = /^(\w+) (.*)$/.exec(values.get("owner"));
     const { token } = await post("/tokens", { [kind]: name });
     await again();
-    const shown = h("div", { class: "hint", role: "status" }, h("p", {}, "Keep this: it is not shown again."), command(`export TOKEN=${token}`));
+    const shown = h("div", { class: "hint", role: "status" }, h("p", {}, "Copy this token now: it is not shown again."), command(`export TOKEN=${token}`));
     document.querySelector("#fresh").replaceChildren(shown);
   };
   const list = [
-    above("A program that has a token may do what its user or role may."),
-    form({ class: "row bar" }, make, field("For", h("select", { name: "owner", required: true }, options("user", users), options("role", roles))), h("button", { class: "primary" }, "Make a token")),
+    above("A token has the permissions of its user or role."),
+    form({ class: "row bar" }, make, field("For", h("select", { name: "owner", required: true }, options("user", users), options("role", roles))), h("button", { class: "primary" }, "Create a token")),
     fresh,
     all.length ? table("Tokens", ["id", "for", "made", ""], all.map(row)) : h("p", { class: "middle faint" }, "There are no tokens."),
   ];

@@ -8,7 +8,7 @@ export async function users(place) {
   return named(place, {
     section: "users",
     kind: "user",
-    about: "Users may do what their groups and roles allow.",
+    about: "Users have the permissions of their groups and roles.",
     all,
     heads: ["groups", "roles", "logs in by"],
     cells: (user) => [user.groups.join(", "), user.roles.join(", "), user.password ? "password" : "token only"],
@@ -16,7 +16,7 @@ export async function users(place) {
     fields: (user) => [
       field(user.password ? "New password" : "Password",
         h("input", { name: "password", type: "password", autocomplete: "new-password" }),
-        user.password ? "Left empty, it stays as it is" : "Not needed for programs, which log in by tokens"),
+        user.password ? "Leave empty to keep the current password" : "Not needed for programs, which log in by tokens"),
       choices("Groups", "groups", groups, user.groups),
       choices("Roles", "roles", roles, user.roles),
     ],
@@ -33,7 +33,7 @@ export async function roles(place) {
   return named(place, {
     section: "roles",
     kind: "role",
-    about: "A role has several groups at once. Programs can log in as one, by a token.",
+    about: "A role combines several groups. Programs can log in as a role with a token.",
     all,
     heads: ["groups"],
     cells: (role) => [role.groups.join(", ")],

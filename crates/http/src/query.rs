@@ -97,7 +97,7 @@ impl Query {
 /// Percent-decodes a path segment or a parameter.
 pub fn decode(text: &str) -> Result<String> {
     let decoded = percent_decode_str(text).decode_utf8();
-    let decoded = decoded.map_err(|_| Problem::invalid(format!("`{text}` is no text")))?;
+    let decoded = decoded.map_err(|_| Problem::invalid(format!("`{text}` is not valid text")))?;
     Ok(decoded.into_owned())
 }
 

@@ -161,7 +161,7 @@ async fn a_404_lists_the_existing_names() {
     let wrong = json!({"statements": [{"resources": ["*"], "actions": ["Database.View.Gt"]}]});
     let (status, _, detail) = fixture.fails(Method::Put, "/groups/readers", wrong).await;
     let expected =
-        "statements[0].actions: `Database.View.Gt` is no action: there are Database.View.Query";
+        "statements[0].actions: `Database.View.Gt` is not an action: there are Database.View.Query";
     assert!(status == 422 && detail.starts_with(expected), "{detail}");
     let (status, _, detail) = fixture
         .fails(Method::Patch, "/users/ada", json!({"groups": null}))

@@ -27,7 +27,7 @@ pub enum Error {
     },
     /// The credentials are wrong, or lack a permission.
     #[error(
-        "{location}: access was refused, check the credentials and what they are allowed to do ({})",
+        "{location}: access was refused, check the credentials and their permissions ({})",
         cause(&**source)
     )]
     Refused {

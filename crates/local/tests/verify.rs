@@ -128,9 +128,9 @@ const CHANGES: [(Change, &[&str]); 14] = [
             Ok(())
         },
         &[
-            "eager`: there are entries of document 9, which is gone",
-            "lazy`: there are entries of document 9, which is gone",
-            "unique`: there are entries of document 9, which is gone",
+            "eager`: there are entries of document 9, which is deleted",
+            "lazy`: there are entries of document 9, which is deleted",
+            "unique`: there are entries of document 9, which is deleted",
         ],
     ),
     (
@@ -212,7 +212,7 @@ const CHANGES: [(Change, &[&str]); 14] = [
             plan.put(emitted, 8_u64.to_be_bytes().to_vec(), vec![200]);
             Ok(())
         },
-        &["what document 8 emitted cannot be read"],
+        &["the emitted keys of document 8 cannot be read"],
     ),
     (
         |plan| {

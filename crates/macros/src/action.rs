@@ -20,7 +20,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let Data::Enum(data) = &input.data else {
         return Err(Error::new(
             Span::call_site(),
-            "`Action` can be derived for enums alone",
+            "`Action` can be derived only for enums",
         ));
     };
     let arms = data
@@ -138,7 +138,7 @@ mod tests {
         mistakes(
             expand,
             "struct A;",
-            &["`Action` can be derived for enums alone"],
+            &["`Action` can be derived only for enums"],
         );
     }
 

@@ -270,7 +270,7 @@ fn encrypted_databases_are_recovered_if_their_key_is_intact() {
     let file = folder.path().join("diary/data.redb");
     for (damaged, reason) in [
         (12..120, "is encrypted, and cannot be read"),
-        (0..120, "nothing can be saved"),
+        (0..120, "nothing can be salvaged"),
     ] {
         damage(&file, |bytes| {
             for place in [0, 61_440] {

@@ -35,7 +35,7 @@ pub(crate) async fn listen(shutdown: &Shutdown) -> io::Result<()> {
             _ = interrupt.recv() => {}
             () = shutdown.closed() => return,
         }
-        tracing::info!("clients have 30 seconds to finish; another signal cuts them off");
+        tracing::info!("clients have 30 seconds to finish; another signal disconnects them");
         tokio::select! {
             () = shutdown.end(Some(GRACE_PERIOD)) => {}
             _ = interrupt.recv() => shutdown.end(None).await,

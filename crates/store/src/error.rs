@@ -23,7 +23,7 @@ pub enum Error {
     #[error("the storage is closed: open it again")]
     Closed,
     /// A progress callback cancelled the operation.
-    #[error("it was cancelled before it was done")]
+    #[error("the operation was cancelled")]
     Cancelled,
     /// The database was deleted while this handle was open.
     #[error("database `{0}` was deleted")]
@@ -54,9 +54,9 @@ pub enum Error {
     },
     /// WAL segments are missing that hold the last writes of databases which were not closed.
     #[error(
-        "{} is missing, or files in it, with what was written last to databases that were not closed: {}. \
+        "{} is missing or incomplete, and held the last writes of databases that were not closed: {}. \
          Or their files were replaced by older ones. \
-         Put back what is missing, or accept that these writes are lost (`accept_missing_log`)",
+         Put the missing WAL files back, or accept that these writes are lost (`accept_missing_log`)",
         path.display(),
         databases.join(", ")
     )]
@@ -89,8 +89,7 @@ pub enum Error {
     },
     /// A WAL segment is corrupt beyond a torn last write.
     #[error(
-        "{} is damaged: {detail}. Restore a backup into a new folder, or move the folder of the WAL away and accept that what was written \
-         last is lost (`accept_missing_log`)",
+        "{} is damaged: {detail}. Restore a backup into a new folder, or move the folder of the WAL away and accept the loss of the last writes (`accept_missing_log`)",
         path.display()
     )]
     CorruptedLog {
@@ -101,7 +100,7 @@ pub enum Error {
     },
     /// A file cannot be [salvaged](crate::salvage()), because its catalog is lost.
     #[error(
-        "nothing can be saved of {}: the names of its tables are lost, or its key if it was encrypted. Restore it from a backup",
+        "nothing can be salvaged from {}: the names of its tables are lost, or its key if it was encrypted. Restore it from a backup",
         path.display()
     )]
     Lost {
@@ -184,7 +183,7 @@ pub enum Error {
     },
     /// The transaction was rolled back, because a new leader's entry took its index.
     #[error(
-        "the transaction did not happen, since another node is the leader of database `{database}`: try again"
+        "the transaction was rolled back, since another node is the leader of database `{database}`: try again"
     )]
     Displaced {
         /// The database.
@@ -297,7 +296,7 @@ impl Display for KeyGap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match [&self.after, &self.before].map(|key| key.as_deref().map(display_key)) {
             [Some(after), Some(before)] => write!(f, " between keys {after} and {before}"),
-            [Some(after), None] => write!(f, " behind key {after}"),
+            [Some(after), None] => write!(f, " after key {after}"),
             [None, Some(before)] => write!(f, " before key {before}"),
             [None, None] => Ok(()),
         }
@@ -328,7 +327,7 @@ fn outcome(cause: &Error) -> &'static str {
     if cause.is_disk_full() {
         " because the disk is full: free some space, then try again"
     } else {
-        ", and whether it happened is unknown; open the storage again"
+        ", and its outcome is unknown; open the storage again"
     }
 }
 

@@ -171,7 +171,7 @@ impl Writes {
             for (key, effect) in writes.iter() {
                 assert!(
                     !matches!(effect, Effect::MaxMerge(_)),
-                    "2: unresolved raise"
+                    "2: unresolved max merge"
                 );
                 bytes += key.len() + effect.length();
             }

@@ -386,7 +386,7 @@ fn a_commit_whose_sync_finds_the_disk_full_has_an_unknown_outcome() {
     assert!(!error.is_disk_full());
     assert_eq!(
         error.to_string(),
-        "a commit to database `test` failed, and whether it happened is unknown; open the storage again"
+        "a commit to database `test` failed, and its outcome is unknown; open the storage again"
     );
     let error = try_put(&database, table, b"later", b"").unwrap_err();
     assert!(matches!(error, Error::Poisoned { .. }), "{error}");

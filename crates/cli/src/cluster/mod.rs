@@ -67,7 +67,7 @@ pub enum Command {
         /// Force a failover to this node, because the leader or the quorum is lost. Writes that it lacks are lost
         #[arg(long)]
         leader_is_off: bool,
-        /// Do not ask before a forced failover. Required without a terminal
+        /// Skip the confirmation of a forced failover. Required without a terminal
         #[arg(long, requires = "leader_is_off")]
         yes: bool,
     },
@@ -164,7 +164,7 @@ impl Command {
                     && selected.any(|(_, one)| one.goal.voters.len() > 1)
                 {
                     return refuse(
-                        "without a quorum, no node takes over by itself, and the loss of the leader can lose writes: add `--force`",
+                        "without a quorum, failover is not automatic, and the loss of the leader can lose writes: add `--force`",
                     );
                 }
                 if let Some(database) = database {
@@ -188,7 +188,7 @@ impl Command {
 
 async fn status(folder: &Path) -> Result<Status, Error> {
     let request = timeout(Duration::from_secs(10), call(folder, &AdminRequest::Status)).await;
-    request.or_else(|_| refuse("the server of this folder does not answer: is it paused?"))?
+    request.or_else(|_| refuse("the server of this folder does not respond: is it paused?"))?
 }
 
 async fn remove(
@@ -236,7 +236,7 @@ async fn confirm_failover(folder: &Path, node: NodeId, is_confirmed: bool) -> Re
         &call(folder, &AdminRequest::CheckFailover(node)).await?,
     ))?;
     if !is_confirmed {
-        eprint!("Go on? [y/N] ");
+        eprint!("Continue? [y/N] ");
         let mut response = String::new();
         io::stdin().read_line(&mut response)?;
         if !matches!(response.trim(), "y" | "yes") {
@@ -281,7 +281,7 @@ async fn join(
     storage.close().await?;
     copied?;
     print(&format!(
-        "Start it by `serve`. Clients reach it at port {}, unless you name another one.",
+        "Start it with `serve`. Clients reach it at port {}, unless you name another one.",
         client_port(&own)
     ))
 }

@@ -62,7 +62,7 @@ pub enum PlacementCommand {
         #[arg(required = true, value_name = "NAME=VALUE", value_parser = parse_label)]
         labels: Vec<(String, String)>,
     },
-    /// Print the moves that even out bytes and leaders
+    /// Print the moves that balance data size and leaders
     Balance {
         /// Apply the moves
         #[arg(long)]
@@ -220,7 +220,7 @@ fn replicas(status: &Status, policy: &PlacementPolicy) -> usize {
 fn check_replicas(after: usize, before: usize, force: bool) -> Result<(), Error> {
     if !force && (1..before.min(SAFE_REPLICAS)).contains(&after) {
         return refuse(format!(
-            "that leaves {after} of {before} replicas, and deletes the others. Three are needed to survive the loss of a node: add `--force` if you mean it"
+            "that leaves {after} of {before} replicas, and deletes the others. Three are needed to survive the loss of a node: add `--force` to confirm"
         ));
     }
     Ok(())
@@ -264,7 +264,7 @@ impl Set {
                 .all(|node| !node.labels.contains_key(label))
         {
             return refuse(format!(
-                "no node has the label `{label}`: `cluster label` gives it"
+                "no node has the label `{label}`: `cluster label` sets it"
             ));
         }
         let mut settings = status.settings.clone();

@@ -168,7 +168,7 @@ pub(super) fn databases(status: &Status) -> String {
             .or(status.newest_of(name))
             .map(|(_, replica)| replica);
         let stuck = match status.newest_of(name) {
-            None => Some("no node with a replica answers"),
+            None => Some("no node with a replica responds"),
             _ if !status.has_quorum(name) => Some("no quorum"),
             _ if one.unmet.is_some() => Some("too few nodes for its policy"),
             _ => (!status.is_placed(name)).then_some("waiting for a missing node"),
@@ -238,7 +238,7 @@ pub(super) fn status(status: &Status) -> String {
     for (id, node) in &status.nodes {
         let folders = node.quarantined.iter().map(|folder| folder.display());
         parts.extend(folders.map(|folder| {
-            format!("Node {id:016x} has quarantined data in {folder}: look at it, then delete it.")
+            format!("Node {id:016x} has quarantined data in {folder}: inspect it, then delete it.")
         }));
     }
     parts.join("\n\n")
@@ -296,7 +296,7 @@ pub(super) fn loss(status: &Status) -> String {
         let known = if ahead.is_empty() { "none" } else { &ahead };
         let (heard, ahead) = match node.heartbeat_age {
             _ if node.is_up => ("now".to_owned(), known.to_owned()),
-            Some(time) => (format!("{} s ago", time.as_secs()), format!("{known} then; what it took later is not known")),
+            Some(time) => (format!("{} s ago", time.as_secs()), format!("{known} then; its later writes are unknown")),
             None => ("not since this node started".to_owned(), "not known".to_owned()),
         };
         [format!("{id:016x}"), node.address.clone(), heard, ahead]
@@ -316,7 +316,7 @@ pub(super) fn loss(status: &Status) -> String {
     notes.extend(unreachable(status));
     notes.push(
         "Writes that the new leader lacks will be lost, also acknowledged ones. A node that has some keeps them in its folder _lost.\n\
-         If the old leader is only cut off, clients that reach no other node can write there until it hears of this. That is lost too."
+         If the old leader is only partitioned, clients that reach no other node can write there until it learns of the failover. Those writes are lost too."
             .to_owned(),
     );
     format!("{others}\n\n{}\n", notes.join("\n"))
@@ -326,14 +326,14 @@ fn unreachable(status: &Status) -> impl Iterator<Item = String> {
     let names = status
         .databases()
         .filter(|name| status.newest_of(name).is_none());
-    names.map(|name| format!("No node that answers has database `{name}`. It stays unavailable until one is back, or you delete it."))
+    names.map(|name| format!("No reachable node has database `{name}`. It stays unavailable until one is back, or you delete it."))
 }
 
 pub(super) fn after_failover(status: &Status) -> String {
     let leader = if status.leader == Some(status.node) {
         "This node leads"
     } else {
-        "The cluster goes on"
+        "The cluster continues"
     };
     let done = format!(
         "{leader}, in epoch {}. The others follow when they are back; `cluster remove` those that are lost.",
@@ -357,7 +357,7 @@ pub(super) fn invitation((address, token, status): (String, String, Status)) -> 
     let mut nodes = status.nodes.iter();
     let missing = nodes.find(|(id, node)| !node.is_up && status.voters.contains(*id));
     let warning = missing.map_or_else(String::new, |(id, _)| {
-        format!("\n\nWarning: node {id:016x} is missing. It will refuse the new node until a node that it knows tells it of the change. Start it or `cluster remove` it before you remove any other node.")
+        format!("\n\nWarning: node {id:016x} is missing. It will refuse the new node until it learns of the change from an existing member. Start it or `cluster remove` it before you remove any other node.")
     });
     format!(
         "On the other machine, with a new folder:\n\n  cluster join {address} {token}\n  serve{warning}"

@@ -60,7 +60,7 @@ impl Export {
             return Ok(());
         }
         let text = format!(
-            "{} cannot be read, and have the reason in their place: docs/operations/damage.md says what to do",
+            "{} cannot be read, and were exported as error lines: see docs/operations/damage.md",
             damage.join(" and ")
         );
         Err(failure(DAMAGED, text))
@@ -74,7 +74,7 @@ async fn write_file(
     collection: &str,
     folder: &Path,
 ) -> Result<Counts> {
-    fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
+    fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     let mut path = folder.join(format!("{collection}.jsonl.part"));
     let file = File::create(&path).with_context(|| format!("cannot write {}", path.display()))?;
     let mut file = BufWriter::new(file);

@@ -53,7 +53,7 @@ pub(crate) struct Settings {
 
 #[derive(Subcommand, Clone, Debug)]
 enum Action {
-    /// Show databases, their collections and views, and how many documents there are
+    /// Show databases, their collections and views, and document counts
     Info,
     /// Create a database
     CreateDatabase {

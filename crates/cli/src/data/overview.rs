@@ -72,7 +72,7 @@ pub(super) async fn verify(target: &Target, chosen: Option<String>, output: &Out
         1 => "there is damage".to_owned(),
         count => format!("there are {count} kinds of damage"),
     };
-    let text = format!("{damage}: docs/operations/damage.md says what to do");
+    let text = format!("{damage}: see docs/operations/damage.md");
     Err(failure(DAMAGED, text))
 }
 

@@ -125,7 +125,7 @@ async fn listen(
     let Some(address) = address else {
         return Ok(());
     };
-    tracing::info!(%address, "serving {name} by HTTP");
+    tracing::info!(%address, "serving {name} over HTTP");
     let result = server.listen_for_tcp_on(address, http).await;
     result.map_err(|error| with_address(error, &address.to_string()))
 }

@@ -118,7 +118,7 @@ impl Socket {
         match socket.events.recv().await {
             Some(Event::Open) => Ok(socket),
             _ => Err(Error::WebSocket(format!(
-                "there is no answer at {url}, or not one of a server that speaks `{CURRENT_PROTOCOL_VERSION}`: browsers do not tell which"
+                "{url} is unreachable, or does not support `{CURRENT_PROTOCOL_VERSION}`: browsers do not report which"
             ))),
         }
     }

@@ -60,7 +60,8 @@ impl Failover {
             };
         }
         if self.groups.admin()?.group.applied()? == 0 || !self.groups.failed().is_empty() {
-            let text = "this node has no copy of the data, or cannot write it: promote another one";
+            let text =
+                "this node has no replica of the data, or cannot write it: promote another one";
             return Err(Error::Refused(text.to_owned()));
         }
         Ok(status)

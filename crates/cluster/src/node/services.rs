@@ -163,7 +163,7 @@ impl Services {
             .await
             .map_err(|error| {
                 let text = format!(
-                    "the node that made the invitation does not answer at {} (UDP): {error}. Give address and token as `cluster add` has printed them",
+                    "the node that issued the invitation does not respond at {} (UDP): {error}. Give address and token as `cluster add` has printed them",
                     host.address
                 );
                 io::Error::new(error.kind(), text)

@@ -66,7 +66,7 @@ impl Planner {
                 && self.health[&node] < Health::Missing;
             if placement.nodes.is_some() && count(self) <= if is_counted { others } else { 0 } {
                 return Err(format!(
-                    "no other node can take its replica of database `{name}`: add one, or ask for fewer replicas"
+                    "no other node can take its replica of database `{name}`: add one, or lower the replica count"
                 ));
             }
         }
@@ -137,9 +137,9 @@ impl Planner {
             Replicas::All => fitting,
         };
         Err(match count {
-            _ if fitting == 0 => format!(
-                "there is no node{such} for database `{name}`: `cluster label` gives labels"
-            ),
+            _ if fitting == 0 => {
+                format!("there is no node{such} for database `{name}`: `cluster label` sets labels")
+            }
             _ if policy.nodes.iter().copied().collect::<Nodes>().len() < policy.nodes.len() => {
                 "a node is named twice".to_owned()
             }

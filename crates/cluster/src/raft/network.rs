@@ -103,7 +103,7 @@ impl RaftNetworkV2<Types> for Peer {
         let has_entries = !request.entries.is_empty();
         if !has_entries && self.network.activity.is_muted() {
             return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(
-                "no quorum answers",
+                "no quorum responds",
             ))));
         }
         let time = if has_entries {

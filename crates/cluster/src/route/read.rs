@@ -84,7 +84,7 @@ impl<'a> Reader<'a> {
                 continue; // The database may have moved away meanwhile.
             }
             let output = if engine.transaction_log.table == ABSENT {
-                let text = format!("this node has no copy of database `{name}` yet");
+                let text = format!("this node has no replica of database `{name}` yet");
                 Err(Error::unavailable(text))
             } else {
                 self.execute(&here, read.clone()).await

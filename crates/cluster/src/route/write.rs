@@ -47,7 +47,12 @@ impl Writer<'_> {
                 output.ok_or_else(unexpected_output)?.into()
             }
             Request::DeleteSelected(query) => Box::pin(self.delete_selected(query)).await?.into(),
-            other => return Err(Error::internal(format!("`{}` is no write", other.name()))),
+            other => {
+                return Err(Error::internal(format!(
+                    "`{}` is not a write",
+                    other.name()
+                )));
+            }
         })
     }
 

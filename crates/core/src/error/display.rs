@@ -63,7 +63,7 @@ pub fn damaged_unwritable(collection: &CollectionName, id: &DocumentId) -> Strin
 pub fn lost(collection: &CollectionName, beside: [Option<&DocumentId>; 2]) -> String {
     let place = match beside.map(|id| id.map(Id)) {
         [Some(after), Some(before)] => format!(" between {after} and {before}"),
-        [Some(after), None] => format!(" behind {after}"),
+        [Some(after), None] => format!(" after {after}"),
         [None, Some(before)] => format!(" before {before}"),
         [None, None] => String::new(),
     };

@@ -54,7 +54,7 @@ pub enum Error {
     )]
     InvalidDatabaseName(String),
     /// No database has this name.
-    #[error("there is no database `{0}`: `create_database` makes one")]
+    #[error("there is no database `{0}`: create it with `create_database`")]
     DatabaseNotFound(String),
     /// The view is not part of the database's schema.
     #[error(
@@ -71,9 +71,7 @@ pub enum Error {
     #[error("the server has no api `{0}`: `with_api` of its configuration adds it")]
     ApiNotFound(ApiName),
     /// The name belongs to another database.
-    #[error(
-        "the database name `{0}` is already taken; names that differ in upper and lower case alone count as one"
-    )]
+    #[error("the database name `{0}` is already taken; names are case-insensitive")]
     DatabaseNameAlreadyTaken(String),
     /// The transport failed.
     #[error("{0}")]
@@ -131,12 +129,12 @@ pub enum Error {
     InvalidCredentials,
     /// The view has no reduce function.
     #[error(
-        "the view has no `reduce` function: write one, or have values reduced by themselves with the argument `reduce` of \
+        "the view has no `reduce` function: write one, or use a built-in reduction with the argument `reduce` of \
          `#[view(..)]`"
     )]
     ReduceUnimplemented,
     /// A key-value operation would store NaN.
-    #[error("not-a-number cannot be stored under a key")]
+    #[error("NaN cannot be stored in the key-value store")]
     NotANumber,
     /// A time could not be converted.
     #[error(transparent)]

@@ -71,7 +71,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
         transaction: KeyTransaction,
     ) -> Result<Option<Vec<Output>>> {
         let _ = transaction;
-        Err(missing("transactions of keys"))
+        Err(missing("key-value transactions"))
     }
 
     /// Applies document and key-value changes atomically. Returns `None` if a condition does not hold.
@@ -89,7 +89,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
         keys: KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>> {
         let _ = (transaction, keys);
-        Err(missing("transactions of documents and keys"))
+        Err(missing("transactions over documents and key-value entries"))
     }
 
     /// Lists keys. [`list_keys`](Self::list_keys) is more convenient.
@@ -99,7 +99,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     /// [`Error::PermissionDenied`], unless operations are allowed on all keys of the namespace.
     async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>> {
         let _ = range;
-        Err(missing("lists of keys"))
+        Err(missing("key listing"))
     }
 
     /// Sets `key` to `value`, stored in the Pot format.

@@ -50,7 +50,7 @@ impl Value {
         match self {
             Self::Bytes(bytes) => serialization::from_slice(bytes).map_err(Error::key_value),
             Self::Numeric(_) => Err(Error::key_value(
-                "the value is a number; ask for it as one, such as with `into_u64`",
+                "the value is a number; read it as one, such as with `into_u64`",
             )),
         }
     }

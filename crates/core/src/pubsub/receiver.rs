@@ -34,7 +34,7 @@ pub enum TryReceiveError {
     #[error("the subscriber is disconnected, and no message is left")]
     Disconnected,
     /// The queue is empty.
-    #[error("no message has come yet")]
+    #[error("no message has arrived yet")]
     Empty,
 }
 

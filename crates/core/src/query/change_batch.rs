@@ -49,7 +49,7 @@ impl TransactionsAfter {
 pub enum ChangesError {
     /// The next transactions are no longer retained. Read the documents again, and follow the changes from now on.
     #[error(
-        "the transactions after {after} are not all kept any more: the oldest retained one has the id {oldest_retained}"
+        "the transactions after {after} are no longer all retained: the oldest retained one has the id {oldest_retained}"
     )]
     Trimmed {
         /// The last id that was seen.
@@ -68,7 +68,7 @@ pub enum ChangesError {
     /// The id belongs to another database, or to this one before it was restored or recreated. Read the documents
     /// again, and follow the changes from now on.
     #[error(
-        "transaction {after} is of another database, or of this one before it was restored or created again"
+        "transaction {after} belongs to another database, or to this one before it was restored or recreated"
     )]
     OtherHistory {
         /// The last id that was seen.

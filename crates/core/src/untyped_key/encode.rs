@@ -190,7 +190,7 @@ impl KeyLayout {
     }
 
     fn expected(&self, value: &Value) -> Error {
-        invalid(format!("`{value}` is no {self}"))
+        invalid(format!("`{value}` is not a valid {self}"))
     }
 }
 
@@ -279,19 +279,19 @@ fn basic(kind: KeyKind, value: &Value) -> Result<Vec<u8>, Error> {
 
 fn text_of(value: &Value) -> Result<&str, Error> {
     let text = value.as_str();
-    text.ok_or_else(|| invalid(format!("`{value}` is no text")))
+    text.ok_or_else(|| invalid(format!("`{value}` is not valid text")))
 }
 
 fn uuid(text: &str) -> Result<[u8; 16], Error> {
     let digits = text.replace('-', "");
     let bytes = crate::hex::decode(&digits).and_then(|bytes| bytes.try_into().ok());
-    bytes.ok_or_else(|| invalid(format!("`{text}` is no UUID")))
+    bytes.ok_or_else(|| invalid(format!("`{text}` is not a UUID")))
 }
 
 fn moment(text: &str) -> Result<i128, Error> {
     let example = "write one like 2031-03-20T04:31:47Z";
     let nanos = text::parse_timestamp(text);
-    nanos.ok_or_else(|| invalid(format!("`{text}` is no time: {example}")))
+    nanos.ok_or_else(|| invalid(format!("`{text}` is not a timestamp: {example}")))
 }
 
 fn duration(text: &str) -> Result<Duration, Error> {

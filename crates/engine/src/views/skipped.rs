@@ -23,7 +23,7 @@ pub(super) fn push((revision, reason): (Revision, &str), bytes: &mut Vec<u8>) {
 /// The header and the reason in a row.
 pub(super) fn decode(view: &ViewName, (id, row): &(Vec<u8>, Vec<u8>)) -> Result<(Header, String)> {
     let (revision, reason) = split_revision(row)
-        .ok_or_else(|| Error::damaged(format!("what view `{view}` leaves out")))?;
+        .ok_or_else(|| Error::damaged(format!("the skipped documents of view `{view}`")))?;
     let id = DocumentId::try_from(&id[..])?;
     Ok((
         Header { id, revision },

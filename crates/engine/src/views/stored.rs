@@ -135,14 +135,18 @@ impl StoredIndex for StoredView {
         for (difference, (count, first)) in found.documents {
             let id = show_ids(snapshot, collection, &first, count);
             let what = match difference {
-                Difference::Unreadable => format!("what document {id} emitted cannot be read"),
+                Difference::Unreadable => {
+                    format!("the emitted keys of document {id} cannot be read")
+                }
                 Difference::Unlisted => format!("document {id} is left out, and not listed"),
                 Difference::Missing => format!("entries of document {id} are missing"),
                 Difference::Surplus => format!("there are entries that document {id} did not emit"),
                 Difference::Outdated => {
                     format!("entries of document {id} are of a former revision")
                 }
-                Difference::Deleted => format!("there are entries of document {id}, which is gone"),
+                Difference::Deleted => {
+                    format!("there are entries of document {id}, which is deleted")
+                }
                 Difference::Mapped => {
                     format!("the map function emits something else for document {id}")
                 }

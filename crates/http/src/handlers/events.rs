@@ -54,7 +54,7 @@ pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Re
     let after = query.take_number("after")?;
     if after.is_some() && collections.is_empty() {
         return Err(Problem::invalid(
-            "`after` is for `changes`: messages are not kept",
+            "`after` applies only to `changes`: pub/sub messages are not stored",
         ));
     }
     let after = last_seen(context.request)?.or(after);

@@ -98,7 +98,7 @@ impl Pagination {
                 .replace(epoch)
                 .is_some_and(|before| before != epoch)
         {
-            let detail = "`after` is of another database, or of this one before it was restored or created again: begin with the first page";
+            let detail = "`after` belongs to another database, or to this one before it was restored or recreated: begin with the first page";
             return Err(Problem::new(410, "other-history", detail));
         }
         Ok(Pages { first, rest })

@@ -38,7 +38,7 @@ impl TryFrom<Value> for Resource {
             let name = parse_resource_name(text);
             return name
                 .map(Self)
-                .map_err(|error| format!("`{text}` is no resource: {error}"));
+                .map_err(|error| format!("`{text}` is not a resource: {error}"));
         }
         let name = serde_json::from_value(value);
         name.map(Self).map_err(|error| error.to_string())
@@ -57,7 +57,7 @@ impl TryFrom<Value> for Actions {
                     let text = name.as_str().filter(|text| *text != "*");
                     let text = text.ok_or_else(wrong)?;
                     let name = parse_action_name(text);
-                    name.map_err(|error| format!("`{text}` is no action: {error}"))
+                    name.map_err(|error| format!("`{text}` is not an action: {error}"))
                 });
                 let names = names.collect::<Result<_, _>>()?;
                 Ok(Self(ActionNameList::List(names)))

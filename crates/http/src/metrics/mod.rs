@@ -52,8 +52,8 @@ metrics! {
     VIEW_BEHIND Gauge "view_behind_documents" "Documents that the index of a view does not have yet, up to 100000";
     VIEW_ERRORS Counter "view_errors_total" "Documents that a view could not read or map, each time";
     MESSAGES_LOST Counter "messages_lost_total" "Pub/sub messages dropped for slow subscribers";
-    LAST_BACKUP Gauge "backup_last_success_timestamp_seconds" "When the last complete backup was made";
-    CERTIFICATE_EXPIRY Gauge "certificate_expiry_timestamp_seconds" "When the certificate expires";
+    LAST_BACKUP Gauge "backup_last_success_timestamp_seconds" "The time of the last complete backup";
+    CERTIFICATE_EXPIRY Gauge "certificate_expiry_timestamp_seconds" "The expiration time of the certificate";
     BUILD_INFO Gauge "build_info" "The version of the server; always 1";
 }
 

@@ -242,7 +242,7 @@ GET "/users" READ_ACCOUNTS "List users, with their groups and roles" => users::l
 POST "/users" CREATE_USER "Create a user" => users::create {
         body: r#"{"name": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, status: 201, response: r#"{"name": "ada"}"#, errors: &[404, 409]
     };
-PATCH "/users/{user}" CHANGE_USER "Change a user: each field replaces what the user has" => users::change {
+PATCH "/users/{user}" CHANGE_USER "Change a user: each field replaces the current value" => users::change {
         body: r#"{"name?": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, errors: &[409]
     };
 DELETE "/users/{user}" DELETE_USER "Delete a user" => users::delete;

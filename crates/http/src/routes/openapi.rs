@@ -58,7 +58,7 @@ fn description() -> Value {
         "info": {
             "title": "BonsaiDb",
             "version": env!("CARGO_PKG_VERSION"),
-            "description": "Documents, views, keys, messages and administration of the databases of a server.",
+            "description": "Documents, views, the key-value store, pub/sub and administration of the databases of a server.",
         },
         // Relative, so that it works under any mount point.
         "servers": [{ "url": "../api" }],

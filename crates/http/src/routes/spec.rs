@@ -91,25 +91,25 @@ pub const DEFAULT_SPEC: RouteSpec = RouteSpec {
 pub const BRIEF: &[Parameter] = &[parameter(
     "brief",
     "true",
-    "Without counting documents, which takes a while if there are many",
+    "Skip the document counts, which are slow for large collections",
 )];
 
 pub const CONFIRM: &[Parameter] = &[parameter(
     "confirm",
     r#""notes""#,
-    "The name of the database again, so that no shortened path deletes it",
+    "The name of the database, as a confirmation",
 )
 .used(Presence::Required)];
 
 pub static NAME: Parameter = parameter(
     "name",
     r#""..""#,
-    "The last name of the path, where `-` stands in its place. Clients and proxies change names such as `..` or `a/b` in a path",
+    "The last path segment, if the path has `-` as its placeholder. Clients and proxies rewrite names such as `..` or `a/b` in a path",
 );
 
 /// A range of keys or ids.
 pub const RANGE: &[Parameter] = &[
-    parameter("key", r#""42""#, "The only key"),
+    parameter("key", r#""42""#, "Match exactly this key"),
     parameter("prefix", r#""4""#, "The key prefix: text, or whole fields"),
     parameter("from", r#""10""#, "The first key"),
     parameter("to", r#""99""#, "The last key, which is included"),
@@ -140,7 +140,7 @@ pub const FILTER: &[Parameter] = &[
 ];
 
 pub const OF_VIEW: &[Parameter] = &[
-    parameter("docs", "true", "With the documents"),
+    parameter("docs", "true", "Include the documents"),
     parameter("reduce", "true", "Return the reduced value of all mappings"),
     parameter("group", "true", "Return the reduced value of each key"),
     parameter(
@@ -171,17 +171,13 @@ pub const IMPORT: &[Parameter] = &[
 
 pub const NAMESPACE: &[Parameter] = &[parameter("ns", r#""names""#, "The namespace of the key")];
 
-pub const TIME_TO_LIVE: &[Parameter] = &[parameter(
-    "ttl",
-    "60",
-    "After how many seconds the key is deleted",
-)];
+pub const TIME_TO_LIVE: &[Parameter] = &[parameter("ttl", "60", "The time to live, in seconds")];
 
 pub const KEYS: &[Parameter] = &[
     parameter(
         "values",
         "true",
-        "With values, and the seconds until they expire",
+        "Include values, and their time to live in seconds",
     ),
     parameter("prefix", r#""gr""#, "The key prefix"),
     parameter("limit", "1000", "The maximum number of items"),
@@ -233,7 +229,7 @@ pub const IF_CHANGED: Parameter = parameter(
 pub const IF_NONE_MATCH: Parameter = parameter(
     "If-None-Match",
     r#"{"|": ["*"]}"#,
-    "Only if there is none yet",
+    "Only if it does not exist yet",
 );
 
 pub const DATABASE: &str = r#"{
@@ -268,7 +264,7 @@ pub const STATUS: &str = r#"{
     "uptime_seconds?": 86400, "connections?": {"..": {"http": 3}}, "logins?": {"..": {"ok": 7, "refused": 1}},
     "certificate_expires?": {"..": "2031-03-20T04:31:47Z"},
     "cluster?": {"mode": "quorum", "epoch": 0, "elsewhere": ["orders"], "problem": {"..": "database `notes`: changing voters"}, "nodes": [{
-        "node": "3f9ab2b7aede3ce4", "address": "10.0.0.1:5646", "state": "leads, this one", "lag": {"..": 0}, "version": "0.6.0"
+        "node": "3f9ab2b7aede3ce4", "address": "10.0.0.1:5646", "state": "leader, this node", "lag": {"..": 0}, "version": "0.6.0"
     }]},
     "slowest?": [{
         "operation": "GET /db/{database}/docs/{collection}", "transport": "http", "database": {"..": "notes"},

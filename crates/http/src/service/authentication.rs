@@ -65,7 +65,7 @@ impl<'a> Authenticator<'a> {
         } else if let Some(ticket) = ticket {
             match http.state.tickets.redeem(ticket) {
                 Some(session) if sessions.is_valid(&session).await? => Some(session),
-                _ => return Err(refused("the ticket was used, or is too old")),
+                _ => return Err(refused("the ticket was already used, or has expired")),
             }
         } else if let Some(secret) = of_cookie {
             // With an ended session the client is anonymous, and can log in again.

@@ -52,7 +52,7 @@ impl TrustedProxies {
 
         if !self.has_peer(peer.ip()) {
             if headers.contains_key("x-forwarded-for") {
-                UNTRUSTED.call_once(|| tracing::warn!(%peer, "X-Forwarded-For is ignored, since the peer is no trusted proxy: if it is yours, name it by --behind-proxy"));
+                UNTRUSTED.call_once(|| tracing::warn!(%peer, "X-Forwarded-For is ignored, since the peer is not a trusted proxy: if it is yours, add it with --behind-proxy"));
             }
             return peer;
         }

@@ -30,7 +30,7 @@ pub fn read_password_from_stdin(confirm: bool) -> Result<SensitiveString, ReadPa
         password
     };
     let password = read("Password: ")?;
-    if confirm && read("Once more: ")? != password {
+    if confirm && read("Confirm password: ")? != password {
         return Err(ReadPasswordError::PasswordConfirmationFailed);
     }
     Ok(password)

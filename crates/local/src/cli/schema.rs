@@ -16,9 +16,9 @@ use crate::Result;
 /// Shows the schemas of a storage, the collections of a schema, the views of a collection, or a view.
 #[derive(Parser, Debug)]
 pub struct Command {
-    /// The schema to look into
+    /// The schema to show
     pub name: Option<SchemaName>,
-    /// A collection or a view of it
+    /// One of its collections or views
     pub item: Option<CollectionOrView>,
 }
 

@@ -209,9 +209,9 @@ impl<'a> Handler<'a> {
         let (name, fields, types) = (&self.name, &self.fields, &self.types);
         let permissions = permissions();
         let (method, doc) = match self.protection {
-            Protection::None => (quote!(handle), "Answers the request."),
+            Protection::None => (quote!(handle), "Handles the request."),
             Protection::Simple | Protection::Custom => {
-                let doc = "Answers the request, which has been found to be allowed.";
+                let doc = "Handles the request after its permission check.";
                 (quote!(handle_protected), doc)
             }
         };

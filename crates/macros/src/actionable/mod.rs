@@ -41,7 +41,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let Data::Enum(data) = &input.data else {
         return Err(Error::new(
             Span::call_site(),
-            "`Actionable` can be derived for enums alone",
+            "`Actionable` can be derived only for enums",
         ));
     };
     let handlers = all(data.variants.iter().map(Handler::of))?;
@@ -81,7 +81,7 @@ impl Requests<'_> {
         let permissions = permissions();
         let arms = handlers.iter().map(|handler| handler.arm(self));
         let names = handlers.iter().map(|handler| &handler.name);
-        let doc = format!("Answers [`{ident}`], each variant by its handler.");
+        let doc = format!("Dispatches each variant of [`{ident}`] to its handler.");
         quote! {
             #[doc = #doc]
             #[#actionable::async_trait]

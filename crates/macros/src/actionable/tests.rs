@@ -151,7 +151,7 @@ fn only_enums_are_actionable() {
     mistakes(
         expand,
         "struct A;",
-        &["`Actionable` can be derived for enums alone"],
+        &["`Actionable` can be derived only for enums"],
     );
 }
 

@@ -149,7 +149,7 @@ impl Display for RecoveredCollection {
         for (start, end) in &self.gaps {
             write!(f, "; others may be missing")?;
             if let Some(start) = start {
-                write!(f, " behind {}", display::Id(start))?;
+                write!(f, " after {}", display::Id(start))?;
             }
             if let Some(end) = end {
                 write!(f, " up to {}", display::Id(end))?;

@@ -181,7 +181,7 @@ impl Serve {
             BonsaiListenConfig::default().reuse_address(self.reuse_address.unwrap_or_default());
         quic.address.set_port(default_port(server));
         quic.address = self.listen_on.unwrap_or(quic.address);
-        tracing::info!(address = %quic.address, "serving by QUIC");
+        tracing::info!(address = %quic.address, "serving over QUIC");
         raise_open_file_limit();
         #[cfg(unix)]
         open_control_socket(server);
@@ -290,7 +290,7 @@ impl Serve {
             return listened.map_err(|error| with_address(error, &address.to_string()));
         }
         let address = self.http_address(server);
-        tracing::info!(address, "serving by HTTP");
+        tracing::info!(address, "serving over HTTP");
         let listened = server
             .listen_for_streams_on(&*address, service, false)
             .await;
@@ -305,7 +305,7 @@ impl Serve {
         let Some(address) = self.https() else {
             return Ok(());
         };
-        tracing::info!(%address, "serving by HTTPS");
+        tracing::info!(%address, "serving over HTTPS");
         let listened = server.listen_for_streams_on(address, service, true).await;
         listened.map_err(|error| with_address(error, &address.to_string()))
     }

@@ -47,7 +47,7 @@ pub enum AdminRequest {
 pub async fn call<T: DeserializeOwned>(folder: &Path, request: &AdminRequest) -> Result<T, Error> {
     let Ok(stream) = UnixStream::connect(folder.join(CONTROL_SOCKET)).await else {
         let folder = folder.display();
-        let text = format!("no server runs on {folder}: start it by `serve`");
+        let text = format!("no server runs on {folder}: start it with `serve`");
         return Err(NodeError::Refused(text).into());
     };
     let exchange = async {

@@ -55,7 +55,7 @@ impl Connection {
                 encode(&self.call_api(storage, name, request).await?)
             }
             Control::ListenToApis => {
-                let twice = || Error::protocol("the client listens already");
+                let twice = || Error::protocol("the client is already listening");
                 let messages = self.client.take_messages().ok_or_else(twice)?;
                 return Ok(Reply::Messages(Messages::Apis(messages)));
             }
@@ -189,7 +189,7 @@ impl Connection {
     /// A subscriber acts for the session that created it.
     fn subscriber(&self, id: u32) -> Result<bonsaidb_local::Subscriber, Error> {
         let subscriber = self.lock().subscribers.get(&id).cloned();
-        subscriber.ok_or_else(|| Error::expired("the subscriber is gone"))
+        subscriber.ok_or_else(|| Error::expired("the subscriber no longer exists"))
     }
 
     /// Runs the handler of a custom API. A cancellation by the client does not interrupt it.

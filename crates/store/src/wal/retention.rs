@@ -184,7 +184,7 @@ impl Retention {
         }
         debug_assert!(
             !self.segments.is_empty() || purged.is_empty(),
-            "2: the segment being written is given up"
+            "2: the current segment was purged"
         );
         purged
     }

@@ -57,7 +57,7 @@ impl Certificate {
 fn check(certificate: &[u8]) -> Result<(), String> {
     match Fields::read_valid(certificate)?.domains {
         Some(_) => Ok(()),
-        None => Err("it does not say which hosts it is for (subject alternative name): the certificate of the host is needed, not that of its authority".to_owned()),
+        None => Err("it names no host (subject alternative name): the certificate of the host is needed, not that of its authority".to_owned()),
     }
 }
 
@@ -101,7 +101,7 @@ mod tests {
         assert!(pair.end_entity_certificate().is_self_issued());
         bytes.push(0);
         let refused = Certificate::from_der(bytes.clone()).unwrap_err();
-        assert!(refused.to_string().contains("bytes behind it"), "{refused}");
+        assert!(refused.to_string().contains("trailing bytes"), "{refused}");
         assert_eq!(refused.certificate, bytes);
         assert!(Certificate::from_der(&b"nonsense"[..]).is_err());
         assert!(

@@ -29,7 +29,7 @@ impl Fields {
         }
         let fields = AnyRef::from_der(certificate).and_then(Self::of);
         fields.map_err(|error| match error.kind() {
-            ErrorKind::TrailingData { .. } => "there are bytes behind it".to_owned(),
+            ErrorKind::TrailingData { .. } => "it has trailing bytes".to_owned(),
             _ => format!("it is not X.509 in DER: {error}"),
         })
     }

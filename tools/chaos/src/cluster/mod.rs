@@ -71,7 +71,7 @@ impl Cluster {
         let leader = retry(|| {
             let mut leader = None;
             for node in 0..self.servers.len() {
-                if self.status_line(node)?.contains("leads") {
+                if self.status_line(node)?.contains("leader") {
                     leader = Some(node);
                 }
             }
@@ -96,7 +96,7 @@ impl Cluster {
 
     fn status_line(&self, node: usize) -> Result<String> {
         let status = self.servers[node].run("cluster status")?;
-        let line = status.lines().find(|line| line.contains("this one"));
+        let line = status.lines().find(|line| line.contains(", this node"));
         Ok(line.context("a node does not list itself")?.to_owned())
     }
 }

@@ -30,9 +30,9 @@ macro_rules! aliases {
     ($($resolution:ident, $since_unix:ident, $as_resolution:ident, $unit:literal;)+) => {$(
         #[doc = concat!("A duration in whole ", $unit, ".")]
         pub type $resolution = LimitedResolutionDuration<limited::$resolution>;
-        #[doc = concat!("A moment as the ", $unit, " since the Unix epoch.")]
+        #[doc = concat!("A timestamp as the ", $unit, " since the Unix epoch.")]
         pub type $since_unix = LimitedResolutionTimestamp<limited::$resolution, UnixEpoch>;
-        #[doc = concat!("A moment as the ", $unit, " since the `BonsaiDb` epoch.")]
+        #[doc = concat!("A timestamp as the ", $unit, " since the `BonsaiDb` epoch.")]
         pub type $as_resolution = LimitedResolutionTimestamp<limited::$resolution, BonsaiEpoch>;
     )+};
 }

@@ -139,7 +139,7 @@ pub(crate) fn position(token: &str, source: Source) -> Result<Position> {
 pub(crate) fn check_epoch(token: &str, epoch: u64) -> Result<()> {
     match token.rsplit('.').nth(1) {
         Some(made_in) if u64::from_str_radix(made_in, 16) != Ok(epoch) => Err(Error::expired(
-            "the token is of another database, or of this one before it was restored or created again: begin with the first page",
+            "the token belongs to another database, or to this one before it was restored or recreated: begin with the first page",
         )),
         _ => Ok(()),
     }
@@ -148,7 +148,7 @@ pub(crate) fn check_epoch(token: &str, epoch: u64) -> Result<()> {
 fn invalid(token: &str, of: &str) -> Error {
     let token = token.chars().take(40).collect::<String>();
     let text = format!(
-        "`{token}` is not a token of a {of}: give `after` what `token()` of an earlier stream of the same {of} has returned"
+        "`{token}` is not a token of a {of}: pass `after` the `token()` of an earlier stream of the same {of}"
     );
     Error::invalid_request(text)
 }

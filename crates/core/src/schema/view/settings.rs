@@ -31,7 +31,7 @@ use crate::schema::view::{SerializedView, ViewUpdatePolicy};
 /// assert_eq!(UsersByName.version(), 2);
 /// ```
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` does not say how its index is kept",
+    message = "`{Self}` has no index settings",
     label = "no `ViewSchema`",
     note = "derive it beside `View`: `#[derive(Clone, View, ViewSchema)]`"
 )]

@@ -68,7 +68,7 @@ impl Arguments {
         if input.peek(Token![.]) {
             return Err(Error::new(
                 word.span(),
-                "an index is over fields of the collection itself: for what is in them write a view, and list it in `views`",
+                "an index is over fields of the collection itself: for nested fields write a view, and list it in `views`",
             ));
         }
         if input.parse::<Option<Token![=]>>()?.is_some() {
@@ -131,8 +131,7 @@ impl Key {
         let is_option = matches!(last_segment(ty), Some((name, _)) if name == "Option");
         let message = match Cardinality::of(ty) {
             _ if is_option && is_unique && !self.is_each => format!(
-                "`{name}` may be nothing, and then one document alone could have none: `each({name})` makes an entry where \
-                 there is something"
+                "`{name}` is optional, so only one document could lack it: `each({name})` indexes only the documents that have it"
             ),
             Cardinality::One if self.is_each => {
                 format!("`{name}` has one value: write it without `each`")
@@ -158,7 +157,7 @@ impl Value {
         if is_number || (self.reduction != "sum" && self.reduction != "average") {
             return Ok(());
         }
-        let message = format!("`{field}` is no number, and has no {}", self.reduction);
+        let message = format!("`{field}` is not a number, and has no {}", self.reduction);
         Err(Error::new(field.span(), message))
     }
 
