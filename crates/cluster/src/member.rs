@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_odd_number_votes_and_those_who_do_stay() {
+    fn the_voter_count_is_odd_and_current_voters_are_preferred() {
         let voters = |mode, ready: &[NodeId], present: &[NodeId]| {
             let set = |nodes: &[NodeId]| nodes.iter().copied().collect();
             Vec::from_iter(super::voters(mode, present[0], &set(present), &set(ready)))

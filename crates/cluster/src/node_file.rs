@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_newer_list_tells_who_was_removed() {
+    fn only_a_newer_member_list_marks_nodes_as_removed() {
         let mut state = NodeState::default();
         state.update_members(members(5, &[1, 2, 3]));
         state.update_members(members(4, &[1]));

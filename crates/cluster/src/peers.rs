@@ -189,7 +189,7 @@ mod tests {
 
     /// Regression: a forced failover could overlook the newest replica of a node that had just started.
     #[test]
-    fn a_node_is_fit_only_when_its_roster_has_come_with_that() {
+    fn a_node_is_eligible_only_once_its_roster_has_arrived() {
         let heartbeat = |incarnation| Heartbeat {
             node: 1,
             incarnation,

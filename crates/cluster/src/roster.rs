@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_gets_only_what_has_changed_and_never_goes_back() {
+    fn a_peer_gets_only_deltas_and_its_version_never_decreases() {
         let at = |applied| ReplicaStatus {
             applied,
             ..ReplicaStatus::default()

@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_come_back_from_their_digits() {
+    fn bytes_round_trip_through_hexadecimal() {
         assert_eq!(encode(&[0, 0x0a, 0xff]), "000aff");
         assert_eq!(decode("000aFf").unwrap(), [0, 0x0a, 0xff]);
         assert!(decode("").unwrap().is_empty());

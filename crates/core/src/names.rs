@@ -431,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn names_compare_by_text_wherever_it_lives() {
+    fn static_and_owned_names_compare_by_text() {
         assert_eq!(Name::from("x"), Name::from(String::from("x")));
         assert!(Name::from("a") < Name::from(String::from("b")));
     }

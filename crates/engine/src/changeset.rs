@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_read_back_and_cut_ones_do_not() {
+    fn changes_round_trip_and_truncated_ones_fail() {
         let changes = [
             (key_of("a", b""), Some(&b""[..])),
             (key_of("a", b"1"), None),

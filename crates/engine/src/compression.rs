@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_read_back() {
+    fn bytes_round_trip() {
         for length in [128, 1_000, 65_000, 300_000] {
             let bytes = text(length);
             let block = Compression::Lz4.compress(&bytes).unwrap();

@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn values_have_the_json_of_the_table() {
+    fn values_convert_to_the_documented_json() {
         reads("a", &json!("a"));
         reads((1, -1, true, ()), &json!([1, -1, true, null]));
         let numbers = (1_234_567.25, 0.1, u64::MAX);
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_pot_or_nested_too_deep_has_no_json() {
+    fn invalid_or_too_deeply_nested_pot_has_no_json() {
         assert_eq!(from_pot(b""), None);
         assert_eq!(from_pot(b"Potatoes"), None);
         assert_eq!(from_pot(b"Pot\x01"), None);

@@ -106,7 +106,7 @@ mod tests {
     #[test]
     #[cfg(debug_assertions)]
     #[should_panic(expected = "under a latch")]
-    fn code_of_users_under_a_latch_is_noticed() {
+    fn user_code_under_a_latch_is_detected() {
         let latch = Latch::new(());
         drop(latch.lock());
         assert_unlatched();

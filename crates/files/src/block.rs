@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn blocks_read_back() {
+    fn blocks_round_trip() {
         let block = Block::from_document(document(Block::contents(b"abc", 5, u64::MAX))).unwrap();
         let start = Boundary {
             number: 3,

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_read_back() {
+    fn bytes_round_trip() {
         for extent in [extent(), Extent::empty()] {
             let bytes = extent.to_bytes();
             assert_eq!(bytes.len(), Extent::BYTES);
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn blocks_go_at_either_end() {
+    fn blocks_are_removed_at_either_end() {
         let end = extent().ending_at(at(5, 400));
         assert_eq!(
             (end.first, end.next, end.generation),

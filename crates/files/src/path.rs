@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn folders_are_found_by_what_they_begin_with() {
+    fn folders_are_found_by_prefix() {
         let key = |folder: &str| (folder.to_owned(), String::new());
         assert_eq!(below("/so").start, Bound::Included(key("/so")));
         assert_eq!(below("/so").end, Bound::Excluded(key("/sp")));

@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn problems_are_called_as_errors_are() {
+    fn problem_types_are_named_after_error_variants() {
         let kind = |error: Error| Problem::from(error).kind;
         assert_eq!(kind(Error::ViewNotFound), "urn:bonsaidb:view-not-found");
         let unknown = Error::DatabaseNotFound("a".to_owned());

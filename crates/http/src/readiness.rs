@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_is_named_until_there_is_room() {
+    fn a_full_disk_is_reported_until_space_is_freed() {
         let (disk, folder) = (FaultyFolder::new(0), tempfile::tempdir().unwrap());
         let storage = open(&disk, &folder);
         assert!(Checks::from(storage.health()).all_passed());
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_has_failed_is_named() {
+    fn a_failed_wal_is_reported() {
         let (disk, folder) = (FaultyFolder::new(0), tempfile::tempdir().unwrap());
         let storage = open(&disk, &folder);
         disk.set_faults(Faults {
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_closed_storage_is_named() {
+    fn a_closed_storage_is_reported() {
         let (disk, folder) = (FaultyFolder::new(0), tempfile::tempdir().unwrap());
         let storage = open(&disk, &folder);
         storage.clone().close().unwrap();

@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_come_before_files_and_profiles_are_kept_apart() {
+    fn variables_override_files_and_profiles_are_separate() {
         let home = tempfile::tempdir().unwrap();
         finds(&environment(&home, &[]), ["", "", "", ""]);
 

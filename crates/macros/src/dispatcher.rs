@@ -103,7 +103,7 @@ mod tests {
     use crate::testing::{contains, expansion, mistakes};
 
     #[test]
-    fn requests_are_handed_to_their_handlers() {
+    fn requests_are_dispatched_to_their_handlers() {
         expansion(
             expand,
             "#[dispatcher(input = a::B<C>, actionable = x)] struct D<T>(T) where T: E;",

@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_is_that_of_the_ready_made_files() {
+    fn omitted_arguments_have_the_defaults() {
         expansion(
             expand,
             "#[file_config(core = x, files = y)] struct S;",

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_elsewhere_leave_nothing() {
+    fn errors_outside_the_arguments_emit_nothing() {
         let two = r#"#[collection(name = "a")] struct A(#[natural_id] u8, #[natural_id] u8);"#;
         assert_eq!(remainder(two), None);
     }

@@ -171,7 +171,7 @@ mod tests {
 
     /// Regression: two shards with `[1, 2]` each gave `[1, 2, 1, 2]`, while key order gives `[1, 1, 2, 2]`.
     #[test]
-    fn equal_lists_are_not_put_one_after_the_other() {
+    fn equal_lists_are_not_concatenated() {
         let schematic = Item::schematic().unwrap();
         let reducer = Reducer {
             schematic: Arc::new(schematic),

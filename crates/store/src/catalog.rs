@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_is_never_given_twice() {
+    fn a_table_number_is_never_reused() {
         let mut writes = Writes::default();
         let mut catalog = Catalog::default();
         for scope in [Scope::Replicated, Scope::Node] {

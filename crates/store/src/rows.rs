@@ -209,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_opens_only_with_its_own_key_and_bytes() {
+    fn a_row_checksum_covers_key_and_value() {
         let key = to_row_key(TableId::new(17), b"key");
         let row = [&checksum(&key, b"value")[..], b"value"].concat();
         assert_eq!(open_row_value(&key, &row), Some(&b"value"[..]));
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn long_keys_are_put_together_like_short_ones() {
+    fn long_keys_are_encoded_like_short_ones() {
         for length in [0, 1, STACK_BYTES - 4, STACK_BYTES - 3, 1_000] {
             let key = vec![7; length];
             let expected = to_row_key(TableId::new(0x0102_0304), &key);
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_without_room_for_a_key_are_known() {
+    fn empty_ranges_are_detected() {
         let (a, b) = (&b"a"[..], &b"b"[..]);
         assert!(is_empty_range((Bound::Included(b), Bound::Included(a))));
         assert!(is_empty_range((Bound::Excluded(a), Bound::Excluded(a))));

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_of_every_length_read_back() {
+    fn numbers_of_every_length_round_trip() {
         for number in [0, 1, 127, 128, 16_383, 16_384, u32::MAX.into(), u64::MAX] {
             let mut buffer = Vec::new();
             push(number, &mut buffer);

@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn every_error_comes_back_as_it_was() {
+    fn every_error_round_trips() {
         for (code, error) in (1..).zip(every_error()) {
             let fault = Fault::from(&error);
             assert_eq!(fault.code, code);

@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn lies_are_noticed_at_once_and_new_kinds_are_skipped() {
+    fn invalid_headers_fail_at_once_and_new_kinds_are_skipped() {
         assert!(read(b"\x01\0\x01\x02\0\0\0\0").is_err());
         assert!(read(b"\0\0\0\x0b\0\0\0\0").is_err());
         let (skipped, _) = read(b"\0\0\0\x80\0\0\0\0").unwrap().unwrap();

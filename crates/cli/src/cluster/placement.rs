@@ -302,7 +302,7 @@ mod tests {
     use super::{Replicas, too_few_nodes};
 
     #[test]
-    fn more_replicas_than_nodes_are_pointed_out() {
+    fn more_replicas_than_nodes_cause_a_warning() {
         let note = too_few_nodes(Replicas::Count(9), 4).unwrap();
         assert!(note.contains("only 4 of 9 replicas"), "{note}");
         assert_eq!(too_few_nodes(Replicas::Count(4), 4), None);

@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_console_is_on_off_or_elsewhere() {
+    fn the_console_option_takes_on_off_or_an_address() {
         assert_eq!("on".parse(), Ok(Console::On));
         assert_eq!("off".parse(), Ok(Console::Off));
         let send_remote = "127.0.0.1:80".parse::<Console>();

@@ -84,7 +84,7 @@ mod tests {
 
     /// With QUIC, an address without a listener sends no refusal.
     #[tokio::test]
-    async fn neither_silence_nor_failures_keep_the_next_attempt_from_succeeding() {
+    async fn a_later_attempt_succeeds_after_hangs_and_failures() {
         let silent: Attempt = Box::pin(pending());
         let attempts = [silent, failing("refused"), Box::pin(async { Ok(7) })];
         let connected = first(attempts, Error::transport("test", "none"), Duration::MAX);
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_one_address_has_answered_is_told_although_another_is_silent() {
+    async fn an_error_is_reported_although_another_address_hangs() {
         let silent: Attempt = Box::pin(pending());
         let attempts = [silent, failing("wrong certificate")];
         let timeout = Duration::from_millis(10);

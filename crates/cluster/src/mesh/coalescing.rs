@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn what_ready_tasks_write_is_sent_together() {
+    async fn writes_of_ready_tasks_are_coalesced() {
         let (sender, mut written) = mpsc::unbounded_channel();
         let (packet, mut packets) = mpsc::unbounded_channel();
         Coalescing.spawn(Box::pin(async move {

@@ -92,7 +92,7 @@ mod tests {
 
     /// Explores every order of steps, snapshots, crashes, elections and changed goals, for three replicas on six nodes.
     #[test]
-    fn no_history_has_fewer_whole_replicas_and_each_can_reach_its_goal() {
+    fn no_history_loses_a_complete_replica_and_each_can_converge() {
         let all = (1..=6).collect::<Nodes>();
         let goals = [
             ([1, 2, 3], 3),

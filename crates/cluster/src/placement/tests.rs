@@ -140,14 +140,14 @@ fn a_dead_node_is_replaced_and_a_missing_one_is_not() {
 }
 
 #[test]
-fn a_dead_node_keeps_what_no_other_can_take() {
+fn a_dead_node_keeps_replicas_that_cannot_be_reassigned() {
     let mut fleet = Fleet::new(3, 3, sizes());
     fleet.health.insert(1, Health::Dead);
     assert_eq!(fleet.repair(), 0);
 }
 
 #[test]
-fn balancing_keeps_to_labels_and_named_nodes() {
+fn balancing_respects_labels_and_pinned_nodes() {
     let mut fleet = Fleet::new(6, 2, sizes());
     for (id, one) in &mut fleet.layout.databases {
         one.placement.policy = if id % 2 == 0 {
@@ -164,7 +164,7 @@ fn balancing_keeps_to_labels_and_named_nodes() {
 }
 
 #[test]
-fn policies_that_cannot_be_met_say_why() {
+fn unsatisfiable_policies_report_the_reason() {
     let (mut fleet, policy) = (Fleet::new(4, 2, []), PlacementPolicy::default);
     for (policy, reason) in [
         (policy().with_label("zone", "9"), "no node with zone=9"),

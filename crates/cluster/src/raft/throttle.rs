@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn copies_share_the_rate_evenly_and_save_nothing_up_while_idle() {
+    async fn transfers_share_the_rate_evenly_and_accrue_no_credit_while_idle() {
         let throttle = Throttle::default();
         throttle.set_rate(2_000_000);
         sleep(Duration::from_secs(100)).await;
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_new_rate_applies_to_a_copy_that_waits() {
+    async fn a_new_rate_applies_to_a_waiting_transfer() {
         let throttle = Throttle::default();
         throttle.set_rate(1_000_000);
         let begin = Instant::now();

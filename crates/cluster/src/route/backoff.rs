@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_is_sent_a_few_dozen_times_and_is_never_long_behind_a_new_leader() {
+    fn retries_are_few_and_add_little_delay_after_an_election() {
         let (mut backoff, mut waited, mut attempts) = (Backoff::new(), Duration::ZERO, 0);
         while waited < LEADER_TIMEOUT {
             let pause = backoff.advance();

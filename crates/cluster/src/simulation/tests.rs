@@ -270,7 +270,7 @@ fn a_snapshot_reports_progress_and_resumes_after_both_nodes_crash() {
 }
 
 #[test]
-fn a_full_disk_stops_one_group_until_there_is_room() {
+fn a_full_disk_stops_one_group_until_space_is_freed() {
     let full_disk = Faults {
         room_bytes: Some(0),
         ..Faults::default()

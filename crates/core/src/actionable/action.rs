@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn segments_come_in_order_and_stop_when_asked() {
+    fn segments_are_visited_in_order_until_a_break() {
         assert_eq!(segments(&NameOnly, 9), ["A", "B"]);
         assert_eq!(segments(&NameOnly, 1), ["A"]);
         assert_eq!(segments(&NameOnly.name(), 9), ["A", "B"]);

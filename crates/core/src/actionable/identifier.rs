@@ -172,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equality_and_hash_look_at_bytes() {
+    fn equality_and_hash_compare_bytes() {
         let text = Identifier::from("abcdefgh");
         let bytes = Identifier::from(b"abcdefgh");
         let integer = Identifier::from(u64::from_be_bytes(*b"abcdefgh"));
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn display_tells_the_variants_apart() {
+    fn display_distinguishes_the_variants() {
         assert_eq!(Identifier::Any.to_string(), "*");
         assert_eq!(Identifier::from(42).to_string(), "42");
         assert_eq!(Identifier::from("text").to_string(), "text");

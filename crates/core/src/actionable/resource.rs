@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn serialized_names_come_back() {
+    fn serialized_names_round_trip() {
         let name = ResourceName::named("a").and(1).and(vec![0, 255]);
         let bytes = crate::serialization::to_vec(&name).expect("serializes");
         assert_eq!(

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_statement_says_what_it_allows() {
+    fn a_statement_displays_its_actions_and_resources() {
         let statement = Statement::for_resources(["a", "b"]);
         assert_eq!(statement.to_string(), "nothing on a, b");
         let statement = statement.allowing(&action("C")).allowing(&action("D"));

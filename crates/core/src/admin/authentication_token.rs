@@ -268,7 +268,7 @@ mod login {
         }
 
         #[test]
-        fn a_text_stands_for_id_and_secret() {
+        fn the_text_form_encodes_id_and_secret() {
             let secret = SensitiveString("a_b-c".to_owned());
             let text = AuthenticationToken::to_text(42, &secret);
             assert_eq!(text.as_str(), "bdb_42_a_b-c");

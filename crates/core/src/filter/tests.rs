@@ -63,7 +63,7 @@ fn each_condition_is_true_where_it_should_be() {
 }
 
 #[test]
-fn errors_point_at_the_place() {
+fn errors_report_their_column() {
     let error = |text: &str| text.parse::<Filter>().unwrap_err();
     assert_eq!(
         error("état == Open").to_string(),
@@ -121,7 +121,7 @@ proptest! {
 }
 
 #[test]
-fn a_path_has_a_greatest_length_with_those_around_it() {
+fn the_path_length_limit_includes_enclosing_paths() {
     let path = |segments| vec!["a"; segments].join(".");
     assert!(path(20).parse::<Filter>().is_ok());
     for long in [

@@ -110,7 +110,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
     #[test]
-    fn every_value_comes_back_and_a_patch_of_another_field_keeps_it(rest in value()) {
+    fn every_value_round_trips_and_survives_a_patch_of_another_field(rest in value()) {
         let mut value = Numbered { number: 1, rest };
         let json = text(&value);
         let back = read::<Numbered>(json.as_bytes()).unwrap();
@@ -189,7 +189,7 @@ fn errors_and_ignored_fields_have_their_path() {
 }
 
 #[test]
-fn patches_are_those_of_the_standard() {
+fn patches_follow_rfc_7396() {
     let merged =
         |value: Value, change: Value| patch(&value, change.to_string().as_bytes()).unwrap();
     assert_eq!(
@@ -245,7 +245,7 @@ enum Untagged {
 }
 
 #[test]
-fn untagged_values_come_back_as_their_variant() {
+fn untagged_values_round_trip_as_their_variant() {
     for value in [
         Untagged::ById([(1, 1)].into()),
         Untagged::ByName([("1".to_owned(), 1)].into()),
@@ -286,7 +286,7 @@ fn unknown_fields_of_a_tagged_enum_are_named() {
 }
 
 #[test]
-fn a_path_is_checked_as_far_as_the_type_says() {
+fn a_path_is_checked_as_far_as_the_type_is_known() {
     let check = |filter: &str| {
         let paths = filter.parse::<crate::filter::Filter>().unwrap().paths();
         paths

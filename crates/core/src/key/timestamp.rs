@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn adding_ends_at_the_latest_timestamp() {
+    fn adding_saturates_at_the_latest_timestamp() {
         assert_eq!(Timestamp::MAX + Duration::from_nanos(1), Timestamp::MAX);
         assert_eq!(Timestamp::MAX + Duration::MAX, Timestamp::MAX);
         assert_eq!(timestamp(2, 0) + Duration::MAX, Timestamp::MAX);

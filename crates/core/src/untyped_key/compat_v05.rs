@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_the_published_database_are_translated() {
+    fn keys_of_v05_are_translated() {
         let text = str::to_owned;
         check(&42_u64, &[0, 0, 0, 0, 0, 0, 0, 42]);
         check(&-1_i32, &[255; 4]);

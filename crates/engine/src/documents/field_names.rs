@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_learned_while_a_copy_is_in_a_damaged_page() {
+    fn no_name_is_added_while_a_copy_is_in_a_damaged_page() {
         let (disk, collection) = (FaultyFolder::new(0), CollectionName::private("notes"));
         let open = || {
             Store::open(Arc::new(disk.clone()), Options::default())

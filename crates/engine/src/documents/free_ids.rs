@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn distances_are_those_of_numbers() {
+    fn distances_match_integer_differences() {
         let distance = |low: u32, high: u32| {
             let found = distance(&low.to_be_bytes(), &high.to_be_bytes())?;
             Some(u32::from_be_bytes(found.try_into().unwrap()))

@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn stored_documents_read_back() {
+    fn stored_documents_round_trip() {
         let (_store, database) = database();
         let mut before = 0;
         for compression in [None, Some(Compression::Lz4)] {
@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn lengths_that_are_not_those_of_the_contents_are_errors() {
+    fn mismatched_lengths_are_errors() {
         let (_store, database) = database();
         let contents = text(2_000_000);
         let mut before = 0;
@@ -352,7 +352,7 @@ mod tests {
 
     #[cfg(feature = "compression")]
     #[test]
-    fn pieces_that_do_not_get_shorter_stay_as_they_are_beside_others() {
+    fn incompressible_pieces_stay_plain_beside_compressed_ones() {
         let (_store, database) = database();
         let packing = packing(&database, Some(Compression::Lz4));
         let mut number = 1_u64;

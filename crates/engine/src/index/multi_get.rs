@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_those_of_the_keys_however_far_apart_they_lie() {
+    fn dense_and_sparse_keys_return_their_values() {
         let store = Store::open(Arc::new(MemoryFolder::new()), Options::default()).unwrap();
         let database = store.database("test").unwrap();
         let table = database.table("rows").unwrap();

@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_read_back() {
+    fn entries_round_trip() {
         let values = [
             Value::Bytes(Vec::new().into()),
             Value::Bytes(vec![1; 300].into()),

@@ -262,7 +262,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_read_back_with_collections_in_the_order_of_first_use() {
+    fn records_round_trip_with_collections_in_the_order_of_first_use() {
         let (a, b) = (TableId::new(300), TableId::new(20));
         let names = HashMap::from([
             (a, CollectionName::private("a")),

@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn segments_read_back() {
+    fn segments_round_trip() {
         let segment = Segment {
             last: 7,
             bytes: 1 << 40,

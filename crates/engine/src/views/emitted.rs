@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_read_back() {
+    fn rows_round_trip() {
         let keys = [&b""[..], b"a", &[7; 300]];
         let source = Header {
             id: DocumentId::from_u64(1),

@@ -392,7 +392,7 @@ mod tests {
     ];
 
     #[test]
-    fn entries_read_back_in_both_layouts() {
+    fn entries_round_trip_in_both_layouts() {
         for layout in [Layout::NonUnique, Layout::Unique] {
             for (key, id) in KEYS.iter().flat_map(|key| KEYS.map(|id| (key, id))) {
                 for (length, compression) in [(5, None), (5, Some(Compression::Lz4)), (500, None)] {
@@ -513,7 +513,7 @@ mod tests {
     }
 
     #[test]
-    fn several_values_of_one_key_read_back_in_both_orders() {
+    fn several_values_of_one_key_round_trip_in_both_orders() {
         let values = [&b"one"[..], b"", b"one"]
             .into_iter()
             .chain([&[7; 500][..]]);

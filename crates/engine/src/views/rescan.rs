@@ -137,7 +137,7 @@ mod tests {
 
     /// Regression: an unqueried lazy view retained the change log forever.
     #[test]
-    fn a_view_that_is_far_behind_keeps_no_changes_and_looks_at_all_documents() {
+    fn a_view_that_is_far_behind_retains_no_changes_and_rescans() {
         let db = TestDatabase::open::<Note>();
         overwrite(&db, 1_000, 0);
         assert_eq!(db.keys(&Notes, AccessPolicy::UpdateBefore), [0; 1_000]);

@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_read_back() {
+    fn rows_round_trip() {
         let revision = Revision::new(b"?");
         let mut row = Vec::new();
         push((revision, "a reason"), &mut row);

@@ -174,7 +174,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn states_read_back() {
+    fn states_round_trip() {
         for scan_from in [None, Some(Vec::new()), Some(vec![1; 200])] {
             let state = State {
                 version: 7,
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lazy_view_whose_changes_are_gone_looks_at_all_documents() {
+    fn a_lazy_view_with_an_obsolete_change_log_rescans() {
         let state = State {
             version: 0,
             policy: ViewUpdatePolicy::Lazy,

@@ -228,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_document_is_reported_once_and_a_hundred_are() {
+    fn each_document_is_logged_once_up_to_a_hundred() {
         let reported = LoggedDocuments::default();
         let header = |id| Header {
             id: DocumentId::from_u64(id),

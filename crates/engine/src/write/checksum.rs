@@ -143,13 +143,13 @@ mod tests {
 
     /// A later build must recognize a retry.
     #[test]
-    fn transactions_have_the_checksums_that_the_format_says() {
+    fn checksums_match_the_documented_format() {
         assert_eq!(checksum(&operations(), None), 0xe4be_f835);
         assert_eq!(checksum(&operations(), Some(&keys())), 0x901a_d6cb);
     }
 
     #[test]
-    fn every_part_of_a_change_of_keys_counts() {
+    fn every_part_of_a_kv_transaction_affects_the_checksum() {
         type Change = fn(&mut KeyTransaction);
         fn set(keys: &mut KeyTransaction) -> &mut SetCommand {
             match &mut keys.operations[0].command {

@@ -351,7 +351,7 @@ mod tests {
 
     /// A later release must recognize a retry, and decode its results.
     #[test]
-    fn outcomes_are_what_the_format_says() {
+    fn outcomes_match_the_documented_format() {
         let collection = CollectionName::private("notes");
         let id = DocumentId::from_u64(7);
         let header = |counter, contents: &[u8]| Header {

@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn every_byte_is_found_from_every_other() {
+    fn seeking_reaches_every_offset_from_every_other() {
         let stored = StoredExtent::new(&[3, 1, 10, 10, 2, 7, 10, 1]);
         let length = stored.extent.len();
         let mut cursor = stored.cursor(10);
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn blocks_are_taken_from_where_the_reader_is() {
+    fn blocks_start_at_the_current_position() {
         let stored = StoredExtent::new(&[4, 4, 2]);
         let mut cursor = stored.cursor(4);
         cursor.seek(SeekFrom::Start(6)).unwrap();
@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn blocks_that_do_not_join_are_damage() {
+    fn discontiguous_blocks_are_reported_as_damage() {
         let mut stored = StoredExtent::new(&[4, 4, 4]);
         stored.documents[1].contents = Block::contents(b"five!", 1_003, 0).into();
         let error = stored.load(&mut stored.cursor(4)).unwrap_err();

@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn past_a_number_databases_share_a_label() {
+    fn databases_beyond_the_limit_share_a_label() {
         let mut labels = Labels::default();
         assert_eq!(labels.assign(databases(0..200, 1)).len(), 200);
         let given = labels.assign(databases(0..203, 2));
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn counters_do_not_go_back_when_databases_come_and_go() {
+    fn counters_never_decrease_when_databases_are_created_and_deleted() {
         let mut labels = Labels::default();
         labels.assign(databases(100..303, 2));
         // Three new databases sort first by name, and one with the shared label is deleted.

@@ -131,7 +131,7 @@ fn printed() -> BTreeMap<String, Parsed> {
 }
 
 #[test]
-fn the_text_is_what_prometheus_reads() {
+fn the_output_is_valid_prometheus_text() {
     let metrics = printed();
     for metric in metrics.values().filter(|one| one.kind == "histogram") {
         check_histogram(metric);

@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_are_about_collections_and_not_about_ids() {
+    fn labels_name_collections_and_never_ids() {
         let labels_of = |target| RequestLabels::request(Method::Get, target).unwrap();
         let document = labels_of("/db/home/docs/notes/secret?x=y");
         assert_eq!(

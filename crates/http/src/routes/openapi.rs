@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn the_description_is_whole() {
+    fn the_description_is_complete() {
         let description = description();
         references(&description, &mut |to| {
             let found = description.pointer(to.trim_start_matches('#'));

@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn browsers_say_where_a_request_comes_from() {
+    fn the_origin_is_derived_from_browser_headers() {
         let allowed = ["https://notes.example.org".to_owned()];
         let site = |pairs: &[(&'static str, &'static str)]| {
             let pairs = pairs.iter();

@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_name_is_found_in_a_file_name_of_its_own() {
+    fn every_name_round_trips_through_a_distinct_file_name() {
         let long = "ä/".repeat(5_000);
         let names = [
             "7$2a", "hello", "$11", "3f$", "a b", ".hidden", "Ünï", // unescaped

@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn stars_are_shown_and_mistakes_taken_back() {
+    fn input_is_masked_and_backspace_deletes() {
         let keys = [
             Key::Char('a'),
             Key::Char('ü'),
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_of_another_program_is_a_password() {
+    fn a_piped_line_is_a_password() {
         let read = |mut input: &[u8]| read_line(&mut input);
         assert_eq!(*read(b" secret \r\nrest").unwrap(), " secret ");
         assert_eq!(*read(b"secret").unwrap(), "secret");

@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn guessers_slow_each_other_and_not_the_owner() {
+    fn attackers_delay_each_other_and_not_the_owner() {
         let (attempts, now) = (LoginLimiter::default(), Instant::now());
         for last in 1..=50 {
             assert_eq!(

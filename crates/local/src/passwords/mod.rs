@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn hashes_that_took_less_work_are_renewed() {
+    fn weaker_hashes_are_renewed() {
         let (weak, strong) = (with(1), with(3));
         let hash = weak.hash("secret".into()).unwrap().recv().unwrap().unwrap();
         let checked = check(&weak, "secret", &hash);
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn work_whose_caller_has_gone_is_not_done() {
+    fn cancelled_work_is_skipped() {
         let (passwords, release) = busy();
         let (sender, receiver) = flume::bounded(1);
         drop(passwords.run(Instant::now(), None, |_| false, move |_| sender.send(())));

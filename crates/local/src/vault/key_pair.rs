@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pairs_and_public_keys_read_back_and_changed_ones_are_refused() {
+    fn pairs_and_public_keys_round_trip_and_changed_ones_are_refused() {
         let pair = KeyPair::generate();
         let public = PublicKey::from(&pair);
         let bytes = pair.to_bytes().unwrap();

@@ -99,7 +99,7 @@ fn custom_protection_calls_the_handler() {
 }
 
 #[test]
-fn subactions_are_handed_on() {
+fn subactions_are_delegated() {
     contains(
         expand,
         "#[actionable(actionable = x)] enum A { #[actionable(subaction)] B(C) }",
@@ -116,7 +116,7 @@ fn subactions_are_handed_on() {
 }
 
 #[test]
-fn each_variant_says_how_it_is_protected() {
+fn each_variant_must_declare_its_protection() {
     let forgotten =
         "say how this request is protected\nhelp: #[actionable(protection = \"simple\")]";
     mistakes(

@@ -35,7 +35,7 @@ fn one_field_is_transparent() {
 }
 
 #[test]
-fn no_field_is_no_byte() {
+fn a_struct_without_fields_encodes_to_no_bytes() {
     for input in ["struct A;", "struct A();", "struct A {}"] {
         let input = format!("#[key(core = x)] {input}");
         contains(expand, &input, "type Error = ::core::convert::Infallible;");
@@ -88,7 +88,7 @@ fn several_fields_are_a_composite() {
 }
 
 #[test]
-fn composites_heed_the_arguments() {
+fn composites_apply_the_arguments() {
     for word in ["allow", "deny"] {
         let input = format!(
             r#"#[key(null_handling = {word}, name = "b", can_own_bytes)] struct A(u8, u8);"#

@@ -41,7 +41,7 @@ fn mistake(arguments: &str, item: &str, message: &str, async_text: &str) {
 }
 
 #[test]
-fn async_and_await_go() {
+fn async_and_await_are_removed() {
     twin(
         "pub async fn f() -> R { let a = g().await?; h(a).await.b }",
         "pub fn f() -> R { let a = g()?; h(a).b }",
@@ -58,7 +58,7 @@ fn macro_calls_and_nested_groups_are_reached() {
 }
 
 #[test]
-fn the_async_trait_attribute_goes_in_each_spelling() {
+fn the_async_trait_attribute_is_removed_in_each_spelling() {
     for attribute in [
         "#[async_trait]",
         "#[async_trait(?Send)]",
@@ -73,7 +73,7 @@ fn the_async_trait_attribute_goes_in_each_spelling() {
 }
 
 #[test]
-fn async_trait_bounds_go_with_a_predicate_that_has_no_other() {
+fn a_predicate_with_only_the_async_trait_bound_is_removed() {
     twin(
         "async fn f<T>() where T: 'async_trait, U: A {}",
         "fn f<T>() where U: A {}",
@@ -105,7 +105,7 @@ fn async_trait_bounds_go_with_a_predicate_that_has_no_other() {
 }
 
 #[test]
-fn async_trait_bounds_of_parameters_go_alone() {
+fn parameters_lose_only_the_async_trait_bound() {
     twin("async fn f<A, T: 'async_trait>() {}", "fn f<A, T>() {}");
     twin(
         "async fn f(t: impl A<Item = Vec<u8>> + 'async_trait) {}",
@@ -168,7 +168,7 @@ fn escapes_in_docs_are_no_words() {
 }
 
 #[test]
-fn marked_doc_lines_belong_to_one_world_as_written() {
+fn marked_doc_lines_stay_verbatim_in_one_flavor() {
     both(
         "",
         "/// A\n/// @async The twin is [`B`].\n/// @blocking The twin is [`AsyncB`].\nasync fn f() {}",
@@ -184,7 +184,7 @@ fn marked_doc_lines_belong_to_one_world_as_written() {
 }
 
 #[test]
-fn only_keeps_an_item_in_one_world() {
+fn only_keeps_an_item_in_one_flavor() {
     both(
         "",
         "impl AsyncA { /// One.\n #[only(async)] #[inline] pub fn f<A, B>() -> C where A: B, B: C {} \
@@ -195,7 +195,7 @@ fn only_keeps_an_item_in_one_world() {
 }
 
 #[test]
-fn only_ends_items_where_they_end() {
+fn only_finds_the_end_of_items() {
     for item in [
         "const fn f() {}",
         "const A: B = B { c };",
@@ -219,7 +219,7 @@ fn only_ends_items_where_they_end() {
 }
 
 #[test]
-fn only_ends_statements_where_they_end() {
+fn only_finds_the_end_of_statements() {
     for statement in [
         "let a = if b { 1 } else { 2 };",
         "let Some(a) = b else { return };",
@@ -245,7 +245,7 @@ fn only_ends_statements_where_they_end() {
 }
 
 #[test]
-fn only_ends_fields_and_their_like_where_they_end() {
+fn only_finds_the_end_of_comma_separated_elements() {
     for part in [
         "a: HashMap<B, C>,",
         "pub(crate) a: fn(A, B) -> C,",
@@ -350,7 +350,7 @@ fn methods_are_paired_and_the_rest_is_not() {
 }
 
 #[test]
-fn methods_of_one_world_are_not_paired() {
+fn methods_of_one_flavor_are_not_paired() {
     both(
         "methods, optional",
         "impl A { #[only(async)] fn b_async() {} fn b() {} fn c_async() {} }",
@@ -360,7 +360,7 @@ fn methods_of_one_world_are_not_paired() {
 }
 
 #[test]
-fn async_blocks_and_closures_are_mistakes_beside_the_async_text() {
+fn async_blocks_and_closures_are_errors_that_keep_the_async_item() {
     let message = "has no blocking form";
     for body in [
         "async { a }",
@@ -388,7 +388,7 @@ fn each_mistake_is_reported() {
 }
 
 #[test]
-fn equal_texts_are_a_mistake() {
+fn identical_flavors_are_an_error() {
     mistake("", "fn f() {}", "same text", "fn f() {}");
     mistake(
         "methods",
@@ -399,7 +399,7 @@ fn equal_texts_are_a_mistake() {
 }
 
 #[test]
-fn unknown_words_are_mistakes() {
+fn unknown_arguments_are_errors() {
     mistake(
         "colour",
         "async fn f() {}",

@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_read_as_they_are_written_alone() {
+    fn only_canonical_object_names_are_parsed() {
         let name = ObjectId::of(b"content");
         assert_eq!(name.to_string().parse(), Ok(name));
         let capital = name.to_string().to_uppercase();

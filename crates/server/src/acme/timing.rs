@@ -95,13 +95,13 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_is_looked_at_every_hour_and_when_it_is_due() {
+    fn a_certificate_is_checked_hourly_and_when_it_is_due() {
         assert_eq!(next_check(60 * DAY), Duration::from_secs(3600));
         assert_eq!(next_check(Duration::from_secs(5)), Duration::from_secs(5));
     }
 
     #[test]
-    fn pauses_grow_up_to_six_hours() {
+    fn the_backoff_grows_up_to_six_hours() {
         let seconds = (1..=7).map(|failures| backoff(failures).as_secs());
         let expected = [2, 16, 128, 1024, 8192, 21600, 21600];
         assert_eq!(seconds.collect::<Vec<_>>(), expected);
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn pauses_are_spread_over_a_tenth() {
+    fn jitter_adds_up_to_a_tenth() {
         let pause = Duration::from_secs(100);
         assert_eq!(jitter(pause, 0), pause);
         assert_eq!(jitter(pause, u8::MAX), Duration::from_secs(110));

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_path_stays_and_nothing_else_of_a_request() {
+    fn a_redirect_preserves_only_the_path() {
         let redirect = Redirect::new("db.example.com", 443);
         let location = |head: &[u8]| {
             let response = redirect.response(head);

@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn connections_count_as_long_as_they_are_there() {
+    fn connections_are_counted_while_open() {
         let metrics = Arc::<Metrics>::default();
         let count = || metrics.connections().map(|(_, count)| count).sum::<u64>();
         let connected = metrics.connect(Protocol::Http);
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_the_server_could_not_do_has_failed() {
+    fn only_server_errors_count_as_failures() {
         let of = |error: Error| Outcome::from(&Err::<(), _>(error));
         assert_eq!(of(Error::CollectionNotFound), Outcome::Refused);
         assert_eq!(of(Error::DiskFull(String::new())), Outcome::Failed);

@@ -54,7 +54,7 @@ async fn offenders_wait_together_and_other_addresses_do_not() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_user_who_holds_all_workers_and_memory_holds_up_only_itself() {
+async fn a_user_that_exhausts_workers_and_memory_blocks_only_itself() {
     let quotas = Quotas::new(2, 1);
     let [greedy, other] = [1, 2].map(|id| quotas.of(Principal::User(id)));
     let permits = [greedy.acquire_worker().await, greedy.acquire_worker().await];
@@ -99,7 +99,7 @@ async fn cancelled_requests_count_until_their_blocking_work_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_builds_no_message_without_room() {
+async fn a_stream_builds_no_message_without_capacity() {
     let quota = Quotas::new(16, 1).of(Principal::User(1));
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let receiver = pin!(receiver);

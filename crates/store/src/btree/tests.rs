@@ -94,7 +94,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(effort(40, 3_000)))]
 
     #[test]
-    fn trees_are_as_the_model(batches in prop::collection::vec((prop::collection::vec(run(), 0..5), [bound(), bound()], 0..8_u8), 1..14)) {
+    fn trees_match_the_model(batches in prop::collection::vec((prop::collection::vec(run(), 0..5), [bound(), bound()], 0..8_u8), 1..14)) {
         let (file, mut model, mut held) = (file(), Model::new(), Vec::new());
         let mut btree = open(&file);
         for (runs, bounds, choice) in batches {

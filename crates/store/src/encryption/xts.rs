@@ -135,7 +135,7 @@ mod tests {
 
     /// The expected bytes come from Python's `cryptography` 48, with sectors of 4 KiB.
     #[test]
-    fn the_bytes_are_those_of_the_standard() {
+    fn the_ciphertext_matches_a_reference_implementation() {
         let mut bytes = (0..2 * SECTOR_BYTES)
             .map(|at| u8::try_from(at % 251).unwrap())
             .collect::<Vec<_>>();

@@ -238,7 +238,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn others_cannot_look_into_new_folders() {
+    fn new_folders_are_private_to_their_owner() {
         let above = tempfile::tempdir().unwrap();
         let root = above.path().join("data").join("storage");
         DiskFolder::new(&root).create_folder("").unwrap();

@@ -206,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_cut_off_come_back_as_zeros() {
+    fn truncated_bytes_read_as_zeros_after_growing() {
         let file = MemoryFile::default();
         let end = CHUNK_BYTES as u64 + 10;
         file.write(CHUNK_BYTES as u64 - 2, &[7; 12]).unwrap();

@@ -43,7 +43,7 @@ mod tests {
     use crate::fs::{DiskFolder, Folder, OpenMode};
 
     #[test]
-    fn a_file_shrinks_only_when_it_has_no_name() {
+    fn a_file_shrinks_only_when_it_is_unlinked() {
         let root = tempfile::tempdir().unwrap();
         let folder = DiskFolder::new(root.path());
         let file = folder.open("a", OpenMode::Create).unwrap();

@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_rows_with_one_key_the_one_that_came_first_is_named_first() {
+    fn duplicate_rows_are_reported_in_insertion_order() {
         let mut rows = Import::default();
         for (key, value) in [
             (b"k", b"z"),

@@ -44,7 +44,7 @@ fn each_version_reads_its_own_state() {
 }
 
 #[test]
-fn keys_are_in_the_order_of_their_bytes_whatever_they_begin_with() {
+fn keys_sort_bytewise_with_any_prefix() {
     let mut keys = vec![
         vec![],
         vec![0],
@@ -84,7 +84,7 @@ fn a_rollback_keeps_other_versions() {
 }
 
 #[test]
-fn a_filter_that_is_made_while_threads_add_knows_every_row() {
+fn a_bloom_filter_built_during_inserts_contains_every_row() {
     let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
     let keys = |thread: u32| (0..2_000_u32).map(move |n| (thread * 2_000 + n).to_be_bytes());
     std::thread::scope(|scope| {
@@ -172,7 +172,7 @@ fn versions_may_be_added_out_of_order() {
 
 /// Regression: each read of a queue's head skipped up to 8,192 tombstones.
 #[test]
-fn tombstones_that_readers_keep_passing_make_it_large() {
+fn often_skipped_tombstones_trigger_a_checkpoint() {
     let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
     (0..1_000_u32).for_each(|key| add(&memtable, &key.to_be_bytes(), 1, None));
     let is_large_after_reading = |_: &u32| {

@@ -260,7 +260,7 @@ fn several_pages_may_be_damaged_at_once() {
 }
 
 #[test]
-fn a_file_of_which_nothing_is_left_stays_as_it_is() {
+fn an_unsalvageable_file_is_left_unchanged() {
     let bytes = vec![7; 100_000];
     let folder = folder_with(&bytes);
     let result = salvage(&folder, DATABASE, &Options::default(), &|_, _| false, MARK);

@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_before_the_oldest_holder_are_freed() {
+    fn entries_before_the_oldest_reference_are_freed() {
         let first = origin();
         let second = extended(&first);
         let third = extended(&second);

@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_write_to_a_guarded_key_is_a_conflict() {
+    fn only_a_write_to_the_read_set_is_a_conflict() {
         let mut draft = draft(Writes::default());
         draft.read_set.add(TABLE, b"k");
         assert!(draft.validate_against(&writes(b"other", Effect::Delete)));

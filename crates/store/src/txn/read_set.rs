@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn guarded_keys_are_found_in_whatever_order_they_came() {
+    fn keys_are_found_in_any_insertion_order() {
         let numbers = [5_u8, 5, 9, 3, 9, 200, 0, 5];
         let mut read_set = ReadSet::default();
         for number in numbers {

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn zeros_that_were_not_written_do_not_count() {
+    fn a_torn_frame_of_zeros_is_invalid() {
         let mut bytes = frame(96, &[0; 100]);
         assert!(is_intact(96, SEED, &bytes));
         *bytes.last_mut().unwrap() = 0;

@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn when_all_is_refused_nothing_is_left_to_wait_for() {
+    fn rejecting_all_records_leaves_none_to_wait_for() {
         let mut queue = Queue::default();
         enqueue(&mut queue, 1, 1, true);
         let group = queue.take(GROUP_BYTES);

@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn records_read_back_and_cut_ones_do_not() {
+    fn records_round_trip_and_truncated_ones_fail() {
         let mut buffer = Vec::new();
         for records in 5..7 {
             encode(records, &writes(), false, &mut buffer);
@@ -431,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn the_replicated_part_is_what_replicated_tables_get() {
+    fn the_replicated_part_has_the_writes_to_replicated_tables() {
         let replicated = |is_local| {
             let mut buffer = Vec::new();
             encode(1, &writes(), is_local, &mut buffer);

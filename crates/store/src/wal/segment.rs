@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_header_reads_back_and_no_changed_bit_does() {
+    fn a_header_round_trips_and_any_bit_flip_is_detected() {
         let before = Position {
             segment: 6,
             offset: 1_000,
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_segment_is_noted_later() {
+    fn the_forward_link_is_written_later() {
         let header = Header::new(7, Position::default(), 4_096);
         let next_of = |bytes: &[u8; HEADER_BYTES]| match Header::decode(7, bytes) {
             DecodedHeader::Header(header) => header.next,

@@ -59,7 +59,7 @@ fn a_large_response_does_not_hold_up_a_small_one() {
 }
 
 #[test]
-fn a_large_request_waits_until_it_is_admitted_and_small_ones_go_on() {
+fn a_large_request_waits_for_admission_while_small_ones_proceed() {
     let (mut client, mut server) = default_pair();
     let first = request(&mut client, vec![1; 5_000_000]);
     let second = request(&mut client, vec![2; 3_000_000]);
@@ -96,7 +96,7 @@ fn a_large_request_that_is_cancelled_halfway_leaves_nothing() {
 }
 
 #[test]
-fn a_large_request_must_not_go_on_before_it_is_admitted() {
+fn a_large_request_must_not_continue_before_admission() {
     let (mut client, mut server) = default_pair();
     let id = request(&mut client, vec![1; 5_000_000]);
     flush(&mut client, &mut server);
@@ -138,7 +138,7 @@ fn requests_wait_in_the_client_while_the_server_holds_many_bytes_of_them() {
 }
 
 #[test]
-fn a_side_that_sends_pings_and_reads_nothing_is_given_up() {
+fn a_peer_that_pings_without_reading_is_disconnected() {
     let (_, mut server) = default_pair();
     let mut ping = Vec::new();
     frame::write(&mut ping, Kind::Ping, 0, &[], &[]);
@@ -146,7 +146,7 @@ fn a_side_that_sends_pings_and_reads_nothing_is_given_up() {
 }
 
 #[test]
-fn messages_wait_for_a_program_that_does_not_take_them() {
+fn pushes_wait_for_a_slow_consumer() {
     let (mut client, mut server) = default_pair();
     let list = request(&mut client, vec![1]);
     let subscriber = client.request(vec![2], true).unwrap();
@@ -248,7 +248,7 @@ fn limits_hold_on_both_sides() {
 }
 
 #[test]
-fn who_is_silent_is_asked_and_then_given_up() {
+fn an_idle_peer_is_pinged_and_then_times_out() {
     let (mut client, mut server) = default_pair();
     assert_eq!(client.deadline(), 10 * SECOND);
     client.tick(9 * SECOND).unwrap();
@@ -277,7 +277,7 @@ fn who_is_silent_is_asked_and_then_given_up() {
 }
 
 #[test]
-fn after_goodbye_open_requests_are_answered_and_new_ones_refused() {
+fn after_bye_open_requests_complete_and_new_ones_are_refused() {
     let (mut client, mut server) = default_pair();
     let open = request(&mut client, vec![1]);
     flush(&mut client, &mut server);
@@ -369,7 +369,7 @@ fn every_request_gets_its_response() {
 }
 
 #[test]
-fn no_bytes_crash_it_or_make_it_keep_more_than_the_limit() {
+fn no_input_panics_or_exceeds_the_memory_limit() {
     let limits = Limits {
         body_bytes: 4_000,
         ..Limits::new(Side::Server)

@@ -89,7 +89,7 @@ mod tests {
     use crate::tls::KeyPair;
 
     #[test]
-    fn what_is_not_one_certificate_is_refused_with_the_reason() {
+    fn an_invalid_certificate_is_refused_with_the_reason() {
         let pair = KeyPair::new_self_signed("a.example");
         let mut bytes = Vec::from(pair.end_entity_certificate().clone());
         assert_eq!(

@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn authorities_need_no_name_of_a_host() {
+    fn ca_certificates_need_no_host_name() {
         let certificate = |names: Vec<String>| {
             let mut parameters = CertificateParams::new(names).unwrap();
             parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);

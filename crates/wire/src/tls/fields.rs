@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_says_what_is_wrong() {
+    fn a_validation_error_states_the_reason() {
         let fault = |bytes: &[u8]| Fields::read_valid(bytes).err().unwrap();
         assert_eq!(
             fault(&issued(2000, 2001)),
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_certificate_is_refused_and_no_changed_byte_panics() {
+    fn a_truncated_certificate_is_refused_and_no_changed_byte_panics() {
         let whole = issued(2000, 2100);
         for place in 0..whole.len() {
             assert!(Fields::read(&whole[..place]).is_err());

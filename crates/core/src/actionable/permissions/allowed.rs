@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn an_action_covers_what_begins_with_it() {
+    fn an_action_covers_names_with_its_prefix() {
         let allowed = allowing(&["A.B", "C"]);
         assert!(allowed.allows(&name("A.B")));
         assert!(allowed.allows(&name("A.B.C")));

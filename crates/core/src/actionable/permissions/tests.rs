@@ -43,7 +43,7 @@ fn allow_all_allows_every_action_on_every_named_resource() {
 }
 
 #[test]
-fn a_resource_covers_what_is_below_it_and_nothing_else() {
+fn a_resource_covers_only_its_descendants() {
     let permissions = Permissions::from(allow("a.b", "Read"));
     assert!(permissions.allowed_to(resource("a.b"), &action("Read")));
     assert!(permissions.allowed_to(resource("a.b.c.d"), &action("Read")));
@@ -129,7 +129,7 @@ fn statements_add_up_in_any_order() {
 }
 
 #[test]
-fn a_statement_speaks_of_each_of_its_resources() {
+fn a_statement_applies_to_each_of_its_resources() {
     let statement = Statement::for_resources(["a", "b"]).allowing(&action("Read"));
     let permissions = Permissions::from(statement);
     assert!(permissions.allowed_to(resource("a"), &action("Read")));
@@ -138,7 +138,7 @@ fn a_statement_speaks_of_each_of_its_resources() {
 }
 
 #[test]
-fn merging_allows_what_any_of_the_parts_allows() {
+fn merging_yields_the_union() {
     let read = Permissions::from(allow("a", "Read").with("quota", 1_u64));
     let write = Permissions::from(allow("*", "Write").with("quota", 2_u64));
     let merged = Permissions::merged([&read, &write, &Permissions::default()]);
@@ -158,7 +158,7 @@ fn merging_allows_what_any_of_the_parts_allows() {
 }
 
 #[test]
-fn a_denial_says_what_was_denied() {
+fn a_denial_names_the_action_and_the_resource() {
     let denied = Permissions::default()
         .check(resource("a.b"), &action("Document.Get"))
         .expect_err("nothing is allowed");
@@ -211,7 +211,7 @@ fn configuring_allows_nothing() {
 }
 
 #[test]
-fn they_are_equal_in_any_order() {
+fn permissions_are_equal_in_any_statement_order() {
     let hash = |permissions: &Permissions| {
         let mut hasher = DefaultHasher::new();
         permissions.hash(&mut hasher);
@@ -227,7 +227,7 @@ fn they_are_equal_in_any_order() {
 }
 
 #[test]
-fn very_deep_names_do_no_harm() {
+fn very_deep_names_do_not_overflow_the_stack() {
     let deep = "a.".repeat(100_000);
     let permissions = Permissions::from(vec![allow(&deep, "Read"), allow("a.*", "Write")]);
     assert!(permissions.allowed_to(resource(&deep), &action("Read")));
@@ -237,7 +237,7 @@ fn very_deep_names_do_no_harm() {
 }
 
 #[test]
-fn they_are_serialized_as_statements() {
+fn permissions_are_serialized_as_statements() {
     let permissions = Permissions::from(allow("a.*", "Read").with("quota", 1_u64));
     let json = serde_json::to_value(&permissions).expect("serializes");
     let statements: Vec<Statement> = serde_json::from_value(json).expect("reads");

@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_reduced_to_nothing() {
+    fn no_values_reduce_to_the_identity() {
         let nothing = All::reduce([].iter());
         assert_eq!((nothing.0.get(), nothing.1.get()), (0, 0.0));
         assert_eq!((nothing.2.get(), nothing.4.get()), (None, None));
@@ -238,7 +238,7 @@ mod tests {
 
     /// Regression: `Last` returned an older document's value when the last value was `None`.
     #[test]
-    fn a_value_that_is_nothing_is_stored_as_one() {
+    fn a_none_value_is_preserved() {
         let last = Last::reduce([Some(1), None].map(Last::of).iter());
         assert_eq!(last.get(), Some(&None));
         let stored = crate::serialization::to_vec(&last).unwrap();

@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_dates_and_times() {
+    fn timestamps_are_formatted_as_date_and_time() {
         let at = |seconds: i128| moment(seconds * NANOS_PER_SECOND);
         assert_eq!(at(0), "1970-01-01T00:00:00Z");
         assert_eq!(at(951_782_400), "2000-02-29T00:00:00Z");

@@ -193,7 +193,7 @@ mod tests {
     use crate::schema::{CollectionName, Qualified, ViewName};
 
     #[test]
-    fn resources_are_written_as_errors_have_them() {
+    fn resource_names_parse_as_errors_display_them() {
         let orders = CollectionName::private("orders");
         let theirs = CollectionName::new("my.authority", "orders");
         let id = DocumentId::from_u64(42);
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_of_a_resource_is_read_as_it() {
+    fn resource_names_round_trip_through_text() {
         let orders = CollectionName::private("orders");
         let id = DocumentId::from_u64(42);
         for (name, text) in [
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn an_action_that_is_not_there_is_a_mistake() {
+    fn an_unknown_action_is_an_error() {
         for known in ["Database", "Database.Document.Get", "Shop.Refund"] {
             assert_eq!(parse_action_name(known).unwrap().to_string(), known);
         }

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_read_back() {
+    fn tokens_round_trip() {
         for bytes in [&b""[..], b"\0", b"a.b", &[0xff; 40]] {
             let token = source().write(&Token::Document(id(bytes)), 7);
             let ids = ids_after(&token, source(), Range::default(), Sort::Ascending).unwrap();

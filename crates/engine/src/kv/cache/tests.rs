@@ -77,7 +77,7 @@ fn no_batch_starts_until_a_failed_one_is_requeued() {
 }
 
 #[test]
-fn a_refused_batch_does_not_touch_the_key_that_has_a_slot_now() {
+fn a_failed_batch_does_not_touch_a_reused_slot() {
     let mut cache =
         Cache::new(bonsaidb_store::MemoryBudget::new(128 << 20).reserve(Usage::Entries));
     let slot = load(&mut cache, "before");

@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_difference_of_large_numbers_may_be_as_far_off_as_in_another_order() {
+    fn cancellation_error_is_tolerated_up_to_that_of_other_orders() {
         let [one, other] = [0.25, 0.5].map(|variance| pot(&(1e9_f64, variance)));
         let orders = [0.25, 0.26].map(|variance| pot(&(1e9_f64, variance)));
         let orders = orders.each_ref().map(Vec::as_slice);
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn sets_and_maps_are_alike_in_any_order() {
+    fn sets_and_maps_are_equal_in_any_order() {
         let numbers = 0..1_000_u32;
         for _ in 0..4 {
             let [one, other] = [(); 2].map(|()| numbers.clone().collect::<HashSet<_>>());
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_of_other_formats_are_alike_where_they_may_say_the_same() {
+    fn unknown_formats_are_compared_by_heuristics() {
         let row = |count: u64, sum: f64| [count.to_le_bytes(), sum.to_le_bytes()].concat();
         let is_equal = |one: &[u8], other: &[u8]| approx_eq(one, other, &[], &[]);
         assert!(is_equal(

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn cuts_are_as_frequent_as_the_shape_says_and_end() {
+    fn boundaries_have_the_configured_frequency_and_a_bounded_height() {
         let shape = Shape {
             seed: SEED,
             ..Shape::new()

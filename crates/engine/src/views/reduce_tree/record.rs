@@ -231,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_read_back() {
+    fn records_round_trip() {
         for height in [0, 3] {
             for value in [None, Some(Vec::new()), Some(vec![0x80; 300])] {
                 let record = Record {
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn metas_read_back() {
+    fn metas_round_trip() {
         let root = Record {
             height: 2,
             count: 9,

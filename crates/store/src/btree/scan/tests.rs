@@ -6,7 +6,7 @@ use crate::fs::{Folder, MemoryFolder, OpenMode};
 
 /// The pages have valid checksums and share their children, which gives 100^20 paths.
 #[test]
-fn pages_that_lead_to_the_same_ones_are_followed_once() {
+fn shared_child_pages_are_visited_once() {
     let file = MemoryFolder::new().open("f", OpenMode::Create).unwrap();
     let (mut page, mut root) = (Vec::new(), None);
     Leaf::write(

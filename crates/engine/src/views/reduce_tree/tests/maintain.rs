@@ -369,7 +369,7 @@ fn reduce_tree(database: &Database, maintainer: &TreeMaintainer<'_>) -> Rows {
 
 /// In the old format, the rows of the dirty log had no numbers.
 #[test]
-fn a_reduce_tree_of_the_format_before_is_rebuilt() {
+fn a_reduce_tree_of_the_previous_format_is_rebuilt() {
     let mut random = Random::new(11);
     let database = memory();
     let view = Reducing::new(concatenation);
@@ -499,7 +499,7 @@ fn resolve(database: &Database, model: &mut Model, uncertain: Option<Model>) {
 }
 
 #[test]
-fn a_reduce_tree_of_nothing_is_its_meta_row() {
+fn an_empty_reduce_tree_has_only_its_meta_row() {
     let database = memory();
     let view = Reducing::new(sum);
     let maintainer = maintainer(&view, tables(&database, "view", false), false);
