@@ -20,7 +20,7 @@ use crate::target::{Target, get};
 /// The candidates for tab completion.
 struct Completions {
     commands: Vec<String>,
-    /// Of collections and views.
+    /// The names of collections and views.
     names: Vec<String>,
 }
 

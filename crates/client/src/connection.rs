@@ -125,9 +125,9 @@ impl Drop for CancelOnDrop<'_> {
 /// The limit on the total length of a response's pages.
 const RESPONSE_BYTES_MAX: usize = Limits::new(Side::Client).body_bytes as usize;
 
-/// The code of the goodbye of a server that shuts down.
+/// The code of the `Bye` frame at a server's shutdown.
 const BYE_SHUTDOWN: u16 = 0;
-/// The code of a goodbye to a rejected client.
+/// The code of the `Bye` frame that rejects a client.
 const BYE_REJECTED: u16 = 1;
 
 impl Connection {
@@ -368,7 +368,7 @@ impl Connection {
         Ok(self.exchange(request, None).await?.1)
     }
 
-    /// The same, with a timeout.
+    /// Sends a request with a timeout, and returns its response.
     pub async fn call_within(
         &self,
         request: Vec<u8>,

@@ -27,10 +27,10 @@ pub enum Error {
         "this storage has databases or users of its own, which joining a cluster would replace: join with a new folder"
     )]
     NotEmpty,
-    /// The text is no invitation.
+    /// The text is not a valid invitation.
     #[error("invalid invitation: copy it from `cluster add`")]
     InvalidInvitation,
-    /// The invitation was used, or is too old.
+    /// The invitation was already used, or has expired.
     #[error(
         "the invitation is mistyped, already used, or expired: create another one with `cluster add`"
     )]
@@ -51,7 +51,7 @@ pub enum Error {
     /// The node has stopped.
     #[error("this node has stopped")]
     Stopped,
-    /// Others have removed this node.
+    /// This node was removed from the cluster.
     #[error(
         "this node was removed from its cluster. Its data is still here; join with a new folder"
     )]

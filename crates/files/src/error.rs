@@ -15,7 +15,7 @@ pub enum Error {
     /// A path is empty, or does not begin with `/`.
     #[error("the path of a file must begin with `/`")]
     InvalidPath,
-    /// There is a file at this path.
+    /// A file already exists at this path.
     #[error("there is a file at this path already: load it, or choose another path")]
     AlreadyExists,
     /// The file was deleted while it was being opened.

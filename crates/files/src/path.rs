@@ -25,7 +25,7 @@ impl FilePath {
         }
     }
 
-    /// Returns the path of a file that is looked for.
+    /// Parses a path for a lookup.
     pub fn for_lookup(path: &str) -> Result<Self, Error> {
         match path.strip_suffix('/').unwrap_or(path) {
             "" if path.is_empty() => Err(Error::InvalidPath),

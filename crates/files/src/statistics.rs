@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// The count and total size of files, from [`FileConfig::stats`](crate::FileConfig::stats).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Statistics {
-    /// The length of all files together.
+    /// The total length of the files, in bytes.
     pub total_bytes: u64,
     /// The number of files.
     pub file_count: usize,

@@ -109,7 +109,7 @@ impl Bucket {
         })
     }
 
-    /// Returns an object that must be there.
+    /// Returns an object, or fails if it is missing.
     pub fn load(&self, object: &str) -> Result<Vec<u8>, Error> {
         let content = self.read(object, u64::MAX)?;
         let content = content.ok_or_else(|| self.missing(object))?;

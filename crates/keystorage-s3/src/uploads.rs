@@ -71,7 +71,7 @@ impl Uploads {
             .ok()
     }
 
-    /// Waits until all of them have arrived or failed.
+    /// Waits until all uploads have completed or failed.
     pub async fn finish(&self) {
         let _ = self.free.acquire_many(IN_FLIGHT_MAX).await;
     }

@@ -186,7 +186,7 @@ mod tests {
         assert!(reducer.in_any_order(&partial, &partial).is_none());
     }
 
-    /// Nearly each reduction to such a map read all mappings.
+    /// Regression: almost every reduction to such a map scanned all mappings.
     #[test]
     fn maps_with_numbers_as_keys_are_equal_in_any_order() {
         let map = || {

@@ -15,7 +15,6 @@ pub struct Options {
     pub memory_bytes: usize,
     /// The maximum number of open database files, unless more are in use at once. Others reopen on demand. Defaults to
     /// 256.
-    /// 256. Others reopen on demand.
     pub open_databases_max: usize,
     /// The maximum size of a group commit, across all databases. Defaults to 1 MiB.
     ///

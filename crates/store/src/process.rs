@@ -3,7 +3,7 @@
 
 use crate::error::{Error, Result};
 
-/// The process that opened something.
+/// The identity of the process that opened a store or a lock.
 #[derive(Clone, Debug)]
 pub(crate) struct Process(forkguard::Guard);
 

@@ -19,7 +19,7 @@ pub type KeyRange<'k> = (Bound<&'k [u8]>, Bound<&'k [u8]>);
 /// The unbounded range.
 pub const ALL_KEYS: KeyRange<'static> = (Bound::Unbounded, Bound::Unbounded);
 
-/// Keys up to this length are put together on the stack.
+/// Keys up to this length are built on the stack.
 const STACK_BYTES: usize = 128;
 
 /// Calls `f` with the key of a row.

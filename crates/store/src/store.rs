@@ -394,7 +394,7 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// The first error met. Everything is closed all the same.
+    /// The first error. All files are closed regardless.
     pub fn close(&self) -> Result<()> {
         self.registry.close()
     }

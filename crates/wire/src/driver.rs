@@ -78,7 +78,7 @@ impl Driver {
         done
     }
 
-    /// The same for work that sends nothing.
+    /// Like [`with`](Self::with), without waking the I/O task.
     pub fn with_no_wake<T>(&self, work: impl FnOnce(&mut Connection) -> T) -> T {
         work(&mut self.lock().connection)
     }

@@ -23,7 +23,7 @@ pub struct Fault {
 const API: u16 = 0;
 
 impl Fault {
-    /// Makes a fault of the error of a custom API.
+    /// Wraps the error of a custom API.
     #[must_use]
     pub fn of_api(name: ApiName, error: Bytes) -> Self {
         let text = format!("api `{name}` returned an application error");
@@ -39,7 +39,7 @@ impl Fault {
     ///
     /// # Errors
     ///
-    /// The fault, if it is none.
+    /// The fault itself, if it is not a custom API's error.
     pub fn into_api_error(self) -> Result<(ApiName, Bytes), Self> {
         match decode::<ApiMessage>(&self.detail) {
             Ok(ApiMessage { name, response }) if self.code == API => Ok((name, response)),

@@ -159,7 +159,7 @@ enum Action {
 }
 
 impl Action {
-    /// Whether `--database` has a meaning for it.
+    /// Whether the command accepts `--database`.
     const fn takes_database(&self) -> bool {
         !matches!(
             self,

@@ -41,7 +41,7 @@ impl Group {
         self.retain(RETENTION).await
     }
 
-    /// The same with other limits.
+    /// Purges the log with the given retention limits.
     pub async fn retain(&self, retention: Retention) -> io::Result<()> {
         let replica = self.handle.get();
         let purged_in_store = replica.entries().purged().index.as_u64();

@@ -29,7 +29,7 @@ struct Transfer {
 }
 
 impl Fleet {
-    /// From 1 MiB to 16 GiB, as many in each doubling.
+    /// Log-uniform from 1 MiB to 16 GiB.
     fn large(nodes: u64, racks: u64) -> Self {
         let size = |id: u64| {
             let random = id.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;

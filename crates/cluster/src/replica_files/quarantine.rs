@@ -91,7 +91,7 @@ impl ReplicaFiles {
     }
 }
 
-/// Copies a file or a folder, if it is there.
+/// Copies a file or a folder, if it exists.
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     if from.is_dir() {
         fs::create_dir_all(to)?;

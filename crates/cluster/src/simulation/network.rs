@@ -26,7 +26,7 @@ pub(super) struct Network(Arc<Mutex<Links>>);
 pub(super) struct Links {
     /// By node and group.
     pub groups: BTreeMap<(NodeId, u64), Weak<Group>>,
-    /// Nothing gets from the first node to the second.
+    /// The directed links that drop all messages.
     pub partitions: BTreeSet<(NodeId, NodeId)>,
     /// The percentage of messages that are lost. The same share is delayed by up to two seconds.
     pub loss_percent: usize,
@@ -89,7 +89,7 @@ impl Transport for SimulatedTransport {
     }
 }
 
-/// A message and when it arrives, unless it is lost.
+/// A message with its arrival time, unless it is lost.
 type Sent = Option<(Instant, Vec<u8>)>;
 
 /// One end of a stream.

@@ -152,7 +152,7 @@ mod login {
             Self::create_expiring(identity, None, database)
         }
 
-        /// The async twin of [`create`](Self::create).
+        /// The async form of [`create`](Self::create).
         ///
         /// # Errors
         ///

@@ -25,7 +25,7 @@
 //! let user = User::load("ana", &admin)?.expect("created above");
 //! assert_eq!(user.contents.groups, [readers.header.id]);
 //!
-//! // A handle that may do what its user may.
+//! // A handle with the user's permissions.
 //! let as_ana = storage.assume_identity(IdentityReference::user("ana")?)?;
 //! assert!(as_ana.create_user("bob").is_err());
 //! # Ok(())

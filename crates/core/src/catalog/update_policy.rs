@@ -38,7 +38,7 @@ use serde::{Deserialize, Serialize};
 /// let ana = User { name: "ana".to_owned() };
 /// ana.clone().push_into(&db)?;
 /// let refused = ana.push_into(&db).unwrap_err();
-/// assert_eq!(refused.contents.name, "ana"); // the value comes back
+/// assert_eq!(refused.contents.name, "ana"); // the error returns the value
 /// assert!(refused.error.is_unique_key_error::<UsersByName, _>(&db));
 /// # Ok(())
 /// # }

@@ -27,7 +27,7 @@ use crate::{Error, Result};
 ///     category: Option<String>,
 /// }
 ///
-/// /// How many posts there are in each category.
+/// /// The number of posts in each category.
 /// #[derive(Debug, Clone, View, ViewSchema)]
 /// #[view(collection = Post, key = Option<String>, value = u32, name = "by-category")]
 /// struct PostsByCategory;

@@ -277,7 +277,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         role: R,
     ) -> Result<()>;
 
-    /// Takes a role from a user, if it has it.
+    /// Revokes a user's role, if the user has it.
     ///
     /// # Errors
     ///

@@ -13,7 +13,7 @@ use crate::connection::LowLevelConnection;
 use crate::query::AsyncPages;
 use crate::query::{Page, Pages, Selection};
 
-/// One page with everything.
+/// A cursor whose only page is the whole result.
 struct SinglePage(Option<Page>);
 
 #[twin(optional)]

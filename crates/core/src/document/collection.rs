@@ -39,14 +39,14 @@ use crate::{Error, Result};
 /// theirs.contents.count = 10;
 /// theirs.update(&db)?;
 ///
-/// // Another writer was first: the header in the error is that of the stored document.
+/// // A concurrent write wins: the header in the error is that of the stored document.
 /// mine.contents.count = 1;
 /// let error = mine.update(&db).unwrap_err();
 /// assert!(matches!(error, Error::DocumentConflict(..)));
 /// let stored = error.conflicting_document::<Counter>().expect("a conflict");
 /// assert_eq!(stored.revision, theirs.header.revision);
 ///
-/// // Reads anew and tries again until no other change comes in between.
+/// // Reloads the document and retries on a conflict.
 /// mine.modify(&db, |counter| counter.contents.count += 1)?;
 /// assert_eq!(mine.contents.count, 11);
 /// # Ok(())

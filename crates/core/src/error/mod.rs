@@ -112,7 +112,7 @@ pub enum Error {
     /// A text is not an encoded name.
     #[error(transparent)]
     InvalidName(#[from] InvalidNameError),
-    /// The session may not do this.
+    /// The session lacks the permission.
     #[error(transparent)]
     PermissionDenied(#[from] PermissionDenied),
     /// A password could not be hashed.

@@ -17,7 +17,7 @@ pub(super) enum Absent {
     BecomesNull,
 }
 
-/// Appends `target` as `patch` changes it.
+/// Appends the result of applying `patch` to `target`.
 pub(super) fn merge(
     target: Option<Json<'_>>,
     patch: Json<'_>,

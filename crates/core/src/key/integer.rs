@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use super::{ByteSource, Key, NextValueError};
 use crate::key::basic::basic_encoding;
 
-/// The bytes of a key are too few or too many for its type.
+/// The encoded key has the wrong length for its type.
 #[derive(Debug, thiserror::Error)]
 #[error("the stored key has another length than its type: was the type changed?")]
 pub struct IncorrectByteLength;

@@ -13,7 +13,7 @@ use super::{ByteSource, IncorrectByteLength, Key, KeyEncoding, KeyVisitor, NextV
 /// An error of decoding a non-zero integer.
 #[derive(Debug, thiserror::Error)]
 pub enum NonZeroKeyError {
-    /// The bytes are too few or too many for the integer.
+    /// The encoded key has the wrong length for the integer.
     #[error("the stored key has another length than its type: was the type changed?")]
     IncorrectByteLength,
     /// The integer is zero.

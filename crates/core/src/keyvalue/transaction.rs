@@ -113,7 +113,7 @@ impl KeyTransaction {
     /// use bonsaidb_core::Error;
     /// use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
     ///
-    /// /// Lets each client do ten things a minute.
+    /// /// Limits each client to ten requests per minute.
     /// fn is_allowed<K: KeyValue>(database: &K, client: &str) -> Result<bool, Error> {
     ///     let count = KeyTransaction::new()
     ///         .insert(client, 0_u64, Some(Duration::from_secs(60)))

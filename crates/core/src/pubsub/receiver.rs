@@ -122,7 +122,7 @@ impl Receiver {
         if is_forked { Err(Disconnected) } else { Ok(()) }
     }
 
-    /// Returns the next message if it is there.
+    /// Returns the next message without waiting.
     ///
     /// # Errors
     ///

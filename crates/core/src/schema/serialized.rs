@@ -43,11 +43,11 @@ use crate::{Error, Result};
 ///
 /// let db = Database::open::<Shape>(StorageConfiguration::new(folder.path()))?;
 ///
-/// // Stored under an id of its own, or under one that is given.
+/// // Insert with an assigned id, or with an explicit one.
 /// let square = Shape { sides: 4 }.push_into(&db)?;
 /// let mut shape = Shape { sides: 5 }.insert_into(&100, &db)?;
 ///
-/// // Changed: unless another writer has changed it in between.
+/// // Update. It fails on a concurrent change.
 /// shape.contents.sides = 6;
 /// shape.update(&db)?;
 ///

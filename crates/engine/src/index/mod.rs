@@ -188,7 +188,7 @@ impl Indexes {
         self.iter().for_each(|index| index.wait_until_idle());
     }
 
-    /// Releases all pinned snapshots for good.
+    /// Releases all pinned snapshots permanently.
     pub fn close(&self) {
         self.iter().for_each(|index| index.close());
     }

@@ -1,8 +1,7 @@
 //! The fallback uniqueness check while duplicates in existing documents block the build of a unique index. It allows
 //! the writes that remove duplicates, and rejects those that add one.
 //!
-//! Such a write may repair a duplicate, but must not add one. The index is incomplete, so the check scans the
-//! documents.
+//! The index is incomplete, so the check scans the documents.
 
 use std::collections::HashMap;
 

@@ -27,7 +27,7 @@ pub(super) struct StoredExtent {
     pub extent: Extent,
 }
 
-/// Returns the extent of a file, if the file is there.
+/// Returns the extent of a file, if the file exists.
 #[twin]
 pub(super) async fn extent_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
@@ -114,7 +114,7 @@ async fn replace_async<Config: FileLayout, D: AsyncConnection>(
     }
 }
 
-/// Returns whether a document has changed or is gone.
+/// Returns whether a document has been changed or deleted.
 fn is_conflict_on(error: &Error, id: &DocumentId) -> bool {
     match error {
         Error::DocumentConflict(_, header) => header.id == *id,
@@ -221,7 +221,7 @@ async fn delete_blocks_async<Config: FileLayout, D: AsyncConnection>(
     Ok(())
 }
 
-/// Returns the block with a byte.
+/// Returns the block that contains a byte offset.
 #[twin]
 async fn find_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
@@ -254,7 +254,7 @@ async fn block_async<Config: FileLayout, D: AsyncConnection>(
 
 /// Deletes a file: its entry, its extent and its blocks.
 ///
-/// A very long file gets shorter first, in several transactions.
+/// A very long file is truncated first, in several transactions.
 #[twin]
 pub(super) async fn delete_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,

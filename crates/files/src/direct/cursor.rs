@@ -65,7 +65,7 @@ impl Cursor {
         self.buffer_size = bytes as u64;
     }
 
-    /// Returns the number of bytes from here to the end.
+    /// Returns the number of remaining bytes.
     pub const fn remaining(&self) -> u64 {
         self.extent.next.offset.saturating_sub(self.position)
     }

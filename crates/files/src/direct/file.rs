@@ -75,7 +75,7 @@ impl<Database: Clone, Config: FileLayout> File<Database, Config> {
         [self.containing_path(), self.name()].concat()
     }
 
-    /// Returns when the file was created.
+    /// Returns the creation time of the file.
     pub const fn created_at(&self) -> TimestampAsNanoseconds {
         self.document.contents.created_at
     }
@@ -175,7 +175,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
         Ok(stored.await?.map_or(0, |stored| stored.extent.len()))
     }
 
-    /// Returns whether there are no bytes in the file now.
+    /// Returns whether the file is currently empty.
     ///
     /// # Errors
     ///
@@ -234,7 +234,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
         changes::append_async::<Config, D>(self.id(), data, &self.database.0).await
     }
 
-    /// Stores the metadata as they are in this handle.
+    /// Stores this handle's metadata.
     ///
     /// # Errors
     ///

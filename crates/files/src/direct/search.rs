@@ -10,7 +10,7 @@ use crate::extent::Extent;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Search {
     pub offset: u64,
-    /// The byte is not before this.
+    /// The lower bound of the search.
     low: Boundary,
     /// The byte is before this.
     high: Boundary,
@@ -18,7 +18,7 @@ pub(crate) struct Search {
 }
 
 impl Search {
-    /// Returns the byte must be in the extent.
+    /// Starts a search. The byte must be in the extent.
     pub const fn new(extent: &Extent, offset: u64) -> Self {
         Self::after(extent.first, extent, offset)
     }
@@ -38,7 +38,7 @@ impl Search {
         self.misses > 0
     }
 
-    /// Returns whether the block is known that begins with the byte.
+    /// Returns whether the byte is at a known block boundary.
     pub const fn is_known(&self) -> bool {
         self.offset == self.low.offset
     }

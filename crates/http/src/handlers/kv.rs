@@ -122,7 +122,7 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     )?)
 }
 
-/// A key, its value, and when it expires.
+/// A key with its value and expiration.
 type Entry = (String, Value, Option<Timestamp>);
 
 /// Reads the keys that still exist, up to [`PAGE_BYTES`]. Also returns the last key read, if any remain.

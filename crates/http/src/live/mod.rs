@@ -80,7 +80,7 @@ pub struct OwnerQuota {
 fn too_many() -> Problem {
     Problem::new(
         503,
-        "too-many-live-answers",
+        "too-many-live-queries",
         "there are too many different live queries: try again later",
     )
 }

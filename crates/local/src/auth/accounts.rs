@@ -202,7 +202,7 @@ impl<H: Host> Accounts<'_, H> {
     }
 }
 
-/// Puts `id` into a list, or takes it out.
+/// Adds `id` to a list, or removes it.
 fn set(ids: &mut Vec<u64>, id: u64, wanted: bool) {
     if !wanted {
         ids.retain(|present| *present != id);

@@ -102,7 +102,7 @@ const fn is_outdated(error: &Error) -> bool {
     )
 }
 
-/// Takes `id` out of a list, and returns whether it was there.
+/// Removes `id` from a list, and returns whether it was present.
 fn remove(ids: &mut Vec<u64>, id: u64) -> bool {
     let before = ids.len();
     ids.retain(|present| *present != id);

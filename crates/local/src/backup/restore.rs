@@ -54,7 +54,7 @@ const OPERATION_BYTES: usize = 200;
 /// storage.backup(&backup)?;
 /// note.delete(&work)?;
 ///
-/// // The database as it was, beside the one as it is.
+/// // Restore the backup under a new name, beside the current database.
 /// let options = RestoreOptions::default().only("work").rename("work", "work-before");
 /// storage.restore_with(&backup, &options)?;
 /// let before = storage.database::<Note>("work-before")?;

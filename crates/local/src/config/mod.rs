@@ -144,7 +144,7 @@ pub struct StorageConfiguration {
     ///     Builder, KeyValuePersistence, PersistenceThreshold, StorageConfiguration,
     /// };
     ///
-    /// // After a minute, or when a thousand changes have come together.
+    /// // After a minute, or after a thousand changes.
     /// let persistence = KeyValuePersistence::lazy([
     ///     PersistenceThreshold::after_changes(1).and_duration(Duration::from_secs(60)),
     ///     PersistenceThreshold::after_changes(1_000),

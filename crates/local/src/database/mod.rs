@@ -48,7 +48,7 @@ pub(crate) use routing::Routing;
 /// assert_eq!(read.contents.sides, 3);
 ///
 /// read.delete(&db)?;
-/// db.compact()?; // gives the space back, beside readers and writers
+/// db.compact()?; // reclaims space while reads and writes continue
 /// # Ok(())
 /// # }
 /// ```

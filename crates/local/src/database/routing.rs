@@ -99,7 +99,7 @@ impl Database {
         Ok(here)
     }
 
-    /// The same, unless the tables have to be opened first.
+    /// Like [`here`](Self::here), but only if the tables are already open.
     pub(crate) fn try_current_replica(&self) -> Option<Self> {
         let state = self.state.newest();
         (!state.is_outdated()).then(|| Self {

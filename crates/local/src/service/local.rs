@@ -287,7 +287,7 @@ mod tests {
 
     use super::*;
 
-    /// A large document held up the small ones of all other tasks.
+    /// Regression: a large document delayed the small writes of all other tasks.
     #[test]
     fn transactions_with_large_documents_are_not_small() {
         let insert = |bytes| Operation::insert(CollectionName::private("a"), None, vec![0; bytes]);

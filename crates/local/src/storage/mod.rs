@@ -51,11 +51,11 @@ use crate::{Database, Result, StorageId};
 /// let text = "Water the tree".to_owned();
 /// Note { text }.push_into(&home)?;
 /// assert_eq!(Note::all(&work).count()?, 0);
-/// assert_eq!(storage.list_databases()?.len(), 3); // and the one for administration
+/// assert_eq!(storage.list_databases()?.len(), 3); // and the admin database
 ///
 /// storage.delete_database("work")?;
 /// drop((work, home));
-/// storage.close()?; // as dropping does, but errors are told
+/// storage.close()?; // like dropping it, but reports errors
 /// # Ok(())
 /// # }
 /// ```

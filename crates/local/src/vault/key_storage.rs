@@ -21,7 +21,7 @@ pub trait VaultKeyStorage: Send + Sync + Debug + 'static {
     ///
     /// # Errors
     ///
-    /// It is not known whether there is one, or it cannot be read.
+    /// The key store is unreachable, or the key is unreadable.
     fn vault_key_for(&self, storage_id: StorageId) -> Result<Option<KeyPair>, Self::Error>;
 }
 

@@ -36,7 +36,7 @@ pub struct Problem {
     pub collection: Option<CollectionName>,
     /// The affected view, if any. A new version of the view rebuilds its index.
     pub view: Option<ViewName>,
-    /// A description for people.
+    /// A human-readable description.
     pub detail: String,
 }
 

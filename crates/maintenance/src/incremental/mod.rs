@@ -66,12 +66,12 @@ use self::claim::Claim;
 /// repository.add()?;
 /// assert!(repository.verify()?.is_empty());
 ///
-/// // After the disk is gone: the last one, into a new storage.
+/// // After the loss of the disk, restore the last backup into a new storage.
 /// let restored = Storage::open(StorageConfiguration::new(other).with_schema::<Note>()?)?;
 /// IncrementalBackups::new(&restored, backups).restore()?;
 /// assert_eq!(Note::all(&restored.database::<Note>("work")?).count()?, 2);
 ///
-/// // A database as it was, beside the one as it is.
+/// // Restore an earlier state under a new name, beside the current database.
 /// let options = RestoreOptions::default().only("work").rename("work", "work-before");
 /// repository.restore_backup(first.number, &options)?;
 /// assert_eq!(Note::all(&storage.database::<Note>("work-before")?).count()?, 1);

@@ -38,7 +38,7 @@ use crate::sync::lock;
 /// Codes of a goodbye.
 const SHUTTING_DOWN: u16 = 0;
 const REJECTED: u16 = 1;
-/// The time for sending the goodbye at shutdown.
+/// The time for sending the `Bye` frame at shutdown.
 const GOODBYE_TIMEOUT: Duration = Duration::from_millis(50);
 /// The time that a rejected client gets to read the reason.
 const REJECTION_TIMEOUT: Duration = Duration::from_secs(5);

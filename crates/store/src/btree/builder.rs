@@ -20,7 +20,7 @@ use crate::rows::TABLE_BYTES;
 pub(super) const LEAF_BYTES_MAX: usize = 4 * BLOCK_BYTES;
 /// The limit keeps the length of a leaf in its first block, where salvage needs it.
 pub(super) const LEAF_ROWS_MAX: usize = 500;
-/// More than any leaf takes.
+/// An upper bound on the size of a leaf.
 const LOOKAHEAD_BYTES: usize = packed::DECODED_BYTES_MAX + BLOCK_BYTES;
 /// A page with fewer bytes is merged with the next one.
 const UNDERFULL_BYTES: usize = BLOCK_BYTES / 4;

@@ -22,7 +22,7 @@ pub(super) const SLOT_BYTES: usize = 128;
 const OWN_SLOT: u8 = 0x80;
 const REDB_SLOT: u8 = 3;
 
-/// Returns whether the file of a database begins like this.
+/// Returns whether these are the first bytes of a database file.
 pub(crate) fn has_header(start: &[u8]) -> bool {
     [MAGIC, REDB_MAGIC]
         .iter()

@@ -117,7 +117,7 @@ impl<'p> Leaf<'p> {
         page[1] = 0;
     }
 
-    /// Returns the fields are all keys, and then all values.
+    /// The fields are all keys, and then all values.
     #[inline]
     pub fn field_start(self, field: usize) -> usize {
         let ends = HEADER_BYTES + self.prefix.len();

@@ -12,7 +12,7 @@ use crate::rows::is_less;
 
 /// The unit of the file. A page takes one or more blocks.
 pub(super) const BLOCK_BYTES: usize = 4_096;
-/// More levels than any tree has.
+/// An upper bound on the height of a tree.
 pub(super) const LEVELS_MAX: usize = 64;
 
 // The first byte of a page.

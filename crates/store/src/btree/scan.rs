@@ -25,7 +25,7 @@ use crate::rows::{open_row_value, split_row_key};
 
 /// Set in the numbers of node-local tables.
 const NODE_BIT: u32 = 1 << 31;
-/// More tables than a database ever has.
+/// An upper bound on the number of tables in a database.
 const TABLES_MAX: u32 = 1 << 20;
 
 /// The memory limit for the bounds of lost ranges. Beyond it, further losses extend the last range.
@@ -55,7 +55,7 @@ pub(crate) struct Scan<'f> {
     pub(crate) was_closed: bool,
 }
 
-/// A bit for each block that was looked at.
+/// A bit for each visited block.
 struct VisitedBlocks(Vec<u64>);
 
 #[allow(clippy::cast_possible_truncation)] // The file has fewer blocks than memory has bits.

@@ -22,7 +22,7 @@ use crate::rows::{DuplicateKey, Row, is_less, split_row_key};
 pub(super) enum Edit<'a> {
     Memtable(MemtableRow),
     Write(Vec<u8>, Option<&'a [u8]>),
-    /// There must be no such row yet.
+    /// An insert: the key must not exist.
     Insert(Row<'a>),
 }
 

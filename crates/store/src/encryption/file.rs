@@ -260,7 +260,7 @@ mod tests {
         );
     }
 
-    /// A part of a disk that is damaged is hardly longer than this.
+    /// The assumed maximum extent of local disk damage.
     const DAMAGED_BYTES: u64 = 32 << 10;
 
     #[test]
@@ -319,7 +319,7 @@ mod tests {
         }
     }
 
-    /// Also if one of the places was damaged before.
+    /// This must hold even if one slot was already damaged.
     #[test]
     fn a_power_loss_during_rewrapping_leaves_one_key_slot() {
         for damaged in [None, Some(0), Some(60 << 10)] {

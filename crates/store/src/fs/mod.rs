@@ -66,7 +66,7 @@ pub trait Folder: Debug + Send + Sync + 'static {
     /// Any I/O error.
     fn create_folder(&self, path: &str) -> io::Result<()>;
 
-    /// Removes a file. Handles that are open go on working.
+    /// Removes a file. Open handles stay usable.
     ///
     /// # Errors
     ///
@@ -147,7 +147,7 @@ pub trait Backing: Debug + Send + Sync + 'static {
     /// Any I/O error. Part of the bytes may have been written then.
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// Cuts the file, or extends it with zeros.
+    /// Truncates the file, or extends it with zeros.
     ///
     /// # Errors
     ///
@@ -161,7 +161,7 @@ pub trait Backing: Debug + Send + Sync + 'static {
     /// Any I/O error. The durable state is then unknown, even after a later success.
     fn sync(&self) -> io::Result<()>;
 
-    /// Returns whether the file is known to have no name any more.
+    /// Returns whether the file is known to be unlinked.
     fn is_unlinked(&self) -> bool {
         false
     }

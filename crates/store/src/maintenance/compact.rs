@@ -45,7 +45,7 @@ pub(crate) fn compact(inner: &Instance, encrypts: bool, progress: OnProgress<'_>
     exchanged.inspect_err(|_| inner.files.discard(COMPACT_FILE))
 }
 
-/// Returns the caller holds `file_lock`.
+/// The caller holds `file_lock`.
 fn fill_and_exchange(inner: &Instance, is_encrypted: bool, progress: OnProgress<'_>) -> Result<()> {
     let mut compaction = Compaction {
         packed: inner.checkpointer.packed_tables(),

@@ -39,7 +39,7 @@ pub struct Verification {
 pub struct Problem {
     /// The name of the affected table, if any.
     pub table: Option<String>,
-    /// The key, if it is about one value.
+    /// The affected key, if the problem concerns one value.
     pub key: Option<Vec<u8>>,
     /// The neighbouring keys, if a whole page is damaged.
     pub between: Option<KeyGap>,

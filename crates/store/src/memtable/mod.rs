@@ -116,7 +116,7 @@ impl Memtable {
         }
     }
 
-    /// Creates an empty one of the same kind.
+    /// Creates an empty memtable with the same settings.
     pub(crate) fn successor(&self) -> Self {
         Self::new(self.bytes_max, self.reservation.budget())
     }

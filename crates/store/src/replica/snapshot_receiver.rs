@@ -34,7 +34,7 @@ pub struct SnapshotReceiver {
     last_entry: EntryId,
     /// None when it is closed.
     fresh: Option<Arc<BTreeFile>>,
-    /// Whether the file is of use to another attempt.
+    /// Whether the file is retained for the next attempt.
     is_kept: bool,
     /// The last key that has a digest, until all have one.
     compared: Option<Vec<u8>>,

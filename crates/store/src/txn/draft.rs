@@ -49,7 +49,7 @@ pub(crate) struct Draft {
 #[derive(Debug)]
 pub(crate) struct Append {
     pub(crate) table: TableId,
-    /// With room for the number in front.
+    /// The key, with space for the number at its start.
     pub(crate) key: Vec<u8>,
     pub(crate) value: Vec<u8>,
     /// Whether the number is a new one, and not that of the entry before.

@@ -55,7 +55,7 @@ impl<'a> Plan<'a> {
         self.catalog().find(name, scope)
     }
 
-    /// Returns whether the table is there.
+    /// Returns whether the table exists.
     pub fn has_table(&self, table: TableId) -> bool {
         self.catalog().contains(table)
     }

@@ -60,7 +60,7 @@ pub(crate) struct Wal {
     retention: Arc<Mutex<Retention>>,
     /// Sync latencies.
     pub(crate) syncs: Arc<Histogram>,
-    /// Whether the disk had no room for the last group.
+    /// Whether the last group failed on a full disk.
     is_refusing: AtomicBool,
     /// Whether the last segments were missing when the WAL was opened.
     pub(crate) lacks_end: bool,

@@ -60,7 +60,7 @@ pub struct Limits {
     pub io_timeout: Duration,
     /// The idle time after which the peer is pinged.
     pub idle_ping_interval: Duration,
-    /// The same while a request is in flight.
+    /// The ping interval while a request is in flight.
     pub busy_ping_interval: Duration,
     /// The timeout of a ping.
     pub ping_timeout: Duration,
@@ -140,7 +140,7 @@ pub enum Refused {
     Busy(Vec<u8>),
     /// The request exceeds this limit of the server, in bytes.
     TooLarge(u32),
-    /// One of the sides has said goodbye.
+    /// One side has sent `Bye`.
     Closed,
 }
 

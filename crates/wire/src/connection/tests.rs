@@ -32,7 +32,7 @@ fn default_pair() -> (Connection, Connection) {
     pair(Limits::new(Side::Client), Limits::new(Side::Server))
 }
 
-/// Carries everything there is.
+/// Delivers all pending output.
 fn flush(client: &mut Connection, server: &mut Connection) {
     while pass(client, server, 50_000, NOW) + pass(server, client, 50_000, NOW) > 0 {}
 }
@@ -290,7 +290,7 @@ fn after_bye_open_requests_complete_and_new_ones_are_refused() {
     assert_eq!(client.event(), Some(Event::Response(open, vec![5])));
 }
 
-/// A generator of numbers that are the same each time.
+/// A deterministic pseudo-random generator.
 struct Random(u64);
 
 impl Random {

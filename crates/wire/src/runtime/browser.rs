@@ -143,7 +143,7 @@ impl Drop for Timer {
     }
 }
 
-/// Calls a function that windows and workers have alike.
+/// Calls a global function that exists in both windows and workers.
 fn call(name: &str, first: &JsValue, second: &JsValue) -> JsValue {
     let global = js_sys::global();
     let function = Reflect::get(&global, &name.into()).and_then(JsCast::dyn_into::<Function>);

@@ -27,7 +27,7 @@ impl Certificate {
         }
     }
 
-    /// Takes the bytes of a certificate as they are.
+    /// Wraps the bytes of a certificate without validation.
     #[must_use]
     pub fn unchecked_from_der(certificate: impl Into<Vec<u8>>) -> Self {
         Self(certificate.into())

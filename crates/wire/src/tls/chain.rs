@@ -13,7 +13,7 @@ use super::{Certificate, error};
 pub struct CertificateChain(Vec<Certificate>);
 
 impl CertificateChain {
-    /// Takes the certificates, the one of the server first.
+    /// Validates a chain, which starts with the server's certificate.
     ///
     /// # Errors
     ///
@@ -31,7 +31,7 @@ impl CertificateChain {
         }
     }
 
-    /// Takes the certificates as they are.
+    /// Wraps the certificates without validation.
     ///
     /// # Panics
     ///
@@ -55,7 +55,7 @@ impl CertificateChain {
         self.0.swap_remove(0)
     }
 
-    /// Returns all of them, the one of the server first.
+    /// Returns all certificates, starting with the server's.
     pub fn iter(&self) -> std::slice::Iter<'_, Certificate> {
         self.0.iter()
     }

@@ -1,6 +1,6 @@
 //! The validation errors of certificates and keys.
 
-/// The bytes are not a certificate that can be used.
+/// The bytes are not a valid certificate.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this certificate cannot be used: {error}")]
 pub struct Certificate {
@@ -10,7 +10,7 @@ pub struct Certificate {
     pub certificate: Vec<u8>,
 }
 
-/// The certificates are no chain.
+/// The certificates are not a valid chain.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this chain of certificates cannot be used: {error}")]
 pub struct CertificateChain {
@@ -20,7 +20,7 @@ pub struct CertificateChain {
     pub certificates: Vec<super::Certificate>,
 }
 
-/// The bytes are not a private key that can be used.
+/// The bytes are not a valid private key.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this private key cannot be used: {error}")]
 pub struct PrivateKey {

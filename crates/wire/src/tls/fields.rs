@@ -22,7 +22,7 @@ pub(super) struct Fields {
 }
 
 impl Fields {
-    /// Reads one certificate, with nothing behind it.
+    /// Parses one certificate, and rejects trailing bytes.
     pub fn read(certificate: &[u8]) -> Result<Self, String> {
         if certificate.trim_ascii_start().starts_with(b"-----") {
             return Err("it is PEM, not DER: `openssl x509 -outform der` converts it".to_owned());

@@ -15,7 +15,7 @@ use super::error;
 pub struct PrivateKey(Zeroizing<Vec<u8>>);
 
 impl PrivateKey {
-    /// Takes the bytes of a key that can sign.
+    /// Validates the bytes of a signing key.
     ///
     /// # Errors
     ///
@@ -33,7 +33,7 @@ impl PrivateKey {
         Ok(key)
     }
 
-    /// Takes the bytes of a key as they are.
+    /// Wraps the bytes of a key without validation.
     #[must_use]
     pub fn unchecked_from_der(key: impl Into<Vec<u8>>) -> Self {
         Self(Zeroizing::new(key.into()))

@@ -52,7 +52,7 @@ impl KeyPair {
         })
     }
 
-    /// Puts a certificate and its key together.
+    /// Pairs a certificate chain with its key, and checks that they match.
     ///
     /// # Errors
     ///
@@ -66,7 +66,7 @@ impl KeyPair {
         Ok(pair)
     }
 
-    /// Puts a certificate and its key together as they are.
+    /// Pairs a certificate chain with its key without validation.
     #[must_use]
     pub const fn unchecked_from_parts(
         certificates: CertificateChain,

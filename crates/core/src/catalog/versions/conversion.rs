@@ -12,7 +12,7 @@ pub trait Previous<F>: Sized {
     fn convert(stored: Stored<'_, F>) -> Result<Self, VersionError>;
 }
 
-/// A type that the next version of a collection can be made of.
+/// A type that converts into the next document version.
 #[diagnostic::on_unimplemented(
     message = "documents of type `{Self}` cannot be converted into the next version, `{Next}`",
     label = "no conversion into `{Next}`",
@@ -43,7 +43,7 @@ pub struct Stored<'a, F> {
 }
 
 impl<'a, F> Stored<'a, F> {
-    /// Begins with the oldest version that there is a type for.
+    /// Starts at the oldest version whose type the program still has.
     pub fn oldest<T>(self, version: u16) -> Result<Conversion<'a, F, T>, VersionError>
     where
         F: OwnedDeserializer<T>,

@@ -7,7 +7,7 @@
 //! # use bonsaidb_local::Database;
 //! # use bonsaidb_local::config::{Builder, StorageConfiguration};
 //! # use serde::{Deserialize, Serialize};
-//! /// What the first program stored.
+//! /// A document of the first version.
 //! #[derive(Serialize, Deserialize)]
 //! # #[derive(Collection)]
 //! # #[collection(name = "notes")]
@@ -34,7 +34,7 @@
 //! let note = Note::get(&1, &db)?.expect("stored by the first program");
 //! assert_eq!(note.contents.lines, ["one", "two"]);
 //!
-//! // For good, in small transactions. It may be interrupted and repeated.
+//! // Rewrite the stored documents, in small transactions. It may be interrupted and repeated.
 //! let migrated = Note::migrate(&db).run()?;
 //! assert_eq!(migrated.converted, 1);
 //! # Ok(())

@@ -1,7 +1,6 @@
-//! Strict decoding of ordered varints. The decoder of `ordered_varint` drops the high bits of a
-//! number that is too large for the type asked for, ignores what follows the number, and takes
-//! forms longer than needed. Any of these would make two different keys decode as one, so the
-//! decoded number is encoded again and must give the same bytes.
+//! Strict decoding of order-preserving varints. The decoder of `ordered_varint` accepts overflow, trailing bytes and
+//! overlong forms, so two different keys could decode as one. This one re-encodes the result, and requires the same
+//! bytes.
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write};

@@ -4,7 +4,7 @@ use crate::names::{CollectionName, ViewName};
 use crate::permissions::{Identifier, ResourceName};
 use crate::record::{DocumentId, KeyId};
 
-/// Returns the name of everything: `bonsaidb`.
+/// Returns the root resource name: `bonsaidb`.
 pub fn bonsaidb_resource_name<'a>() -> ResourceName<'a> {
     ResourceName::named("bonsaidb")
 }

@@ -90,7 +90,7 @@ use crate::Result;
 /// @async     text: String,
 /// @async }
 /// @async
-/// @async /// Returns 20 notes behind a token, which is empty at first, and the token of the next ones.
+/// @async /// Returns 20 notes after a token, which is empty at first, and the token of the next ones.
 /// @async async fn page(db: &impl AsyncConnection, token: &str) -> Result<(Vec<Note>, String), Error> {
 /// @async     let mut notes = Note::all_async(db).descending().after(token).limit(20).stream().await?;
 /// @async     let mut page = Vec::new();

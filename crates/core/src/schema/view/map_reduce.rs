@@ -96,7 +96,7 @@ pub trait MapReduce: ViewSchema {
 ///     celsius: f64,
 /// }
 ///
-/// /// What the mean of readings is made of.
+/// /// The partial aggregate for the mean of readings.
 /// #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 /// struct Mean {
 ///     sum: f64,

@@ -91,7 +91,7 @@ pub(super) fn check(
 /// Row keys of heavy keys' trees begin with more than this.
 const INNER: u8 = 0x80;
 
-/// The rows that should be there.
+/// The expected rows.
 struct Expected<'a> {
     shape: &'a Shape,
     reducer: Option<Reducer<'a>>,

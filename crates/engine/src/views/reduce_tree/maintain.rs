@@ -1,7 +1,7 @@
 //! The maintenance of a reduce tree (a view's stored partial aggregates): building, updating and dropping it in bounded
 //! steps.
 //!
-//! The bound is invariant S11 of the [parent module](super).
+//! Each step preserves invariant S11 of [`check`](super::check).
 //!
 //! The first reduce over more than a few entries builds the tree. From then on, writers log dirty entries and the next
 //! reduce applies them, so neither commits nor map queries wait for a reduce function. Each step is one node-local

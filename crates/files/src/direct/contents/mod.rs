@@ -92,7 +92,7 @@ impl<Database: Clone, Config: FileLayout> Contents<Database, Config> {
         self.cursor.extent().len()
     }
 
-    /// Returns whether there are no bytes in the file.
+    /// Returns whether the file is empty.
     pub const fn is_empty(&self) -> bool {
         self.cursor.extent().is_empty()
     }
@@ -114,7 +114,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> Contents<AsyncMode<D>, Conf
         self.clone().into_vec().await
     }
 
-    /// Returns the bytes from here to the end.
+    /// Reads the remaining bytes.
     ///
     /// # Errors
     ///
@@ -142,7 +142,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> Contents<AsyncMode<D>, Conf
         self.clone().into_string().await
     }
 
-    /// Returns the text from here to the end.
+    /// Reads the remaining bytes as text.
     ///
     /// # Errors
     ///

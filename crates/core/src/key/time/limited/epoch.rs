@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use super::SignedDuration;
 use crate::key::time::TimeError;
 
-/// A moment that timestamps count from.
+/// The reference time from which timestamps count.
 pub trait TimeEpoch: Sized + Send + Sync {
     /// Returns the name of the epoch.
     fn name() -> &'static str;

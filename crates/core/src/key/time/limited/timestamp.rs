@@ -78,7 +78,7 @@ where
         self.0.representation()
     }
 
-    /// Returns the moment this many units after the epoch.
+    /// Returns the timestamp this many units after the epoch.
     pub const fn from_representation(representation: Resolution::Representation) -> Self {
         Self(LimitedResolutionDuration::new(representation), PhantomData)
     }

@@ -67,7 +67,7 @@ impl Serialized for Reducing {
         assert_ne!(mappings.len(), usize::from(rereduce), "S10");
         assert!(mappings.is_sorted_by_key(|(key, _)| key), "out of order");
         if self.fails.load(Ordering::Relaxed) {
-            return Err(core::Error::other("test", "told to fail").into());
+            return Err(core::Error::other("test", "injected failure").into());
         }
         Ok((self.function)(mappings, rereduce))
     }

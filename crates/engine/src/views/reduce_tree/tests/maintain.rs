@@ -468,7 +468,7 @@ fn after_a_power_loss_the_reduce_tree_is_brought_up_to_date() {
     });
 }
 
-/// Finds out whether a write that was cut short is there.
+/// Determines whether an interrupted write was committed.
 fn resolve(database: &Database, model: &mut Model, uncertain: Option<Model>) {
     let Some(after) = uncertain else {
         return;
