@@ -76,24 +76,24 @@ mod tests {
     #[test]
     fn a_request_during_a_run_causes_another_run() {
         let worker = Worker::new("test");
-        let (done, told) = mpsc::channel();
+        let (done, completions) = mpsc::channel();
         let (release, held) = mpsc::channel::<()>();
         let held = Mutex::new(held);
         assert!(worker.start(move || {
             done.send(()).unwrap();
             let _ = lock(&held).recv();
         }));
-        told.recv().unwrap();
+        completions.recv().unwrap();
         for _ in 0..2 {
             assert!(worker.start(|| panic!("there is a thread")));
         }
         drop(release);
         worker.join();
-        assert_eq!(told.iter().count(), 1);
+        assert_eq!(completions.iter().count(), 1);
         // The thread has exited, so a new one starts.
-        let (done, told) = mpsc::channel();
+        let (done, completions) = mpsc::channel();
         assert!(worker.start(move || done.send(()).unwrap()));
-        told.recv().unwrap();
+        completions.recv().unwrap();
         worker.join();
     }
 }

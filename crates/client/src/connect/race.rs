@@ -85,16 +85,16 @@ mod tests {
     /// With QUIC, an address without a listener sends no refusal.
     #[tokio::test]
     async fn a_later_attempt_succeeds_after_hangs_and_failures() {
-        let silent: Attempt = Box::pin(pending());
-        let attempts = [silent, failing("refused"), Box::pin(async { Ok(7) })];
+        let hanging: Attempt = Box::pin(pending());
+        let attempts = [hanging, failing("refused"), Box::pin(async { Ok(7) })];
         let connected = first(attempts, Error::transport("test", "none"), Duration::MAX);
         assert_eq!(connected.await.unwrap(), 7);
     }
 
     #[tokio::test]
     async fn an_error_is_reported_although_another_address_hangs() {
-        let silent: Attempt = Box::pin(pending());
-        let attempts = [silent, failing("wrong certificate")];
+        let hanging: Attempt = Box::pin(pending());
+        let attempts = [hanging, failing("wrong certificate")];
         let timeout = Duration::from_millis(10);
         let error = first(attempts, Error::transport("test", "none"), timeout).await;
         assert!(error.unwrap_err().to_string().contains("certificate"));

@@ -21,11 +21,11 @@ const ACK_AGE_MAX: Duration = Duration::from_millis(600);
 impl Group {
     /// The responsive nodes that have caught up. Only the leader knows them.
     pub fn ready(&self) -> BTreeSet<NodeId> {
-        let (silent, applied) = (self.ack_ages(), self.progress().0.index.as_u64());
+        let (ack_ages, applied) = (self.ack_ages(), self.progress().0.index.as_u64());
         let ready = self.replicated().into_iter().filter(|(node, matched)| {
             *matched > 0
                 && matched + LAG_MAX >= applied
-                && silent.get(node).is_some_and(|silent| *silent < ACK_AGE_MAX)
+                && ack_ages.get(node).is_some_and(|age| *age < ACK_AGE_MAX)
         });
         ready
             .map(|(node, _)| node)

@@ -76,12 +76,12 @@ impl Group {
             .before_last(retention.spare_bytes)
             .max(released)
             .as_u64();
-        let silent = self.ack_ages();
+        let ack_ages = self.ack_ages();
         for (node, matched) in self.replicated() {
             if matched >= last {
                 continue;
             }
-            let limit = if silent
+            let limit = if ack_ages
                 .get(&node)
                 .is_some_and(|time| *time > retention.ack_timeout)
             {

@@ -301,7 +301,7 @@ fn many_dirty_entries_trigger_a_rebuild() {
             &model,
             &view,
             &mut random,
-            "built anew",
+            "rebuilt",
         );
     }
 }
