@@ -176,7 +176,7 @@ async fn invalid_requests_get_specific_errors() {
             404,
             "there are `notes`, `pages`, `places`",
         ),
-        ("/db/home/docs/notes/a", 400, "`a` is no u64"),
+        ("/db/home/docs/notes/a", 400, "`a` is not a valid u64"),
         ("/db/home/docs/notes?lmit=3", 400, "`lmit`"),
         ("/db/home/docs/notes?limit=1001", 400, "1000"),
         ("/db/home/views/notes/by-size", 404, "`by-color`"),
