@@ -667,7 +667,7 @@ fn rare_errors(page: &mut Page) {
             Local::UnlistedDatabase { path: path() }.into(),
         ),
         (
-            "The list is made anew, and a database has a schema that is not registered.",
+            "The catalog is rebuilt, and a database has a schema that is not registered.",
             Local::UnknownSchema { path: path() }.into(),
         ),
         (

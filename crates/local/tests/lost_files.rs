@@ -43,8 +43,8 @@ fn a_lost_database_folder_is_an_error() {
 
     // It can be deleted and created again.
     storage.delete_database("lost").unwrap();
-    let anew = storage.create_database::<Note>("lost", false).unwrap();
-    assert_eq!(Note::all(&anew).count().unwrap(), 0);
+    let recreated = storage.create_database::<Note>("lost", false).unwrap();
+    assert_eq!(Note::all(&recreated).count().unwrap(), 0);
 }
 
 fn open(folder: &Path) -> Result<Storage, Error> {

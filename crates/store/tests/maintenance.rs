@@ -63,9 +63,9 @@ fn a_dropped_table_is_missing_at_once_and_its_name_is_free() {
     ));
     assert!(is_missing(&database.drop_table(table).unwrap_err()));
     assert_eq!(crate::support::find_table(&database, "things"), None);
-    let anew = database.table("things").unwrap();
-    assert_ne!(anew, table);
-    assert_eq!(get(&database, anew, b"a"), None);
+    let recreated = database.table("things").unwrap();
+    assert_ne!(recreated, table);
+    assert_eq!(get(&database, recreated, b"a"), None);
     // An earlier snapshot still reads the table.
     let value = before.get(table, b"a").unwrap();
     assert_eq!(value.as_deref(), Some(&b"1"[..]));
