@@ -133,7 +133,7 @@ impl Page {
     fn section(&mut self, title: &str) {
         write!(
             self.text,
-            "\n## {title}\n\n| what happened | what the program is told |\n|---|---|\n"
+            "\n## {title}\n\n| cause | message |\n|---|---|\n"
         )
         .unwrap();
     }
@@ -168,7 +168,7 @@ fn plant(name: &str) -> Plant {
 fn the_error_reference_matches_the_messages() {
     let folder = tempfile::tempdir().unwrap();
     let mut page = Page {
-        text: "# Errors\n\nWhat programs are told when something goes wrong. This page is made by a test, of errors that happened, and of some that seldom do.\n"
+        text: "# Errors\n\nThe error messages of BonsaiDb, by cause. A test generates this page: it provokes the common errors, and constructs the rare ones.\n"
             .to_owned(),
         folder: folder.path().display().to_string(),
         codes: BTreeSet::new(),
@@ -207,36 +207,30 @@ fn documents(page: &mut Page, path: &Path) {
     let mut same = rose.clone();
     rose.contents.height = 2;
     rose.update(&db).unwrap();
-    page.record(
-        "A document is updated that another writer has changed since it was read.",
-        same.update(&db),
-    );
+    page.record("An update has a stale revision.", same.update(&db));
     page.record(
         "A new document gets an id that is taken.",
         plant("lily").insert_into(&1, &db),
     );
     let gone = plant("moss").push_into(&db).unwrap();
     gone.delete(&db).unwrap();
-    page.record("A document is deleted that is gone.", gone.delete(&db));
+    page.record("A deletion names a missing document.", gone.delete(&db));
     page.record(
         "Two documents have the same key in a unique index.",
         plant("rose").push_into(&db),
     );
     let tool = Tool { price: 3 };
     page.record(
-        "A new document of a collection with text as ids is given none.",
+        "A document is pushed to a collection with text ids.",
         tool.clone().push_into(&db),
     );
     page.record(
         "An id is too long.",
         tool.insert_into(&"x".repeat(70_000), &db),
     );
+    page.record("The collection is not in the schema.", Animal::get(&1, &db));
     page.record(
-        "A collection is asked for that the schema does not have.",
-        Animal::get(&1, &db),
-    );
-    page.record(
-        "A view is asked for that its collection does not list.",
+        "The view is not listed by its collection.",
         db.view::<Forgotten>().query(),
     );
     page.record(
@@ -248,7 +242,7 @@ fn documents(page: &mut Page, path: &Path) {
         .insert_bytes("saw", b"no tool".to_vec())
         .unwrap();
     page.record(
-        "A document holds something else than the program expects.",
+        "A document does not decode as its type.",
         Tool::get(&broken.id, &db),
     );
     page.record("A document was written by a later program.", {
@@ -256,20 +250,17 @@ fn documents(page: &mut Page, path: &Path) {
         Tool::get("rake", &db)
     });
     page.record(
-        "A list is to go on where another one has ended, by a token that is none.",
+        "A continuation token is invalid.",
         Plant::all(&db).after("page 2").query(),
     );
+    page.record("A name is malformed.", "a.b_".parse::<SchemaName>());
     page.record(
-        "A name is not written as names are.",
-        "a.b_".parse::<SchemaName>(),
-    );
-    page.record(
-        "A key is to hold a number that is none.",
+        "A key-value entry is set to NaN.",
         db.set_numeric_key("rain", f64::NAN).execute(),
     );
     db.set_key("rain", &"none").execute().unwrap();
     page.record(
-        "A key is to be counted up, and holds something else.",
+        "An incremented key does not hold a number.",
         db.increment_key_by("rain", 1_u64).execute(),
     );
     page.record(
@@ -301,7 +292,7 @@ fn storages(page: &mut Page, folder: &Path) {
         .create_database::<Garden>("back-yard", false)
         .unwrap();
     page.record(
-        "A database is opened that is not there.",
+        "The database does not exist.",
         storage.database::<Garden>("front-yard"),
     );
     page.record(
@@ -309,7 +300,7 @@ fn storages(page: &mut Page, folder: &Path) {
         storage.create_database::<Garden>("Back-Yard", false),
     );
     page.record(
-        "A database is given a name that no folder can have.",
+        "A database name is invalid.",
         storage.create_database::<Garden>("a/b", false),
     );
     page.record(
@@ -332,30 +323,21 @@ fn storages(page: &mut Page, folder: &Path) {
         "A wrong password is given.",
         storage.authenticate_with_password("ana", "a guess".into()),
     );
-    page.record(
-        "A user is deleted who is not there.",
-        storage.delete_user("ben"),
-    );
+    page.record("The user does not exist.", storage.delete_user("ben"));
     let ana = storage
         .authenticate_with_password("ana", "a long secret".into())
         .unwrap();
-    page.record("A user does what she may not.", ana.create_user("ben"));
+    page.record("A permission is missing.", ana.create_user("ben"));
     let impatient = configuration().lock_wait(Duration::ZERO);
-    page.record(
-        "A folder is opened that is in use.",
-        Storage::open(impatient),
-    );
+    page.record("The folder is already open.", Storage::open(impatient));
     storage.clone().close().unwrap();
-    page.record(
-        "A storage is used that was closed.",
-        storage.list_databases(),
-    );
+    page.record("The storage is closed.", storage.list_databases());
     drop((storage, ana));
     let storage = Storage::open(configuration().with_schema::<Garden>().unwrap().read_only());
     let storage = storage.unwrap();
     let db = storage.database::<Garden>("back-yard").unwrap();
     page.record(
-        "Something is written to a storage that is open read-only.",
+        "A write goes to a read-only storage.",
         plant("rose").push_into(&db),
     );
 }
@@ -372,10 +354,7 @@ fn encryption(page: &mut Page, folder: &Path) {
     let storage = open("keys").unwrap();
     let id = storage.unique_id();
     storage.close().unwrap();
-    page.record(
-        "The vault key is not where it is looked for.",
-        open("other"),
-    );
+    page.record("The vault key is missing.", open("other"));
     let elsewhere = StorageConfiguration::new(folder.join("elsewhere")).unique_id(id.as_u64());
     drop(Storage::open(elsewhere.vault_key_storage(keys("wrong"))).unwrap());
     page.record("The vault key is that of another storage.", open("wrong"));
@@ -393,7 +372,7 @@ fn encryption(page: &mut Page, folder: &Path) {
     let own = KeyId::Id("own".into());
     let configuration = StorageConfiguration::new(folder.join("own"));
     page.record(
-        "Another key is asked for than the master key.",
+        "The encryption key is not the master key.",
         Storage::open(configuration.default_encryption_key(own)),
     );
 }
@@ -424,10 +403,7 @@ fn files(page: &mut Page, folder: &Path) {
         fs::create_dir_all(copy.parent().unwrap()).unwrap();
         fs::copy(storage.join(file), copy).unwrap();
     }
-    page.record(
-        "The log of a storage that was not closed was removed.",
-        open(&crashed),
-    );
+    page.record("The WAL of a crashed storage is missing.", open(&crashed));
     fs::create_dir(crashed.join("_log")).unwrap();
     for file in fs::read_dir(storage.join("_log")).unwrap() {
         let file = file.unwrap();
@@ -454,7 +430,7 @@ fn files(page: &mut Page, folder: &Path) {
     bytes.fill(b'?');
     fs::write(garden.join("data.redb"), bytes).unwrap();
     page.record(
-        "It was to be recovered, and nothing was left of it.",
+        "Recovery found no data in that file.",
         bonsaidb::maintenance::recover_database(StorageConfiguration::new(&storage), "garden"),
     );
     fs::rename(storage.join("_admin"), &away).unwrap();
@@ -476,16 +452,13 @@ fn stored_files(page: &mut Page, path: &Path) {
     page.section("Files in a database");
     let photo = BonsaiFiles::build("/photos/sea.jpg").contents(b"..");
     let mut file = photo.clone().create(&db).unwrap();
+    page.record("A file already exists at the path.", photo.create(&db));
     page.record(
-        "A file is created, or moved, where there is one.",
-        photo.create(&db),
-    );
-    page.record(
-        "A file gets a name that is none.",
+        "A file name is invalid.",
         file.rename("old/sea.jpg".to_owned()),
     );
     page.record(
-        "A file is moved to a path that is none.",
+        "A file is moved to an invalid path.",
         file.move_to("old/sea.jpg"),
     );
     let contents = file.contents().unwrap();
@@ -507,11 +480,11 @@ fn backups(page: &mut Page, folder: &Path) {
     storage.backup(&backup).unwrap();
     let convert = |result: Result<(), bonsaidb::local::Error>| result.map_err(Error::from);
     page.record(
-        "A backup is made where it cannot be.",
+        "The backup location is not writable.",
         convert(storage.backup(&folder.join("storage/storage-id"))),
     );
     page.record(
-        "A backup is restored that is not there.",
+        "The location has no backup.",
         convert(storage.restore(&folder.join("copies"))),
     );
     page.record(
@@ -527,7 +500,7 @@ fn backups(page: &mut Page, folder: &Path) {
     let whole = fs::read(&list).unwrap();
     fs::write(&list, "").unwrap();
     page.record(
-        "The program was stopped while it made one.",
+        "The backup was interrupted.",
         convert(storage.restore(&backup)),
     );
     fs::write(&list, whole).unwrap();
@@ -561,7 +534,7 @@ fn networks(page: &mut Page) {
         ),
         ("The connection is lost.", networking::Error::Disconnected),
         (
-            "The server answers with what the client does not know.",
+            "The client cannot decode a response.",
             networking::Error::UnexpectedResponse("a number".to_owned()),
         ),
     ] {
@@ -578,7 +551,7 @@ fn networks(page: &mut Page) {
 #[allow(clippy::too_many_lines)] // a table
 fn rare_errors(page: &mut Page) {
     use bonsaidb::local::Error as Local;
-    page.section("Seldom");
+    page.section("Rare errors");
     let collection = Plant::collection_name();
     let path = || "/data/garden".into();
     let full = "a commit to database `garden` failed because the disk is full: free some space, then try again";
@@ -682,7 +655,7 @@ fn rare_errors(page: &mut Page) {
             .into(),
         ),
         (
-            "Something was stored compressed, and the program is built without that.",
+            "Data is compressed, and the build lacks that feature.",
             Local::CompressionDisabled {
                 what: "document 42".to_owned(),
             }
@@ -697,7 +670,7 @@ fn rare_errors(page: &mut Page) {
             .into(),
         ),
         (
-            "A state is to be restored that no backup has.",
+            "No backup has the requested state.",
             Local::StateNotInBackups {
                 database: "garden".to_owned(),
                 transaction: 1_203,
@@ -705,7 +678,7 @@ fn rare_errors(page: &mut Page) {
             .into(),
         ),
         (
-            "A large backup is restored over a database that is there.",
+            "A large backup is restored into an existing database.",
             Local::RestoreTooLarge {
                 database: "garden".to_owned(),
             }
