@@ -100,6 +100,9 @@ pub use database::{Database, DatabaseNonBlocking, Subscriber};
 #[cfg(feature = "async")]
 #[doc(hidden)] // for servers
 pub use offload::{CpuMeter, run_blocking, with_cpu_meter};
+#[cfg(feature = "async")]
+#[doc(hidden)] // for servers
+pub use service::{Commit, Inline};
 
 #[cfg(feature = "async")]
 #[doc(hidden)]

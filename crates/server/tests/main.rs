@@ -2,3 +2,4 @@
 
 mod acme;
 mod hostile;
+mod pipelining;

@@ -146,7 +146,7 @@ impl Catalog {
         tables.names.remove(&name);
         tables.live.retain(|live| *live != id);
         self.dropped.insert(id);
-        writes.set(id.scope().catalog_table(), name.into(), Effect::Delete);
+        writes.set(id.scope().catalog_table(), name, Effect::Delete);
         writes.put(TableId::DROPPED, &id.to_bytes(), &[]);
         true
     }
@@ -171,7 +171,7 @@ impl Catalog {
     /// Forgets a dropped table whose last row is removed by the same writes.
     pub(crate) fn swept(&mut self, id: TableId, writes: &mut Writes) {
         self.dropped.remove(&id);
-        writes.set(TableId::DROPPED, id.to_bytes().to_vec(), Effect::Delete);
+        writes.set(TableId::DROPPED, id.to_bytes(), Effect::Delete);
     }
 
     /// Checks the invariants, and describes the first violation.

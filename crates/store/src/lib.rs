@@ -52,6 +52,7 @@ mod ids;
 mod instance;
 mod journal;
 mod journal_files;
+mod key;
 mod lock;
 mod maintenance;
 mod memory;

@@ -5,12 +5,15 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
+const INLINE_BYTES: usize = 30;
 /// The length from which copying costs more than reference counting.
 const SHARED_BYTES_MIN: usize = 4_096;
 
 /// A written value. The write set, the WAL record and the memtable share one buffer if it is long.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum WriteValue {
+    /// Padded with zeros, and with the length.
+    Inline([u8; INLINE_BYTES], u8),
     Owned(Vec<u8>),
     Shared(Arc<Vec<u8>>),
 }
@@ -23,7 +26,11 @@ impl Default for WriteValue {
 
 impl From<Vec<u8>> for WriteValue {
     fn from(bytes: Vec<u8>) -> Self {
-        if bytes.len() < SHARED_BYTES_MIN {
+        let mut inline = [0; INLINE_BYTES];
+        if let Some(start) = inline.get_mut(..bytes.len()) {
+            start.copy_from_slice(&bytes);
+            Self::Inline(inline, bytes.len().to_le_bytes()[0])
+        } else if bytes.len() < SHARED_BYTES_MIN {
             Self::Owned(bytes)
         } else {
             Self::Shared(Arc::new(bytes))
@@ -36,6 +43,7 @@ impl Deref for WriteValue {
 
     fn deref(&self) -> &[u8] {
         match self {
+            Self::Inline(bytes, length) => &bytes[..usize::from(*length)],
             Self::Owned(bytes) => bytes,
             Self::Shared(bytes) => bytes,
         }

@@ -11,7 +11,11 @@ use std::ops::{Bound, RangeBounds};
 use std::option;
 
 use crate::ids::TableId;
+use crate::key::Key;
 use crate::value::WriteValue;
+
+/// The number of tables that a small transaction writes.
+const USUAL_TABLES: usize = 6;
 
 /// The write to one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,13 +46,13 @@ impl Effect {
 #[derive(Debug, Default)]
 pub(crate) struct TableWrites {
     /// Set only while `many` is empty.
-    only: Option<(Vec<u8>, Effect)>,
-    many: BTreeMap<Vec<u8>, Effect>,
+    only: Option<(Key, Effect)>,
+    many: BTreeMap<Key, Effect>,
 }
 
 /// A key range of [`TableWrites`].
 pub(crate) type WritesRange<'a> =
-    Chain<option::IntoIter<(&'a Vec<u8>, &'a Effect)>, btree_map::Range<'a, Vec<u8>, Effect>>;
+    Chain<option::IntoIter<(&'a Key, &'a Effect)>, btree_map::Range<'a, Key, Effect>>;
 
 impl TableWrites {
     pub(crate) fn len(&self) -> usize {
@@ -57,12 +61,12 @@ impl TableWrites {
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<&Effect> {
         match &self.only {
-            Some((only, effect)) => (only == key).then_some(effect),
+            Some((only, effect)) => (**only == *key).then_some(effect),
             None => self.many.get(key),
         }
     }
 
-    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = (&Vec<u8>, &Effect)> {
+    pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = (&Key, &Effect)> {
         let only = self.only.iter().map(|(key, effect)| (key, effect));
         only.chain(&self.many)
     }
@@ -74,7 +78,7 @@ impl TableWrites {
         only.into_iter().chain(self.many.range::<[u8], _>(range))
     }
 
-    fn insert(&mut self, key: Vec<u8>, effect: Effect) -> Option<Effect> {
+    fn insert(&mut self, key: Key, effect: Effect) -> Option<Effect> {
         if self.len() == 0 {
             self.only = Some((key, effect));
             return None;
@@ -86,16 +90,23 @@ impl TableWrites {
 
 #[derive(Debug, Default)]
 pub(crate) struct Writes {
-    tables: BTreeMap<TableId, TableWrites>,
+    /// Ascending.
+    tables: Vec<(TableId, TableWrites)>,
     bytes: usize,
 }
 
 impl Writes {
-    pub(crate) fn set(&mut self, table: TableId, key: Vec<u8>, effect: Effect) {
+    pub(crate) fn set(&mut self, table: TableId, key: impl AsRef<[u8]>, effect: Effect) {
+        let key = Key::new(key.as_ref());
         let key_bytes = key.len();
         let effect_bytes = effect.length();
-        let replaced = self.tables.entry(table).or_default().insert(key, effect);
-        match replaced {
+        let at = self.position(table).unwrap_or_else(|at| {
+            self.tables
+                .reserve(USUAL_TABLES.saturating_sub(self.tables.len()));
+            self.tables.insert(at, (table, TableWrites::default()));
+            at
+        });
+        match self.tables[at].1.insert(key, effect) {
             Some(old) => self.bytes -= old.length(),
             None => self.bytes += key_bytes,
         }
@@ -104,43 +115,51 @@ impl Writes {
 
     /// Puts a copy of a key and a value.
     pub(crate) fn put(&mut self, table: TableId, key: &[u8], value: &[u8]) {
-        self.set(table, key.to_vec(), Effect::Put(value.to_vec().into()));
+        self.set(table, key, Effect::Put(value.to_vec().into()));
     }
 
     /// Adds writes to tables that this set does not touch.
     pub(crate) fn append(&mut self, other: Self) {
         self.bytes += other.bytes;
         self.tables.extend(other.tables);
+        self.tables.sort_by_key(|(table, _)| *table);
     }
 
     pub(crate) fn remove(&mut self, table: TableId, key: &[u8]) {
-        let Some(writes) = self.tables.get_mut(&table) else {
+        let Ok(at) = self.position(table) else {
             return;
         };
-        let only = writes.only.take_if(|(only, _)| only == key);
+        let writes = &mut self.tables[at].1;
+        let only = writes.only.take_if(|(only, _)| **only == *key);
         if let Some(old) = only.map(|(_, old)| old).or_else(|| writes.many.remove(key)) {
             self.bytes -= key.len() + old.length();
         }
         if writes.len() == 0 {
-            self.tables.remove(&table);
+            self.tables.remove(at);
         }
     }
 
     pub(crate) fn get(&self, table: TableId, key: &[u8]) -> Option<&Effect> {
-        self.tables.get(&table)?.get(key)
+        self.table(table)?.get(key)
     }
 
     /// Returns the effect on a key, to be turned into another one with the same value.
     pub(crate) fn get_mut(&mut self, table: TableId, key: &[u8]) -> Option<&mut Effect> {
-        let writes = self.tables.get_mut(&table)?;
+        let at = self.position(table).ok()?;
+        let writes = &mut self.tables[at].1;
         match &mut writes.only {
-            Some((only, effect)) => (only == key).then_some(effect),
+            Some((only, effect)) => (**only == *key).then_some(effect),
             None => writes.many.get_mut(key),
         }
     }
 
     pub(crate) fn table(&self, table: TableId) -> Option<&TableWrites> {
-        self.tables.get(&table)
+        Some(&self.tables[self.position(table).ok()?].1)
+    }
+
+    fn position(&self, table: TableId) -> Result<usize, usize> {
+        self.tables
+            .binary_search_by_key(&table, |(table, _)| *table)
     }
 
     pub(crate) fn tables(&self) -> impl Iterator<Item = (TableId, &TableWrites)> {
@@ -149,7 +168,7 @@ impl Writes {
 
     pub(crate) fn into_tables(
         self,
-    ) -> impl Iterator<Item = (TableId, impl Iterator<Item = (Vec<u8>, Effect)>)> {
+    ) -> impl Iterator<Item = (TableId, impl Iterator<Item = (Key, Effect)>)> {
         let tables = self.tables.into_iter();
         tables.map(|(table, rows)| (table, rows.only.into_iter().chain(rows.many)))
     }
@@ -166,7 +185,7 @@ impl Writes {
     #[cfg(any(test, debug_assertions))]
     pub(crate) fn check(&self) {
         let mut bytes = 0;
-        for writes in self.tables.values() {
+        for (_, writes) in &self.tables {
             assert!(writes.len() > 0, "1: a table without writes");
             for (key, effect) in writes.iter() {
                 assert!(

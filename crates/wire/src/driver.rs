@@ -28,6 +28,7 @@ thread_local! {
 #[derive(Debug)]
 pub struct Driver {
     state: Mutex<DriverState>,
+    side: Side,
     limits: Limits,
     begin: Instant,
 }
@@ -61,6 +62,7 @@ impl Driver {
         let waker = None;
         Self {
             state: Mutex::new(DriverState { connection, waker }),
+            side,
             limits,
             begin,
         }
@@ -96,15 +98,21 @@ impl Driver {
     ) -> End {
         let mut stream = pin!(stream);
         let mut timer = pin!(sleep_until(self.begin + self.limits.io_timeout));
-        let mut sending = WriteBuffer::default();
+        let (mut sending, mut has_yielded) = (WriteBuffer::default(), false);
         poll_fn(|context| {
             loop {
                 let received = self.poll_read(context, stream.as_mut());
-                while let Some(event) = self.next_event() {
-                    take(event);
-                }
+                let events = std::iter::from_fn(|| self.next_event())
+                    .map(&mut take)
+                    .count();
                 if let Poll::Ready(Err(end)) = received {
                     return Poll::Ready(end);
+                }
+                // Several callers have just got responses. Yield to them once, so that their next requests leave in one write.
+                has_yielded = !has_yielded && self.side == Side::Client && events > 1;
+                if has_yielded {
+                    context.waker().wake_by_ref();
+                    return Poll::Pending;
                 }
                 if let Poll::Ready(end) = self.poll_write(context, stream.as_mut(), &mut sending) {
                     return Poll::Ready(end);

@@ -27,6 +27,22 @@ impl<T> PendingWrite<T> {
         }
     }
 
+    /// Returns the result ahead of its commit, and the commit. The result is valid only if that succeeds.
+    #[inline]
+    pub fn split(self) -> (Result<T>, PendingWrite<()>) {
+        match self {
+            Self::Submitted(pending) => {
+                let mut result = Err(Error::InternalCommunication);
+                let commit = pending.map(|planned| {
+                    result = planned;
+                    Ok(())
+                });
+                (result, PendingWrite::Submitted(commit))
+            }
+            done @ Self::Done(_) => (done.wait(), PendingWrite::Done(Some(()))),
+        }
+    }
+
     /// Transforms a successful result. `change` runs now.
     #[inline]
     pub fn map<U>(self, change: impl FnOnce(T) -> U) -> PendingWrite<U> {

@@ -135,6 +135,13 @@ impl AsyncStorage {
         Ok(self.wrap(database))
     }
 
+    /// Returns the blocking handle of a database, if it is open already.
+    #[doc(hidden)] // for servers
+    pub fn database_if_open(&self, name: &str) -> Option<Database> {
+        crate::shards::unsupported::check_not_shard(name).ok()?;
+        self.storage.try_database(name)
+    }
+
     /// Runs a closure with the storage on a blocking thread.
     pub(crate) async fn block<T: Send + 'static>(
         &self,

@@ -13,7 +13,7 @@ use bonsaidb_core::schema::Schema;
 use super::{AsyncDatabase, AsyncStorage};
 use crate::Subscriber;
 use crate::offload::offload;
-use crate::service::{LocalService, Stack};
+use crate::service::{Inline, LocalService, Stack};
 
 impl AsyncDatabase {
     fn service(&self) -> LocalService {
@@ -27,12 +27,14 @@ impl AsyncDatabase {
 #[async_trait]
 impl AsyncService for AsyncDatabase {
     async fn call(&self, request: Request) -> Result<Response, Error> {
-        let (name, service) = (request.name(), self.service());
-        let (stack, database) = (Stack(&service), &self.database.state.name);
-        if matches!(request, Request::FollowTransactions { .. }) {
-            return crate::span::instrument(name, database, stack.call(request)).await;
+        match self.database.try_inline(request) {
+            Inline::Executed(result, None) => result,
+            Inline::Executed(result, Some(commit)) => commit.await.map(|()| result)?,
+            Inline::Declined(request) => {
+                let (name, database) = (request.name(), &self.database.state.name);
+                crate::span::instrument(name, database, Stack(&self.service()).call(request)).await
+            }
         }
-        crate::span::instrument(name, database, stack.call_once(request)).await // Saves a boxed future.
     }
 
     async fn scan(

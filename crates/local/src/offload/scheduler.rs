@@ -56,6 +56,11 @@ impl Scheduler {
         (self.ms_at(now) >= until).then(|| InlineTimer(self, now))
     }
 
+    /// Whether short work has recently been slow.
+    pub fn is_offloading(&self) -> bool {
+        self.ms_at(Instant::now()) < self.offload_until_ms.load(Relaxed)
+    }
+
     pub async fn planner_permit(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.planners).acquire_owned().await.ok() // The semaphore is never closed.
     }

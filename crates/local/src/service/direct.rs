@@ -4,6 +4,7 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Pages, Selection};
 use bonsaidb_core::request::{Request, Response, Service};
+use bonsaidb_core::transaction::OperationResult;
 use bonsaidb_engine::Cursor;
 use bonsaidb_engine::write::PendingWrite;
 
@@ -12,6 +13,21 @@ use crate::Database;
 
 /// The bottom layer. It runs authorized requests on the calling thread.
 pub(super) struct Direct<'a>(pub &'a Database);
+
+impl Direct<'_> {
+    /// Waits for the commit of a transaction, and routes it if the storage has become a cluster node meanwhile.
+    #[inline]
+    pub fn wait(
+        &self,
+        pending: Result<PendingWrite<Vec<OperationResult>>, crate::Error>,
+        request: Request,
+    ) -> Result<Response, Error> {
+        match pending.and_then(PendingWrite::wait) {
+            Err(error) if self.0.has_joined_cluster(&error) => self.0.call(request),
+            applied => Ok(applied?.into()),
+        }
+    }
+}
 
 impl Service for Direct<'_> {
     #[inline]
@@ -29,14 +45,9 @@ impl Service for Direct<'_> {
                 Ok(().into())
             }
             Request::CountShards => Ok(Response::Shards(1)),
-            Request::Transaction(ref transaction) => match database
-                .access()
-                .submit(transaction)
-                .and_then(PendingWrite::wait)
-            {
-                Err(error) if database.has_joined_cluster(&error) => database.call(request),
-                applied => Ok(applied?.into()),
-            },
+            Request::Transaction(ref transaction) => {
+                self.wait(database.access().submit(transaction), request)
+            }
             request => Ok(database.access().execute(request)?),
         }
     }

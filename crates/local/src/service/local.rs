@@ -88,12 +88,7 @@ impl LocalService {
 
     /// Whether planning these operations is short, and calls no `map` function.
     pub fn is_quick_to_plan(&self, operations: &[Operation]) -> bool {
-        let engine = &self.state.engine;
-        is_small(operations)
-            && !engine.store.submit_would_block()
-            && operations
-                .iter()
-                .all(|one| engine.writer.eager_views(&one.collection).is_empty())
+        is_quick_to_plan(self, operations)
     }
 
     /// Has `submit` plan a write, in the calling task if it `is_quick`, and awaits the commit.
@@ -154,7 +149,12 @@ impl LocalService {
         request: Request,
         check: fn(&Database, &Request) -> Result<(), core::Error>,
     ) -> Result<Request, core::Error> {
-        if request.needs().count() <= INLINE_ITEMS_MAX && is_small(request.operations()) {
+        // Only documents are passed to user code, which may be slow.
+        let operations = request.operations();
+        if request.needs().count() <= INLINE_ITEMS_MAX
+            && is_small(operations)
+            && (operations.is_empty() || !self.state.scheduler.is_offloading())
+        {
             return check(self, &request).map(|()| request);
         }
         Box::pin(self.run(move |database| check(database, &request).map(|()| request))).await
@@ -269,6 +269,15 @@ impl Drop for LocalPages {
             runtime.spawn_blocking(move || drop((cursor, database)));
         }
     }
+}
+
+pub(super) fn is_quick_to_plan(database: &Database, operations: &[Operation]) -> bool {
+    let engine = &database.state.engine;
+    is_small(operations)
+        && !engine.store.submit_would_block()
+        && operations
+            .iter()
+            .all(|one| engine.writer.eager_views(&one.collection).is_empty())
 }
 
 fn is_small(operations: &[Operation]) -> bool {

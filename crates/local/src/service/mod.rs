@@ -6,10 +6,13 @@
 //! async, sharded or replicated:   Stack -> Authorize -> [Sharded] -> [route] -> LocalService -> engine
 //! ```
 //!
-//! The first path is a chain of direct calls. The second is async; a blocking caller polls it on its own thread.
+//! The first path is a chain of direct calls, which short async requests take too. The second is async;
+//! a blocking caller polls it on its own thread.
 
 mod authorize;
 mod direct;
+#[cfg(feature = "async")]
+mod inline;
 #[cfg(feature = "async")]
 mod local;
 mod read_ahead;
@@ -25,11 +28,25 @@ use bonsaidb_core::request::{Request, Response, Service};
 use self::authorize::Authorize;
 use self::direct::Direct;
 #[cfg(feature = "async")]
-pub use self::local::LocalService;
-#[cfg(feature = "async")]
 pub(crate) use self::stack::Stack;
+#[cfg(feature = "async")]
+pub use self::{
+    inline::{Commit, Inline},
+    local::LocalService,
+};
 use crate::span::enter_operation;
 use crate::{Database, Storage};
+
+impl Database {
+    /// Passes a request to `inner`, through the authorization layer if the handle has a session.
+    #[inline]
+    fn call_authorized(&self, inner: &impl Service, request: Request) -> Result<Response, Error> {
+        match self.session() {
+            None => inner.call(request),
+            Some(_) => Authorize(self, inner).call(request),
+        }
+    }
+}
 
 impl Service for Database {
     fn call(&self, request: Request) -> Result<Response, Error> {
@@ -38,10 +55,7 @@ impl Service for Database {
         if self.is_distributed() {
             return bonsaidb_core::request::Blocking(&Stack(&self.into())).call(request);
         }
-        match self.session() {
-            None => Direct(self).call(request),
-            Some(_) => Authorize(self, &Direct(self)).call(request),
-        }
+        self.call_authorized(&Direct(self), request)
     }
 
     fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {

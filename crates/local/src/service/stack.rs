@@ -36,7 +36,7 @@ impl Stack<'_> {
     }
 
     /// Passes a request through the layers once: a long poll does not wait.
-    pub async fn call_once(&self, request: Request) -> Result<Response, Error> {
+    async fn call_once(&self, request: Request) -> Result<Response, Error> {
         self.await_lease(request.scope()).await?;
         let distribution = self.distribution();
         let inner = distribution.as_deref().unwrap_or(self.0);

@@ -102,7 +102,10 @@ impl Channel {
             let polled = if self.quota.is_proven() {
                 driven.as_mut().poll(context)
             } else {
-                let polled = self.quota.unproven_meter.poll(driven.as_mut(), context);
+                let polled = self
+                    .quota
+                    .unproven_meter
+                    .measure(|| driven.as_mut().poll(context));
                 self.quota
                     .address
                     .charge_without_rights(&self.quota.unproven_meter);

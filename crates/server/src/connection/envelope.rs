@@ -69,7 +69,11 @@ impl Connection {
         })
     }
 
-    fn context_of(&self, envelope: &Envelope<'_>, effect: Effect) -> Result<RequestContext, Error> {
+    pub(super) fn context_of(
+        &self,
+        envelope: &Envelope<'_>,
+        effect: Effect,
+    ) -> Result<RequestContext, Error> {
         let state = &self.server.state;
         let in_cluster = state.node_id().is_some();
         let write = envelope.write.filter(|_| effect.takes_token(in_cluster));

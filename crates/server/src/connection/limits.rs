@@ -84,18 +84,6 @@ enum LongRequest {
     Publish,
 }
 
-/// Whether an encoded request is a short transaction.
-pub(super) fn is_short_transaction(body: &[u8]) -> bool {
-    body.len() <= SHORT_BYTES
-        && decode_prefix(body).is_ok_and(|envelope: bonsaidb_wire::Envelope<'_>| {
-            envelope.database.is_some()
-                && matches!(
-                    decode_prefix(envelope.operation),
-                    Ok(LongRequest::Transaction)
-                )
-        })
-}
-
 /// Fails for a session that may do nothing in a database, with the refusal of `check`. So it cannot learn whether the database exists.
 pub(super) fn hide_database(
     storage: &AsyncStorage,

@@ -4,8 +4,8 @@ mod channel;
 mod control;
 mod envelope;
 mod gateway;
-mod inline;
 mod limits;
+mod pipeline;
 mod quota;
 mod requests;
 
@@ -25,7 +25,7 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
 use self::channel::Channel;
-use self::inline::InlineRequests;
+use self::pipeline::Pipeline;
 use self::quota::ConnectionQuota;
 use crate::Transport;
 use crate::client::Client;
@@ -118,16 +118,16 @@ impl Connection {
 
     async fn drive(self: &Arc<Self>, stream: Pin<Box<dyn ByteStream + '_>>) -> String {
         let shutdown = &self.server.state.shutdown;
-        let inline = Mutex::default();
+        let pipeline = Mutex::default();
         let io = self
             .channel
             .driver
-            .run(stream, |event| self.handle_event(event, &inline));
+            .run(stream, |event| self.handle_event(event, &pipeline));
         tokio::pin!(io);
         let driven = std::future::poll_fn(|context| {
-            lock(&inline).poll(context);
+            self.poll_pipeline(&mut lock(&pipeline), context);
             let polled = io.as_mut().poll(context);
-            lock(&inline).poll(context);
+            self.poll_pipeline(&mut lock(&pipeline), context);
             polled
         });
         tokio::pin!(driven);
@@ -148,7 +148,7 @@ impl Connection {
         }
     }
 
-    fn handle_event<'a>(self: &'a Arc<Self>, event: Event, inline: &Mutex<InlineRequests<'a>>) {
+    fn handle_event(self: &Arc<Self>, event: Event, pipeline: &Mutex<Pipeline>) {
         match event {
             Event::Ready(identity) => {
                 let _ = self.identity.set(identity); // There is one hello.
@@ -173,15 +173,7 @@ impl Connection {
                     return waiting.push_back((id, body));
                 }
                 drop(state);
-                let mut inline = lock(inline);
-                // The task of an unproven connection may be paused.
-                if self.quota.is_proven()
-                    && inline.has_capacity()
-                    && limits::is_short_transaction(&body)
-                {
-                    return inline.start(id, Box::pin(self.serve(id, body)));
-                }
-                self.begin(id, body);
+                self.start(id, body, &mut lock(pipeline));
             }
             Event::Drained if self.lock().is_admitted => self.begin_waiting(),
             Event::Large(id, length) => {
@@ -192,7 +184,7 @@ impl Connection {
                 );
             }
             Event::Cancelled(id) => {
-                lock(inline).cancel(id);
+                lock(pipeline).retain(|(_, executed)| executed.id != id);
                 let mut state = self.lock();
                 if let Some(waiting) = &mut state.waiting {
                     waiting.retain(|(waiting, _)| *waiting != id);
@@ -210,10 +202,10 @@ impl Connection {
         }
     }
 
-    /// Starts a request.
+    /// Starts a request as a future.
     fn begin(self: &Arc<Self>, id: u32, body: Vec<u8>) {
         let connection = Arc::clone(self);
-        self.run(id, async move { _ = connection.serve(id, body).await });
+        self.run(id, async move { connection.serve(id, body).await });
     }
 
     /// Polls `work` once, and spawns a task only if it is pending. This saves two wake-ups for short requests.

@@ -18,17 +18,16 @@ use futures_util::FutureExt;
 use super::channel::{Reply, STALL_TIMEOUT};
 use super::envelope::{Incoming, Operation};
 use super::{Connection, limits};
-use crate::metrics::{Protocol, SlowRequest};
+use crate::metrics::{Protocol, RequestTimer, SlowRequest};
 use crate::quota::Meter;
 use crate::sync::lock;
 
 impl Connection {
-    /// Executes a request, sends its response, and returns its id. A panic fails this request alone.
-    pub(super) async fn serve(self: &Arc<Self>, id: u32, body: Vec<u8>) -> u32 {
+    /// Executes a request and sends its response. A panic fails this request alone.
+    pub(super) async fn serve(self: &Arc<Self>, id: u32, body: Vec<u8>) {
         let reply = AssertUnwindSafe(self.reply(id, body)).catch_unwind().await;
         let reply = reply.unwrap_or_else(|_| Err(crate::idempotency::panicked()));
         self.channel.respond(id, reply).await;
-        id
     }
 
     /// Decodes and executes a request, unless it is the retry of a write whose result the server has.
@@ -116,6 +115,19 @@ impl Connection {
             }
         };
         running.end(reply.is_ok() && is_ordinary);
+        self.finish(body, timer, may_wait, reply).await
+    }
+
+    /// Records the metrics of a request, and adds the bookmark to the response of a write.
+    pub(super) async fn finish(
+        &self,
+        body: &[u8],
+        timer: RequestTimer,
+        may_wait: bool,
+        reply: Result<Reply, Fault>,
+    ) -> Result<Reply, Fault> {
+        let (state, envelope) = (&self.server.state, decode::<Envelope<'_>>(body)?);
+        let operation = timer.operation;
         state
             .write_alarm
             .observe(&state.storage, (&reply).into())
@@ -124,7 +136,7 @@ impl Connection {
             state.metrics.slow.add(SlowRequest {
                 ended_at: SystemTime::now(),
                 protocol: self.protocol(),
-                operation: name,
+                operation,
                 database: envelope.database.map(str::to_owned),
                 collection: envelope.database.and_then(|_| subject(envelope.operation)),
                 time,
@@ -209,7 +221,7 @@ impl Connection {
         encode(&Response::Page(page))
     }
 
-    fn protocol(&self) -> Protocol {
+    pub(super) fn protocol(&self) -> Protocol {
         Protocol::of(*self.client.transport(), self.client.address())
     }
 }

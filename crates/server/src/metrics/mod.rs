@@ -5,7 +5,7 @@
 
 mod slow;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -134,7 +134,7 @@ impl<T> From<&Result<T, Fault>> for Outcome {
 #[derive(Debug)]
 pub struct Metrics {
     pub begun: Instant,
-    requests: RwLock<HashMap<(Protocol, &'static str), Arc<Series>>>,
+    requests: RwLock<BTreeMap<(Protocol, &'static str), Arc<Series>>>,
     connections: [AtomicU64; Protocol::ALL.len()],
 
     pub slow: SlowRequests,
@@ -169,9 +169,20 @@ impl Default for Metrics {
 impl Metrics {
     /// Starts timing a request. It counts as cancelled if the timer is dropped before its [end](RequestTimer::end).
     pub fn begin(&self, protocol: Protocol, operation: &'static str) -> RequestTimer {
+        self.begin_at(Instant::now(), protocol, operation)
+    }
+
+    /// The same for a request that has been running `since` then.
+    pub fn begin_at(
+        &self,
+        since: Instant,
+        protocol: Protocol,
+        operation: &'static str,
+    ) -> RequestTimer {
         RequestTimer {
+            operation,
             series: self.series(protocol, operation),
-            since: Instant::now(),
+            since,
             outcome: Outcome::Cancelled,
         }
     }
@@ -193,7 +204,7 @@ impl Metrics {
     /// Returns the request counters, sorted by protocol and operation.
     pub fn requests(&self) -> BTreeMap<(Protocol, &'static str), Arc<Series>> {
         let known = self.requests.read().unwrap_or_else(PoisonError::into_inner);
-        known.clone().into_iter().collect()
+        known.clone()
     }
 
     /// Counts a connection until the guard is dropped.
@@ -221,6 +232,7 @@ fn read_all<const N: usize>(counters: &[AtomicU64; N]) -> [u64; N] {
 #[derive(Debug)]
 #[must_use = "it counts as cancelled"]
 pub struct RequestTimer {
+    pub operation: &'static str,
     series: Arc<Series>,
     since: Instant,
     outcome: Outcome,

@@ -118,6 +118,11 @@ fn between([least, most]: [f64; 2], contention: f64) -> f64 {
 }
 
 impl Quota {
+    /// Whether a request may run at once: the principal has processor time, and capacity for a response.
+    pub(crate) fn is_available(&self) -> bool {
+        self.budget.if_spent().is_none() && self.has_capacity()
+    }
+
     pub(super) fn has_debt(&self) -> bool {
         lock(&self.budget.state)
             .paid_at
@@ -235,13 +240,9 @@ impl Meter {
         Running(self)
     }
 
-    /// Polls `work`, and counts the time.
-    pub fn poll<F: Future + ?Sized>(
-        self: &Arc<Self>,
-        work: Pin<&mut F>,
-        context: &mut Context<'_>,
-    ) -> Poll<F::Output> {
-        with_cpu_meter(&(Arc::clone(self) as _), || work.poll(context))
+    /// Calls `work`, and counts its time.
+    pub fn measure<T>(self: &Arc<Self>, work: impl FnOnce() -> T) -> T {
+        with_cpu_meter(&(Arc::clone(self) as _), work)
     }
 
     /// Runs `work`, and pauses it whenever the quota is spent.
@@ -251,7 +252,7 @@ impl Meter {
     ) -> impl Future<Output = F::Output> + 'a {
         paced(
             || self.quota()?.budget.if_spent(),
-            move |context| self.poll(work.as_mut(), context),
+            move |context| self.measure(|| work.as_mut().poll(context)),
         )
     }
 

@@ -11,7 +11,7 @@
 //! 4. The filter, once it exists, contains every row.
 
 mod filter;
-pub(crate) mod key;
+
 mod range;
 #[cfg(test)]
 mod tests;
@@ -23,10 +23,10 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, RwLock};
 
 use self::filter::BloomFilter;
-use self::key::Key;
 pub(crate) use self::range::MemtableRange;
 use self::versions::{RowVersion, RowVersions};
 use crate::ids::TableId;
+use crate::key::Key;
 use crate::memory::{MemoryBudget, Reservation, Usage};
 use crate::rows::with_row_key;
 use crate::sync::{read, write};
@@ -87,11 +87,8 @@ enum NewValue<'w> {
 impl<'w> NewValue<'w> {
     fn of(effect: &'w Effect) -> Self {
         match effect {
-            Effect::Put(WriteValue::Owned(value)) | Effect::MaxMerge(WriteValue::Owned(value)) => {
-                Self::Copied(value)
-            }
-            Effect::Put(WriteValue::Shared(value))
-            | Effect::MaxMerge(WriteValue::Shared(value)) => Self::Shared(value),
+            Effect::Put(WriteValue::Shared(value)) => Self::Shared(value),
+            Effect::Put(value) | Effect::MaxMerge(value) => Self::Copied(value),
             Effect::Delete => Self::Tombstone,
         }
     }

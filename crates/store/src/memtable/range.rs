@@ -5,9 +5,9 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::key::Key;
 use super::versions::RowVersion;
 use super::{BATCH_ROWS, Memtable, MemtableRow};
+use crate::key::Key;
 use crate::rows::{Direction, KeyRange};
 use crate::sync::read;
 

@@ -23,7 +23,7 @@ use crate::write_set::{Effect, TableWrites, WritesRange};
 pub(crate) enum Layer<'a> {
     Writes {
         range: WritesRange<'a>,
-        head: Option<(&'a Vec<u8>, &'a Effect)>,
+        head: Option<(&'a crate::key::Key, &'a Effect)>,
     },
     /// A memtable, and the number of bytes to strip from the start of its row keys.
     Memory(MemtableRange<'a>, usize),
@@ -48,7 +48,7 @@ impl<'a> Layer<'a> {
 
     fn key(&self) -> Option<&[u8]> {
         match self {
-            Self::Writes { head, .. } => head.map(|(key, _)| key.as_slice()),
+            Self::Writes { head, .. } => head.map(|(key, _)| key.bytes()),
             Self::Memory(range, prefix_bytes) => range.row_key()?.get(*prefix_bytes..),
         }
     }

@@ -128,7 +128,7 @@ impl Entry {
                 for_each_write(&set.writes, |table, key, value| {
                     let effect =
                         value.map_or(Effect::Delete, |value| Effect::Put(value.to_vec().into()));
-                    writes.set(table, key.to_vec(), effect);
+                    writes.set(table, key, effect);
                 })?;
                 // An empty write set would get no index.
                 return (!writes.is_empty()).then_some(writes);

@@ -139,7 +139,7 @@ impl SystemRows {
         if continuation == WalContinuation::SkipAhead {
             for (table, rows) in self.skipped_progress().tables() {
                 for (key, effect) in rows.iter() {
-                    writes.set(table, key.clone(), effect.clone());
+                    writes.set(table, key.bytes(), effect.clone());
                 }
             }
         }

@@ -7,6 +7,7 @@ use super::CommitQueueEntry;
 use super::read_set::ReadSet;
 use crate::catalog::Catalog;
 use crate::ids::{Progress, Scope, Sequence, TableId};
+use crate::key::Key;
 use crate::write_set::{Effect, Writes};
 
 /// The number before an appended key.
@@ -28,7 +29,7 @@ pub(crate) enum Kind {
 #[derive(Debug)]
 pub(crate) struct MaxMerge {
     pub(crate) table: TableId,
-    pub(crate) key: Vec<u8>,
+    pub(crate) key: Key,
     /// The key's value before this draft.
     pub(crate) base: Option<Vec<u8>>,
 }
@@ -245,7 +246,7 @@ mod tests {
             let mut draft = draft(writes(b"k", Effect::MaxMerge(vec![5].into())));
             draft.max_merges.push(MaxMerge {
                 table: TABLE,
-                key: b"k".to_vec(),
+                key: Key::new(b"k"),
                 base: base.map(|byte| vec![byte]),
             });
             if let Some(effect) = newer {

@@ -11,6 +11,7 @@ use super::{CatalogChange, Draft, Head, Kind};
 use crate::catalog::{Catalog, NEXT_TABLE_KEY};
 use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
+use crate::key::Key;
 use crate::mvcc::{Entries, Layer, Merge, Read, Resolution, missing};
 use crate::raft_log::Entry;
 use crate::rows::{Direction, KeyRange, check_size};
@@ -132,8 +133,8 @@ impl<'a> Plan<'a> {
                     if !change.after.follow(name, id, &mut change.writes) {
                         return Err(corrupted());
                     }
-                } else if table != TableId::META || key != NEXT_TABLE_KEY {
-                    self.draft.writes.set(table, key, effect);
+                } else if table != TableId::META || *key != *NEXT_TABLE_KEY {
+                    self.draft.writes.set(table, &*key, effect);
                 }
             }
         }
@@ -151,12 +152,7 @@ impl<'a> Plan<'a> {
         self.guard(table, key);
         let is_beyond = self.draft.writes.table(table).is_some_and(|writes| {
             writes.len() >= EMPTY_RANGE_HITS_MIN
-                && writes
-                    .iter()
-                    .map(|(key, _)| key)
-                    .next_back()
-                    .map(Vec::as_slice)
-                    < Some(key)
+                && writes.iter().next_back().map(|(key, _)| key.bytes()) < Some(key)
         });
         if is_beyond && self.empty_range.covers(table, key) {
             return Ok(None);
@@ -264,7 +260,7 @@ impl<'a> Plan<'a> {
         if self.draft.writes.get(table, key).is_none() {
             self.draft.max_merges.push(MaxMerge {
                 table,
-                key: key.to_vec(),
+                key: Key::new(key),
                 base: value.clone(),
             });
         }
@@ -295,9 +291,9 @@ impl<'a> Plan<'a> {
     /// Reads the base value of a max merge, unless it is cached.
     fn find_base(&mut self, table: TableId, key: &[u8]) -> Result<()> {
         let mut max_merges = self.draft.max_merges.iter();
-        if !max_merges.any(|raise| raise.table == table && raise.key == key) {
+        if !max_merges.any(|merge| merge.table == table && *merge.key == *key) {
             let base = self.get_below(table, key)?;
-            let key = key.to_vec();
+            let key = Key::new(key);
             self.draft.max_merges.push(MaxMerge { table, key, base });
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! The read set of an optimistic transaction, which is validated against concurrent writes before it commits.
 
 use crate::ids::TableId;
-use crate::memtable::key::Key;
+use crate::key::Key;
 
 /// The keys that a plan depends on, by table.
 #[derive(Debug, Default)]

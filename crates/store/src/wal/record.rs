@@ -124,7 +124,7 @@ impl Encoded {
     fn push_value(&mut self, value: &WriteValue) {
         varint::push(value.len() as u64 + 1, &mut self.bytes);
         match value {
-            WriteValue::Owned(value) => self.bytes.extend_from_slice(value),
+            WriteValue::Inline(..) | WriteValue::Owned(_) => self.bytes.extend_from_slice(value),
             WriteValue::Shared(value) => {
                 self.shared.push((self.bytes.len(), Arc::clone(value)));
                 self.shared_bytes += value.len();

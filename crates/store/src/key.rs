@@ -1,4 +1,4 @@
-//! The key type of the memtable. Short keys are stored inline, so that a search follows no pointers and allocates
+//! The key type of memtables, write sets and read sets. Short keys are stored inline, so that a search follows no pointers and allocates
 //! nothing.
 
 use std::cmp::Ordering;
@@ -29,6 +29,22 @@ impl Key {
             Self::Inline(bytes, length) => &bytes[..usize::from(*length)],
             Self::Long(bytes) => bytes,
         }
+    }
+}
+
+impl std::ops::Deref for Key {
+    type Target = [u8];
+
+    #[inline]
+    fn deref(&self) -> &[u8] {
+        self.bytes()
+    }
+}
+
+impl std::borrow::Borrow<[u8]> for Key {
+    #[inline]
+    fn borrow(&self) -> &[u8] {
+        self
     }
 }
 

@@ -1,0 +1,72 @@
+//! The inline execution of short async requests: the blocking layers run in the calling task, and a transaction returns its pending
+//! commit instead of waiting for it.
+
+use std::sync::OnceLock;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{Pages, Selection};
+use bonsaidb_core::request::{Request, Response, Service};
+use bonsaidb_engine::write::PendingWrite;
+
+use super::direct::Direct;
+use super::local::is_quick_to_plan;
+use crate::Database;
+
+/// A commit in flight, as a future. Dropping it does not cancel the write.
+pub type Commit = PendingWrite<()>;
+
+/// The outcome of [`Database::try_inline`].
+pub enum Inline {
+    /// The request has run. Its result, even an error, is valid only once the commit has succeeded, and must be withheld until then.
+    Executed(Result<Response, Error>, Option<Commit>),
+    /// The request could block, and has not run.
+    Declined(Request),
+}
+
+impl Inline {
+    /// Whether requests of this kind can run inline: they only read, or their commit records their idempotency token.
+    pub const fn is_possible(request: &Request) -> bool {
+        matches!(request, Request::Get(..) | Request::Transaction(_))
+    }
+}
+
+impl Database {
+    /// Authorizes and executes a point read or a small transaction on the calling thread, unless such work has recently been slow.
+    #[doc(hidden)] // for servers
+    pub fn try_inline(&self, request: Request) -> Inline {
+        let writes = request.operations();
+        let is_short = Inline::is_possible(&request)
+            && !self.is_distributed()
+            && (writes.is_empty() || is_quick_to_plan(self, writes));
+        let Some(Some(_timer)) = is_short.then(|| self.state.scheduler.try_inline()) else {
+            return Inline::Declined(request);
+        };
+        crate::span::enter_operation!(request.name(), self);
+        let deferred = Deferred(self, OnceLock::new());
+        let result = self.call_authorized(&deferred, request);
+        Inline::Executed(result, deferred.1.into_inner())
+    }
+}
+
+/// The bottom layer for one request. It keeps the commit of a transaction for its owner to await.
+struct Deferred<'a>(&'a Database, OnceLock<Commit>);
+
+impl Service for Deferred<'_> {
+    fn call(&self, request: Request) -> Result<Response, Error> {
+        let Request::Transaction(transaction) = &request else {
+            return Direct(self.0).call(request);
+        };
+        let pending = self.0.access().submit(transaction);
+        if self.0.is_distributed() {
+            // The storage has become a cluster node during this call, so the write may have to be routed.
+            return Direct(self.0).wait(pending, request);
+        }
+        let (result, commit) = pending?.split();
+        let _ = self.1.set(commit);
+        Ok(result?.into())
+    }
+
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
+        Direct(self.0).scan(selection, page_bytes)
+    }
+}
