@@ -1,11 +1,11 @@
 //! The input of `import`, cut into batches: JSON lines, or the elements of one JSON array of objects, which count as lines.
 
+use std::cell::RefCell;
 use std::io::{self, BufRead, BufReader, Read};
 use std::{fmt, mem};
 
 use serde::Deserializer;
-use serde::de::{SeqAccess, Visitor};
-use serde_json::value::RawValue;
+use serde::de::{IgnoredAny, SeqAccess, Visitor};
 use tokio::sync::mpsc;
 
 /// The limits of one transaction.
@@ -54,8 +54,9 @@ pub(super) fn read(
         to,
     };
     if is_array {
-        let mut array = serde_json::Deserializer::from_reader(input);
-        array.deserialize_seq(&mut batches)?;
+        let consumed = RefCell::default();
+        let mut array = serde_json::Deserializer::from_reader(Tee(input.bytes(), &consumed));
+        array.deserialize_seq(Elements(&mut batches, &consumed))?;
         array.end()?;
     } else {
         let mut line = Vec::new();
@@ -104,7 +105,24 @@ impl Batches {
     }
 }
 
-impl<'de> Visitor<'de> for &mut Batches {
+/// A reader that copies each byte that the JSON parser consumes.
+struct Tee<'a, R>(io::Bytes<R>, &'a RefCell<Vec<u8>>);
+
+impl<R: BufRead> Read for Tee<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Some((target, byte)) = buffer.iter_mut().zip(&mut self.0).next() else {
+            return Ok(0);
+        };
+        *target = byte?;
+        self.1.borrow_mut().push(*target);
+        Ok(1)
+    }
+}
+
+/// The visitor of the array. It takes the text of each element from the [`Tee`].
+struct Elements<'a>(&'a mut Batches, &'a RefCell<Vec<u8>>);
+
+impl<'de> Visitor<'de> for Elements<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -112,12 +130,36 @@ impl<'de> Visitor<'de> for &mut Batches {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<(), A::Error> {
-        while let Some(element) = elements.next_element::<Box<RawValue>>()? {
+        self.1.borrow_mut().clear();
+        while elements.next_element::<IgnoredAny>()?.is_some() {
+            let mut consumed = self.1.borrow_mut();
+            let element = consumed.trim_ascii_start();
+            let element = match element.strip_prefix(b",").unwrap_or(element).trim_ascii() {
+                // The parser reads one byte past a number.
+                [number @ .., b',' | b']'] if !number.starts_with(b"[") => number,
+                element => element,
+            };
             // Within strings, line ends are escaped.
-            if !self.push((element.get().replace('\n', " ") + "\n").as_bytes()) {
+            let line = element.iter().map(|&c| if c == b'\n' { b' ' } else { c });
+            if !self.0.push(&line.chain(*b"\n").collect::<Vec<_>>()) {
                 break;
             }
+            consumed.clear();
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_element_of_an_array_becomes_a_line() {
+        let input = " [ {\"a\":\n1.50} ,\n[1],2,3 ,\"],\",[],null,-4e2]\n";
+        let (to, mut batches) = mpsc::channel(1);
+        read(input.as_bytes(), 1, to).unwrap();
+        let text = String::from_utf8(batches.try_recv().unwrap().text).unwrap();
+        assert_eq!(text, "{\"a\": 1.50}\n[1]\n2\n3\n\"],\"\n[]\nnull\n-4e2\n");
     }
 }

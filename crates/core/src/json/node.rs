@@ -1,14 +1,15 @@
 //! A lazy JSON parser for document input, which parses one nesting level at a time. Numbers keep their digits, and
 //! objects their field order.
+//!
+//! It does not use `serde_json`'s `RawValue`, whose feature changes how the whole program reads a `serde_json::Value`.
 
 use std::borrow::Cow;
-use std::fmt;
+use std::iter;
 
-use serde::de::{MapAccess, Visitor};
+use serde::de::IgnoredAny;
 use serde::ser::Error as _;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::value::RawValue;
-use serde_json::{Error, from_str};
+use serde::{Serialize, Serializer};
+use serde_json::{Deserializer, Error, from_str};
 
 use crate::hex;
 
@@ -59,8 +60,16 @@ impl<'a> Json<'a> {
     /// [`Error::InvalidJson`](crate::Error::InvalidJson).
     pub fn parse(json: &'a [u8]) -> Result<Self, crate::Error> {
         let json = json.strip_prefix(BYTE_ORDER_MARK).unwrap_or(json);
-        let raw = serde_json::from_slice::<&RawValue>(json).map_err(super::invalid)?;
-        Ok(Self::from(raw))
+        serde_json::from_slice::<IgnoredAny>(json).map_err(super::invalid)?;
+        let text = str::from_utf8(json).map_err(|error| {
+            let lines = json[..=error.valid_up_to()].split(|byte| *byte == b'\n');
+            let (line, column) = lines.fold((0, 0), |(count, _), line| (count + 1, line.len()));
+            super::invalid(format_args!(
+                "invalid unicode code point at line {line} column {column}"
+            ))
+        })?;
+        let text = text.trim_ascii();
+        Ok(Self { text, depth: 0 })
     }
 
     /// Returns the text.
@@ -77,6 +86,20 @@ impl<'a> Json<'a> {
         };
         let field = |(key, value): (Self, Self)| Some((key.name()?, value));
         entries.into_iter().map(field).collect()
+    }
+
+    /// Iterates over the elements of an array, or the alternating keys and values of an object. A scalar has none.
+    pub fn children(self) -> impl Iterator<Item = Self> {
+        let (mut rest, depth) = (self.text, self.depth + 1);
+        iter::from_fn(move || {
+            rest = rest
+                .trim_ascii_start()
+                .strip_prefix(['[', '{', ',', ':'])?
+                .trim_ascii_start();
+            let text = rest.get(..value_length(rest)?)?;
+            rest = &rest[text.len()..];
+            Some(Self { text, depth })
+        })
     }
 
     /// Returns the bytes of the form `$bytes`, or `None` for another value.
@@ -109,23 +132,14 @@ impl<'a> Json<'a> {
 
     /// Parses the outermost level, and treats forms as plain objects.
     pub(super) fn literal(self) -> Result<Node<'a>, Error> {
-        let depth = self.depth + 1;
-        let inner = |raw: &'a RawValue| Self {
-            text: raw.get(),
-            depth,
-        };
         Ok(match self.text.as_bytes().first() {
-            Some(b'[' | b'{') if depth > DEPTH_MAX => {
+            Some(b'[' | b'{') if self.depth >= DEPTH_MAX => {
                 return Err(serde::de::Error::custom("the value is nested too deep"));
             }
-            Some(b'[') => {
-                let items = from_str::<Vec<&RawValue>>(self.text)?;
-                Node::Array(items.into_iter().map(inner).collect())
-            }
+            Some(b'[') => Node::Array(self.children().collect()),
             Some(b'{') => {
-                let entries = from_str::<Entries<'_>>(self.text)?.0.into_iter();
-                let entries = entries.map(|(key, value)| (inner(key), inner(value)));
-                Node::Object(entries.collect())
+                let mut children = self.children();
+                Node::Object(iter::from_fn(|| children.next().zip(children.next())).collect())
             }
             Some(b'"') => Node::Text(match self.name() {
                 Some(text) => text,
@@ -145,11 +159,10 @@ impl<'a> Json<'a> {
     }
 }
 
-impl<'a> From<&'a RawValue> for Json<'a> {
-    fn from(raw: &'a RawValue) -> Self {
-        let text = raw.get();
-        Self { text, depth: 0 }
-    }
+/// Returns the length of the value at the start of `text`, or `None` at a closing bracket.
+fn value_length(text: &str) -> Option<usize> {
+    let mut values = Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    values.next()?.ok().map(|_| values.byte_offset())
 }
 
 impl<'a> Node<'a> {
@@ -244,28 +257,5 @@ impl Serialize for Json<'_> {
             Node::Array(items) => to.collect_seq(items),
             Node::Object(entries) => to.collect_map(entries),
         }
-    }
-}
-
-struct Entries<'a>(Vec<(&'a RawValue, &'a RawValue)>);
-
-impl<'de> Deserialize<'de> for Entries<'de> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_map(Self(Vec::new()))
-    }
-}
-
-impl<'de> Visitor<'de> for Entries<'de> {
-    type Value = Self;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<Self, A::Error> {
-        while let Some(entry) = entries.next_entry()? {
-            self.0.push(entry);
-        }
-        Ok(self)
     }
 }

@@ -316,3 +316,40 @@ fn a_path_is_checked_as_far_as_the_type_is_known() {
         );
     }
 }
+
+#[test]
+fn children_keep_their_text() {
+    let children = |json: &'static str| {
+        let children = Json::parse(json.as_bytes()).unwrap().children();
+        children.map(Json::as_str).collect::<Vec<_>>()
+    };
+    assert_eq!(
+        children(" [ 1.50 ,\"\\\"],é\",[ ],\r\n\t{\"a\":[2]},null,1e999]\n"),
+        ["1.50", r#""\"],é""#, "[ ]", r#"{"a":[2]}"#, "null", "1e999"]
+    );
+    assert_eq!(
+        children(r#"{ "a" : true,"":-0}"#),
+        [r#""a""#, "true", r#""""#, "-0"]
+    );
+    for empty in ["[]", "[ ]", "{ }", "1", r#""[1]""#] {
+        assert!(children(empty).is_empty(), "{empty}");
+    }
+}
+
+#[test]
+fn syntax_errors_are_those_of_serde_json() {
+    for json in [
+        &b""[..],
+        b"[1,]",
+        b"{1:2}",
+        b"1 2",
+        b"\x0c1",
+        b" [\n\"\xff\", 1] \n",
+    ] {
+        let expected = serde_json::from_slice::<&RawValue>(json).unwrap_err();
+        assert_eq!(
+            Json::parse(json).unwrap_err().to_string(),
+            format!("json: {expected}")
+        );
+    }
+}

@@ -3,11 +3,12 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
 use bonsaidb_core::document::Header;
+use bonsaidb_core::json::Json;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction};
 use bonsaidb_local::AsyncDatabase;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
-use serde_json::value::RawValue;
 
 use super::documents::written;
 use super::{Problem, Query, RequestContext, Response, Result};
@@ -15,27 +16,26 @@ use crate::lookup::{Collection, is_revision};
 
 const STEPS_MAX: usize = 100_000;
 
-/// An operation. Exactly one of the first five fields names its collection.
+/// An operation. Exactly one of the first five fields names its collection. `id` and `doc` are read from the
+/// JSON text, by the types of that collection.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Step<'a> {
+struct Step {
     insert: Option<String>,
     update: Option<String>,
     overwrite: Option<String>,
     delete: Option<String>,
     check: Option<String>,
-    #[serde(borrow)]
-    id: Option<&'a RawValue>,
+    id: Option<IgnoredAny>,
     rev: Option<String>,
-    #[serde(borrow)]
-    doc: Option<&'a RawValue>,
+    doc: Option<IgnoredAny>,
 }
 
 /// Applies a transaction.
 pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let database = context.database().await?;
     // Counted first, which takes no memory: a step is a hundred times as large as the shortest JSON of one.
-    if serde_json::from_slice::<Vec<serde::de::IgnoredAny>>(&context.request.body)
+    if serde_json::from_slice::<Vec<IgnoredAny>>(&context.request.body)
         .is_ok_and(|steps| steps.len() > STEPS_MAX)
     {
         return Err(Problem::new(
@@ -44,11 +44,12 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
             format!("a transaction is limited to {STEPS_MAX} changes"),
         ));
     }
-    let steps = serde_json::from_slice::<Vec<Step<'_>>>(&context.request.body);
+    let steps = serde_json::from_slice::<Vec<Step>>(&context.request.body);
     let steps = steps.map_err(Error::invalid_json)?;
     let (mut transaction, mut ignored) = (Transaction::new(), vec![Vec::new(); steps.len()]);
-    for (index, step) in steps.iter().enumerate() {
-        let operation = operation(&database, step, &mut ignored[index]).await;
+    let texts = Json::parse(&context.request.body)?.children();
+    for (index, (step, json)) in steps.iter().zip(texts).enumerate() {
+        let operation = operation(&database, step, json, &mut ignored[index]).await;
         transaction.push(operation.map_err(|problem| Problem {
             detail: format!("change {}: {}", index + 1, problem.detail),
             ..problem
@@ -72,7 +73,8 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
 /// Returns the operation of a step, and records the fields of its document that are `ignored`.
 async fn operation(
     database: &AsyncDatabase,
-    step: &Step<'_>,
+    step: &Step,
+    json: Json<'_>,
     ignored: &mut Vec<String>,
 ) -> Result<Operation> {
     let commands = [
@@ -102,10 +104,12 @@ async fn operation(
         _ => {}
     }
     let collection = Collection::find(database, name)?;
-    let id = step.id.map(|id| collection.id_from_json(id.into()));
-    let id = id.transpose()?;
+    let fields = json.fields().unwrap_or_default();
+    let field = |name| Some(fields.iter().find(|field| field.0 == name)?.1);
+    let (id, doc) = (step.id.and(field("id")), step.doc.and(field("doc")));
+    let id = id.map(|id| collection.id_from_json(id)).transpose()?;
     let needed = |what: &str| Problem::invalid(format!("`{command}` needs `{what}`"));
-    let document = step.doc.map(|doc| collection.read(doc.get().as_bytes()));
+    let document = doc.map(|doc| collection.read(doc.as_str().as_bytes()));
     let document = document.transpose()?.ok_or_else(|| needed("doc"));
     if let Ok(document) = &document {
         ignored.clone_from(&document.ignored);
