@@ -87,6 +87,7 @@ impl Header {
     }
 
     #[cold]
+    #[inline(never)]
     fn split_long(bytes: &[u8]) -> Option<(Self, &[u8])> {
         let (first, mut rest) = bytes.split_first()?;
         let mut header = Self::new(first & KIND, usize::from(first & 15));

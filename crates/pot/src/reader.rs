@@ -12,19 +12,14 @@ pub(crate) fn read<'de, T>(
     input: &'de [u8],
     attempt: impl Fn(&mut Reader<'de>) -> Result<T>,
 ) -> Result<T> {
-    let (mut guesses, mut first_error) = (Guesses::default(), None);
+    let mut reader = Reader::new(input, Guesses::default())?;
     loop {
-        let mut reader = Reader::new(input, guesses)?;
         let error = match attempt(&mut reader) {
             Ok(value) if reader.rest.is_empty() => return Ok(value),
             Ok(_) => Error::new(&"there are trailing bytes after the value"),
             Err(error) => error,
         };
-        let error = first_error.unwrap_or(error);
-        match reader.guesses.next() {
-            Some(next) => (guesses, first_error) = (next, Some(error)),
-            None => return Err(error),
-        }
+        reader.retry(error)?;
     }
 }
 
@@ -59,6 +54,8 @@ pub(crate) struct Reader<'de> {
     pub is_marked: bool,
     depth: usize,
     pub guesses: Guesses,
+    /// The error of the first attempt, in a later one.
+    first_error: Option<Error>,
     /// The length of `rest` at the last key of a map.
     pub key_at: usize,
     /// The length of `rest` at the last `Some`, and the nesting depth of `Some`s at that offset.
@@ -84,12 +81,25 @@ impl<'de> Reader<'de> {
             is_marked: Header::split(rest).is_some_and(|(root, _)| root.padding > 0),
             depth: 0,
             guesses,
+            first_error: None,
             key_at: 0,
             somes: (0, 0),
             symbols: Vec::new(),
             unscanned: rest,
             repeatable_bytes: (input.len() + 1_024).saturating_mul(REPEATED_NAME_MAX),
         })
+    }
+
+    /// Starts over with the next guesses. Returns the first error if there are none.
+    #[cold]
+    fn retry(&mut self, error: Error) -> Result<()> {
+        let error = self.first_error.take().unwrap_or(error);
+        let Some(guesses) = self.guesses.next() else {
+            return Err(error);
+        };
+        *self = Self::new(self.input, guesses)?;
+        self.first_error = Some(error);
+        Ok(())
     }
 
     pub fn token(&mut self) -> Result<Token<'de>> {
@@ -321,7 +331,7 @@ pub(crate) fn float(content: &[u8]) -> Option<f64> {
 
 impl Token<'_> {
     #[cold]
-    pub fn unexpected(self, expected: impl Display) -> Error {
+    pub fn unexpected(self, expected: &str) -> Error {
         Error::new(&format_args!("expected {expected}, found {self}"))
     }
 }

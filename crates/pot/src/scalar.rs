@@ -129,7 +129,6 @@ impl<'de> Reader<'de> {
     }
 
     /// Reads owned text. The copy is aligned and padded, so the standard library validates it in words instead of bytes.
-    #[inline]
     pub fn string(&mut self) -> Result<String> {
         const STEP: usize = 16;
         if let Some((content @ [_, ..], rest)) = self.plain(atom::BYTES) {

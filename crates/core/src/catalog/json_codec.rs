@@ -6,7 +6,7 @@ use crate::Error;
 #[cfg(feature = "json")]
 use crate::filter::Filter;
 #[cfg(feature = "json")]
-use crate::json::Segment;
+use crate::json::{self, Slot, Writable};
 #[cfg(feature = "json")]
 use crate::record::DocumentId;
 
@@ -14,17 +14,24 @@ use crate::record::DocumentId;
 #[derive(Clone, Copy, Debug)]
 pub struct JsonDocuments {
     #[cfg(feature = "json")]
-    pub(crate) write: fn(&[u8], &mut Vec<u8>) -> Result<(), Error>,
-    #[cfg(feature = "json")]
-    pub(crate) read: fn(&[u8]) -> Result<FromJson, Error>,
-    #[cfg(feature = "json")]
-    pub(crate) patch: Patch,
-    #[cfg(feature = "json")]
-    pub(crate) check_path: fn(&[Segment]) -> Result<(), Error>,
+    pub(crate) with_slot: fn(SlotUser<'_>) -> Result<(), Error>,
 }
 
+/// A callback that gets an empty slot. A slot cannot be returned in a box, since a collection need not be `'static`.
 #[cfg(feature = "json")]
-type Patch = fn(&[u8], &[u8]) -> Result<Vec<u8>, Error>;
+type SlotUser<'a> = &'a mut dyn FnMut(&mut dyn ContentsSlot) -> Result<(), Error>;
+
+/// A [`Slot`] for the contents of a document, with the collection's format.
+#[cfg(feature = "json")]
+pub(crate) trait ContentsSlot {
+    fn slot(&mut self) -> &mut dyn Slot;
+    /// Fills the slot from stored contents.
+    fn deserialize(&mut self, contents: &[u8]) -> Result<&dyn Writable, Error>;
+    /// Returns the stored form of the value. The slot must be filled.
+    fn serialize(&self) -> Result<Vec<u8>, Error>;
+    /// Returns the natural id of the value. The slot must be filled.
+    fn natural_id(&self) -> Result<Option<DocumentId>, Error>;
+}
 
 /// A document converted from JSON.
 #[cfg(feature = "json")]
@@ -46,7 +53,10 @@ impl JsonDocuments {
     ///
     /// [`Error::Other`] of origin `serialization` if the contents are not of the collection's type.
     pub fn write(self, contents: &[u8], json: &mut Vec<u8>) -> Result<(), Error> {
-        (self.write)(contents, json)
+        self.lend(|stored| {
+            let value = stored.deserialize(contents)?;
+            self.lend(|scratch| json::write_erased(value, scratch.slot(), json))
+        })
     }
 
     /// Converts `json` to a document.
@@ -55,7 +65,13 @@ impl JsonDocuments {
     ///
     /// [`Error::InvalidJson`] if it is no value of the collection's type. It names the field at fault.
     pub fn read(self, json: &[u8]) -> Result<FromJson, Error> {
-        (self.read)(json)
+        self.lend(|new| {
+            Ok(FromJson {
+                ignored: json::read_erased(json, new.slot())?,
+                contents: new.serialize()?,
+                id: new.natural_id()?,
+            })
+        })
     }
 
     /// Returns stored contents after a [merge patch](crate::json::patch).
@@ -64,18 +80,33 @@ impl JsonDocuments {
     ///
     /// The errors of [`write`](Self::write) and [`read`](Self::read).
     pub fn patch(self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>, Error> {
-        (self.patch)(contents, patch)
+        self.lend(|stored| {
+            self.lend(|new| {
+                json::patch_erased(stored.deserialize(contents)?, patch, new.slot())?;
+                new.serialize()
+            })
+        })
     }
 
     /// Fails if the filter names a field that the type does not have.
     ///
     /// # Errors
     ///
-    /// The errors of [`json::check_path`](crate::json::check_path).
+    /// The errors of [`json::check_path`].
     pub fn check_filter(self, filter: &Filter) -> Result<(), Error> {
         filter
             .paths()
             .iter()
-            .try_for_each(|path| (self.check_path)(path))
+            .try_for_each(|path| self.lend(|probe| json::check_path_erased(path, probe.slot())))
+    }
+
+    /// Calls `user` with an empty slot.
+    fn lend<T>(
+        self,
+        mut user: impl FnMut(&mut dyn ContentsSlot) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let mut output = None;
+        (self.with_slot)(&mut |slot| user(slot).map(|value| output = Some(value)))?;
+        Ok(output.expect("`with_slot` calls its argument"))
     }
 }

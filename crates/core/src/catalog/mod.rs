@@ -18,6 +18,8 @@ mod view_error;
 pub use collection::{Collection, Decode, DefaultSerialization};
 pub use erased_view::Serialized;
 #[cfg(feature = "json")]
+pub(crate) use json_codec::ContentsSlot;
+#[cfg(feature = "json")]
 pub use json_codec::FromJson;
 pub use json_codec::JsonDocuments;
 pub use mapped_documents::{

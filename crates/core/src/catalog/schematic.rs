@@ -140,10 +140,10 @@ impl Schematic {
             format: C::format_name(),
             version: C::version(),
             encryption_key: C::encryption_key(),
-            next_id: next_id::<C>,
+            next_id: |id| next_id::<C::PrimaryKey>(id, C::collection_name),
             json: C::json_documents(),
             decode: C::decoder(),
-            decode_id: |id| id.deserialize::<C::PrimaryKey>().map(drop),
+            decode_id: decode_id::<C::PrimaryKey>,
             has_natural_id: C::has_natural_id(),
         };
         self.add_collection(TypeId::of::<C>(), C::collection_name(), definition)?;
@@ -354,16 +354,25 @@ crate::debug_fields!(self => Schematic {
     views: self.views.keys(),
 });
 
-fn next_id<C: Collection>(id: Option<DocumentId>) -> Result<DocumentId> {
-    let failed = |error: NextValueError| Error::DocumentPush(C::collection_name(), error);
+#[inline(never)]
+fn decode_id<K: for<'k> Key<'k>>(id: &DocumentId) -> Result<()> {
+    id.deserialize::<K>().map(drop)
+}
+
+/// Generic over the key alone and not inlined, so that collections share the code.
+#[inline(never)]
+fn next_id<K: for<'k> Key<'k>>(
+    id: Option<DocumentId>,
+    collection: fn() -> CollectionName,
+) -> Result<DocumentId> {
+    let failed = |error: NextValueError| Error::DocumentPush(collection(), error);
     let last = match id {
         Some(id) => id
-            .deserialize::<C::PrimaryKey>()
-            .map_err(|error| invalid_greatest_id(error, C::collection_name, &id))?,
-        None => C::PrimaryKey::first_value().map_err(failed)?,
+            .deserialize::<K>()
+            .map_err(|error| invalid_greatest_id(error, collection, &id))?,
+        None => K::first_value().map_err(failed)?,
     };
-    let next = last.next_value().map_err(failed)?;
-    DocumentId::new::<C::PrimaryKey, C::PrimaryKey>(&next)
+    DocumentId::new::<K, K>(&last.next_value().map_err(failed)?)
 }
 
 #[cold]

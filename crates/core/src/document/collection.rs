@@ -190,7 +190,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
                 contents: C::deserialize(contents)?,
             })
         };
-        decode().map_err(|error| super::decode_failure::record(C::collection_name(), header, error))
+        decode().map_err(|error| super::decode_failure::record(C::collection_name, header, error))
     }
 }
 

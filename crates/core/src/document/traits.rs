@@ -91,7 +91,7 @@ macro_rules! document {
                 C: SerializedCollection,
             {
                 <C as SerializedCollection>::deserialize(&self.contents).map_err(|error| {
-                    super::decode_failure::record(C::collection_name(), &self.header, error)
+                    super::decode_failure::record(C::collection_name, &self.header, error)
                 })
             }
 

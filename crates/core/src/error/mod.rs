@@ -349,6 +349,11 @@ impl Error {
 
     /// Returns [`Error::Other`] of the two rendered texts.
     pub fn other(origin: impl Display, error: impl Display) -> Self {
+        Self::other_erased(&origin, &error)
+    }
+
+    #[cold]
+    fn other_erased(origin: &dyn Display, error: &dyn Display) -> Self {
         Self::Other {
             origin: origin.to_string(),
             error: error.to_string(),

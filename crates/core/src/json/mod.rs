@@ -41,7 +41,7 @@ pub use self::node::Json;
 pub(crate) use self::node::Node;
 use self::patch::Absent;
 use self::read::{Mode, Reading};
-use self::slot::{Slot, Writable};
+pub(crate) use self::slot::{Slot, Writable};
 use self::write::Writer;
 use crate::Error;
 use serde::Deserialize;
@@ -64,7 +64,7 @@ pub fn write<T: Serialize + DeserializeOwned>(value: &T, json: &mut Vec<u8>) -> 
     write_erased(value, &mut None::<T>, json)
 }
 
-fn write_erased(
+pub(crate) fn write_erased(
     value: &dyn Writable,
     scratch: &mut dyn Slot,
     json: &mut Vec<u8>,
@@ -98,7 +98,7 @@ pub fn read<T: Serialize + DeserializeOwned>(json: &[u8]) -> Result<Read<T>, Err
     Ok(Read { value, ignored })
 }
 
-fn read_erased(json: &[u8], slot: &mut dyn Slot) -> Result<Vec<String>, Error> {
+pub(crate) fn read_erased(json: &[u8], slot: &mut dyn Slot) -> Result<Vec<String>, Error> {
     let json = Json::parse(json)?;
     let reading = read_in(json, slot)?;
     reading.find_dropped(json, slot);
@@ -111,7 +111,8 @@ fn read_erased(json: &[u8], slot: &mut dyn Slot) -> Result<Vec<String>, Error> {
 ///
 /// The errors of [`read()`].
 pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
-    Reading::new(Mode::Literal).value(Json::parse(json)?)
+    let reading = Reading::new(Mode::Literal);
+    T::deserialize(reading.root(Json::parse(json)?)).map_err(|error| reading.explain(&error))
 }
 
 /// Returns `value` after a JSON merge patch (RFC 7396): `null` removes a field, and fields that the patch omits are
@@ -126,7 +127,11 @@ pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result
     Ok(slot.expect("a successful patch fills the slot"))
 }
 
-fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Slot) -> Result<(), Error> {
+pub(crate) fn patch_erased(
+    value: &dyn Writable,
+    patch: &[u8],
+    slot: &mut dyn Slot,
+) -> Result<(), Error> {
     let (patch, mut before, mut literal) = (Json::parse(patch)?, Vec::new(), Vec::new());
     write_erased(value, slot, &mut before)?;
     let apply = |patch, absent, slot: &mut dyn Slot| {
@@ -161,11 +166,11 @@ fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Slot) -> Resu
 /// # Errors
 ///
 /// [`Error::InvalidRequest`], with the field that was probably meant.
-pub fn check_path<T: DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
-    probe_path(path, |reading, json| drop(reading.value::<T>(json)))
+pub fn check_path<T: Serialize + DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
+    check_path_erased(path, &mut None::<T>)
 }
 
-fn probe_path(path: &[Segment], read: for<'de> fn(&Reading<'de>, Json<'de>)) -> Result<(), Error> {
+pub(crate) fn check_path_erased(path: &[Segment], slot: &mut dyn Slot) -> Result<(), Error> {
     // Deserialize a value that has only this path. The type passes its field names to the deserializer at each level.
     let probe = path
         .iter()
@@ -175,7 +180,7 @@ fn probe_path(path: &[Segment], read: for<'de> fn(&Reading<'de>, Json<'de>)) -> 
             Segment::Index(_) => format!("[{inner}]"),
         });
     let reading = Reading::new(Mode::Probe);
-    read(&reading, Json::parse(probe.as_bytes())?);
+    let _ = slot.fill(reading.root(Json::parse(probe.as_bytes())?));
     let Some((name, known)) = reading.unknown.take() else {
         return Ok(());
     };

@@ -3,14 +3,12 @@
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
-use std::fmt::Write;
+use std::fmt::{self, Write};
 use std::str::FromStr;
-use std::{iter, vec};
+use std::{iter, slice};
 
 use serde::de::value::MapDeserializer;
-use serde::de::{
-    self, DeserializeOwned, DeserializeSeed, Deserializer, Error as _, Unexpected, Visitor,
-};
+use serde::de::{self, DeserializeSeed, Deserializer, Error as _, Expected, Unexpected, Visitor};
 use serde_json::Error;
 
 use super::node::{Json, Node, Number, is_finite};
@@ -62,17 +60,18 @@ impl<'de> Reading<'de> {
         }
     }
 
-    pub fn value<T: DeserializeOwned>(&self, json: Json<'de>) -> Result<T, crate::Error> {
-        let reader = Reader {
+    /// Returns the deserializer of the whole value.
+    pub fn root(&self, json: Json<'de>) -> Reader<'_, 'de> {
+        Reader {
             reading: self,
             json,
             depth: 0,
             is_key: false,
-        };
-        T::deserialize(reader).map_err(|error| self.explain(&error))
+        }
     }
 
-    fn explain(&self, error: &Error) -> crate::Error {
+    /// Adds the path to an error of the deserializer.
+    pub fn explain(&self, error: &Error) -> crate::Error {
         match &*format_path(&self.path.borrow()) {
             "" => super::invalid(error),
             path => super::invalid(format_args!("{path}: {error}")),
@@ -99,8 +98,9 @@ fn format_path(path: &[Step<'_>]) -> String {
     text
 }
 
+/// The deserializer of one value. Its generic methods are compiled for each visitor, so they only dispatch.
 #[derive(Clone, Copy)]
-struct Reader<'r, 'de> {
+pub(crate) struct Reader<'r, 'de> {
     reading: &'r Reading<'de>,
     json: Json<'de>,
     /// The length of its path.
@@ -109,7 +109,7 @@ struct Reader<'r, 'de> {
     is_key: bool,
 }
 
-impl<'de> Reader<'_, 'de> {
+impl<'r, 'de> Reader<'r, 'de> {
     fn peek(self) -> Result<(Node<'de>, bool), Error> {
         let node = self.json.literal()?;
         let form = matches!(self.reading.mode, Mode::Forms | Mode::Patched).then(|| node.form());
@@ -175,11 +175,64 @@ impl<'de> Reader<'_, 'de> {
         self.reading.path.borrow_mut().truncate(self.depth);
     }
 
-    fn visit<V: Visitor<'de>>(self, node: Node<'de>, visitor: V) -> Result<V::Value, Error> {
+    /// Returns the entries of a struct with these fields.
+    fn struct_entries(
+        self,
+        names: Names,
+        expected: &dyn Expected,
+    ) -> Result<Vec<Entry<'de>>, Error> {
+        self.probe(names)?;
+        match self.node()? {
+            Node::Object(entries) => Ok(entries),
+            Node::Array(_) => Err(Error::invalid_type(Unexpected::Other("a list"), expected)),
+            node => self.visit(&node, Mismatch(expected)),
+        }
+    }
+
+    /// Returns the reader of an option's value.
+    fn some(self) -> Result<Option<Self>, Error> {
+        let text = self.json.as_str();
+        let is_form = text.starts_with('{') && matches!(self.peek()?.0, Node::Some(_));
+        let json = match is_form.then(|| self.node()).transpose()? {
+            Some(Node::Some(json)) => json,
+            _ => self.json,
+        };
+        Ok((text != "null").then_some(Self { json, ..self }))
+    }
+
+    fn variant(self, variants: Names) -> Result<Variant<'r, 'de>, Error> {
+        self.probe(variants)?;
+        let variant = match (self.node()?, self.reading.mode) {
+            (Node::Text(_), _) => Some((self.json, None)),
+            (Node::Object(entries), mode) => match (&entries[..], mode) {
+                (&[(name, fields)], _) | (&[_, (name, fields)], Mode::Patched) => {
+                    Some((name, Some(fields)))
+                }
+                _ => None,
+            },
+            _ => None,
+        };
+        let expected = || Error::custom(r#"expected a variant: "Name", or {"Name": fields}"#);
+        let (name, fields) = variant.ok_or_else(expected)?;
+        Ok(Variant {
+            reader: self,
+            name,
+            fields,
+        })
+    }
+
+    /// Records that the type ignores this value.
+    fn ignore(self) {
+        let path = self.reading.path.borrow().clone();
+        self.reading.ignored.borrow_mut().push(path);
+    }
+
+    #[inline(never)]
+    fn visit<V: Visitor<'de>>(self, node: &Node<'de>, visitor: V) -> Result<V::Value, Error> {
         match node {
             Node::Null => visitor.visit_unit(),
-            Node::Bool(value) => visitor.visit_bool(value),
-            Node::Number(text) => match Number::parse(&text)? {
+            Node::Bool(value) => visitor.visit_bool(*value),
+            Node::Number(text) => match Number::parse(text)? {
                 Number::U64(number) => visitor.visit_u64(number),
                 Number::I64(number) => visitor.visit_i64(number),
                 Number::F64(number) => visitor.visit_f64(number),
@@ -187,20 +240,15 @@ impl<'de> Reader<'_, 'de> {
                 Number::I128(number) => visitor.visit_i128(number),
             },
             Node::Text(Cow::Borrowed(text)) => visitor.visit_borrowed_str(text),
-            Node::Text(Cow::Owned(text)) => visitor.visit_string(text),
-            Node::Bytes(bytes) => visitor.visit_byte_buf(bytes),
-            Node::Some(json) => visitor.visit_some(Self { json, ..self }),
+            Node::Text(Cow::Owned(text)) => visitor.visit_str(text),
+            Node::Bytes(bytes) => visitor.visit_bytes(bytes),
+            &Node::Some(json) => visitor.visit_some(Self { json, ..self }),
             Node::Array(items) => {
-                let length = items.len();
-                let mut items = Items(self, items.into_iter().enumerate());
+                let mut items = Items(self, items, 0);
                 let value = visitor.visit_seq(&mut items)?;
-                self.leave();
-                match items.1.len() {
-                    0 => Ok(value),
-                    _ => Err(Error::invalid_length(length, &"fewer elements")),
-                }
+                items.end().map(|()| value)
             }
-            Node::Object(entries) => visitor.visit_map(Entries(self, entries.into_iter(), None)),
+            Node::Object(entries) => visitor.visit_map(Entries(self, entries.iter(), None)),
         }
     }
 }
@@ -210,7 +258,7 @@ macro_rules! exact {
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
             match self.scalar()? {
                 Ok((value, _)) => visitor.$visit(value),
-                Err(node) => self.visit(node, visitor),
+                Err(node) => self.visit(&node, visitor),
             }
         }
     )*};
@@ -222,7 +270,7 @@ macro_rules! float {
             match self.scalar::<$type>()? {
                 Ok((value, is_finite)) if value.is_finite() == is_finite => visitor.$visit(value),
                 Ok(_) => Err(Error::custom("the number is out of range")),
-                Err(node) => self.visit(node, visitor),
+                Err(node) => self.visit(&node, visitor),
             }
         }
     )*};
@@ -249,20 +297,14 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         if matches!(node, Node::Object(_)) {
             self.reading.has_maps.set(true);
         }
-        self.visit(node, visitor)
+        self.visit(&node, visitor)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let text = self.json.as_str();
-        if text == "null" {
-            return visitor.visit_none();
+        match self.some()? {
+            Some(reader) => visitor.visit_some(reader),
+            None => visitor.visit_none(),
         }
-        let is_form = text.starts_with('{') && matches!(self.peek()?.0, Node::Some(_));
-        let json = match is_form.then(|| self.node()).transpose()? {
-            Some(Node::Some(json)) => json,
-            _ => self.json,
-        };
-        visitor.visit_some(Self { json, ..self })
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
@@ -300,12 +342,8 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         fields: Names,
         visitor: V,
     ) -> Result<V::Value, Error> {
-        self.probe(fields)?;
-        match self.node()? {
-            // Serde would read the elements as positional fields.
-            Node::Array(_) => Err(Error::invalid_type(Unexpected::Other("a list"), &visitor)),
-            node => self.visit(node, visitor),
-        }
+        let entries = self.struct_entries(fields, &visitor)?;
+        visitor.visit_map(Entries(self, entries.iter(), None))
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -314,34 +352,47 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         variants: Names,
         visitor: V,
     ) -> Result<V::Value, Error> {
-        self.probe(variants)?;
-        let variant = match (self.node()?, self.reading.mode) {
-            (Node::Text(_), _) => Some((self.json, None)),
-            (Node::Object(entries), mode) => match (&entries[..], mode) {
-                (&[(name, fields)], _) | (&[_, (name, fields)], Mode::Patched) => {
-                    Some((name, Some(fields)))
-                }
-                _ => None,
-            },
-            _ => None,
-        };
-        let expected = || Error::custom(r#"expected a variant: "Name", or {"Name": fields}"#);
-        let (name, fields) = variant.ok_or_else(expected)?;
-        visitor.visit_enum(Variant {
-            reader: self,
-            name,
-            fields,
-        })
+        visitor.visit_enum(self.variant(variants)?)
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let path = self.reading.path.borrow().clone();
-        self.reading.ignored.borrow_mut().push(path);
+        self.ignore();
         visitor.visit_unit()
     }
 }
 
-struct Items<'r, 'de>(Reader<'r, 'de>, iter::Enumerate<vec::IntoIter<Json<'de>>>);
+/// A visitor that accepts nothing, for serde's message about a value that is no struct.
+struct Mismatch<'a>(&'a dyn Expected);
+
+impl<'de> Visitor<'de> for Mismatch<'_> {
+    type Value = Vec<Entry<'de>>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// The elements of an array, and the index of the next one.
+struct Items<'r, 'de>(Reader<'r, 'de>, &'r [Json<'de>], usize);
+
+impl<'r, 'de> Items<'r, 'de> {
+    fn element(&mut self) -> Option<Reader<'r, 'de>> {
+        self.0.leave();
+        let reader = self
+            .0
+            .enter(Step::Index(self.2), *self.1.get(self.2)?, false);
+        self.2 += 1;
+        Some(reader)
+    }
+
+    fn end(&self) -> Result<(), Error> {
+        self.0.leave();
+        if self.2 < self.1.len() {
+            return Err(Error::invalid_length(self.1.len(), &"fewer elements"));
+        }
+        Ok(())
+    }
+}
 
 impl<'de> de::SeqAccess<'de> for Items<'_, 'de> {
     type Error = Error;
@@ -350,12 +401,9 @@ impl<'de> de::SeqAccess<'de> for Items<'_, 'de> {
         &mut self,
         seed: T,
     ) -> Result<Option<T::Value>, Error> {
-        let Some((index, json)) = self.1.next() else {
-            self.0.leave();
-            return Ok(None);
-        };
-        seed.deserialize(self.0.enter(Step::Index(index), json, false))
-            .map(Some)
+        self.element()
+            .map(|item| seed.deserialize(item))
+            .transpose()
     }
 }
 
@@ -364,9 +412,24 @@ type Entry<'de> = (Json<'de>, Json<'de>);
 /// The entries of an object, and the one whose key was read.
 struct Entries<'r, 'de>(
     Reader<'r, 'de>,
-    vec::IntoIter<Entry<'de>>,
+    slice::Iter<'r, Entry<'de>>,
     Option<Entry<'de>>,
 );
+
+impl<'r, 'de> Entries<'r, 'de> {
+    fn key(&mut self) -> Option<Reader<'r, 'de>> {
+        self.0.leave();
+        self.2 = self.1.next().copied();
+        let (key, _) = self.2?;
+        Some(self.0.enter(Step::Key(key), key, true))
+    }
+
+    fn value(&mut self) -> Result<Reader<'r, 'de>, Error> {
+        let no_key = || Error::custom("a value has no key");
+        let (key, value) = self.2.take().ok_or_else(no_key)?;
+        Ok(self.0.enter(Step::Key(key), value, false))
+    }
+}
 
 impl<'de> de::MapAccess<'de> for Entries<'_, 'de> {
     type Error = Error;
@@ -375,21 +438,11 @@ impl<'de> de::MapAccess<'de> for Entries<'_, 'de> {
         &mut self,
         seed: K,
     ) -> Result<Option<K::Value>, Error> {
-        self.2 = self.1.next();
-        let Some((key, _)) = self.2 else {
-            self.0.leave();
-            return Ok(None);
-        };
-        seed.deserialize(self.0.enter(Step::Key(key), key, true))
-            .map(Some)
+        self.key().map(|key| seed.deserialize(key)).transpose()
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
-        let (key, value) = self
-            .2
-            .take()
-            .ok_or_else(|| Error::custom("a value has no key"))?;
-        seed.deserialize(self.0.enter(Step::Key(key), value, false))
+        seed.deserialize(self.value()?)
     }
 }
 

@@ -5,12 +5,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::node::Json;
-use super::read::Reading;
+use super::read::{Reader, Reading};
 use super::write::Writer;
 use crate::Error;
 
 /// A value that can be written as JSON.
-pub(super) trait Writable {
+pub(crate) trait Writable {
     fn write(&self, writer: &mut Writer<'_>) -> serde_json::Result<()>;
 }
 
@@ -21,17 +21,28 @@ impl<T: Serialize> Writable for T {
 }
 
 /// An `Option<T>` that receives a deserialized value.
-pub(super) trait Slot {
+pub(crate) trait Slot {
     /// Replaces the value. On an error, the previous one stays.
-    fn read<'de>(&mut self, reading: &Reading<'de>, json: Json<'de>) -> Result<(), Error>;
+    fn fill(&mut self, reader: Reader<'_, '_>) -> serde_json::Result<()>;
     fn value(&self) -> Option<&dyn Writable>;
     /// Returns an empty slot of the same type.
     fn scratch(&self) -> Box<dyn Slot + '_>;
 }
 
+impl dyn Slot + '_ {
+    pub(super) fn read<'de>(
+        &mut self,
+        reading: &Reading<'de>,
+        json: Json<'de>,
+    ) -> Result<(), Error> {
+        self.fill(reading.root(json))
+            .map_err(|error| reading.explain(&error))
+    }
+}
+
 impl<T: Serialize + DeserializeOwned> Slot for Option<T> {
-    fn read<'de>(&mut self, reading: &Reading<'de>, json: Json<'de>) -> Result<(), Error> {
-        *self = Some(reading.value(json)?);
+    fn fill(&mut self, reader: Reader<'_, '_>) -> serde_json::Result<()> {
+        *self = Some(T::deserialize(reader)?);
         Ok(())
     }
 

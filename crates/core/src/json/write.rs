@@ -11,7 +11,7 @@ use super::node::needs_map_form;
 /// The structs by which `serde_json` passes JSON text: a `RawValue`, or a number of arbitrary precision.
 pub(super) const VERBATIM: &str = "$serde_json::private::";
 
-pub(super) struct Writer<'a> {
+pub(crate) struct Writer<'a> {
     json: &'a mut Vec<u8>,
     /// Whether keys that are numbers or `bool` become names of fields, and bytes become lists, as with `serde_json`.
     is_conventional: bool,
@@ -305,7 +305,7 @@ fn wrap_null_in_some(json: &mut Vec<u8>, start: usize) -> bool {
     is_like_none
 }
 
-pub(super) struct Array<'w, 'a> {
+pub(crate) struct Array<'w, 'a> {
     writer: &'w mut Writer<'a>,
     /// The offset of the first element.
     start: usize,
@@ -344,7 +344,7 @@ array! {
     SerializeTupleVariant serialize_field;
 }
 
-pub(super) struct Map<'w, 'a> {
+pub(crate) struct Map<'w, 'a> {
     writer: &'w mut Writer<'a>,
     object: Object,
     /// The object around it, if it is the fields of a variant.

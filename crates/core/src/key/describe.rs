@@ -193,11 +193,7 @@ impl KeyDescription {
     ///
     /// Panics if `KE` reports more or fewer fields than it announced.
     pub fn for_encoding<KE: KeyEncoding<K>, K: for<'k> Key<'k> + 'static>() -> Self {
-        let mut describer = Describer::default();
-        KE::describe(&mut describer);
-        describer
-            .finish()
-            .unwrap_or_else(|| Self::Other(Cow::Borrowed(type_name::<K>())))
+        Describer::run(KE::describe, type_name::<K>())
     }
 
     /// Describes the key `K`.
@@ -225,13 +221,17 @@ struct OpenComposite {
 }
 
 impl Describer {
-    pub fn finish(mut self) -> Option<KeyDescription> {
-        self.close_complete();
+    /// Returns the description that `describe` reports, or `type_name` if it reports nothing.
+    pub fn run(describe: fn(&mut Self), type_name: &'static str) -> KeyDescription {
+        let mut describer = Self::default();
+        describe(&mut describer);
+        describer.close_complete();
         assert!(
-            self.open.is_empty(),
+            describer.open.is_empty(),
             "a key type reported fewer fields than it announced"
         );
-        self.root
+        let unknown = KeyDescription::Other(Cow::Borrowed(type_name));
+        describer.root.unwrap_or(unknown)
     }
 
     fn close_complete(&mut self) {

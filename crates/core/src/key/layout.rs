@@ -114,18 +114,19 @@ impl KeyVariant {
 impl KeyLayout {
     /// The layout of a type that only has a description.
     pub(super) fn described<KE: KeyEncoding<K> + ?Sized, K>() -> Self {
-        let mut describer = Describer::default();
-        KE::describe(&mut describer);
-        let name = match describer.finish() {
-            Some(KeyDescription::Basic(KeyKind::Usize)) => return Self::Basic(KeyKind::Unsigned),
-            Some(KeyDescription::Basic(KeyKind::Isize)) => return Self::Basic(KeyKind::Signed),
-            Some(KeyDescription::Basic(kind)) => return Self::Basic(kind),
-            Some(KeyDescription::Other(name)) => name.into_owned(),
-            Some(KeyDescription::Composite(composite)) => match composite.kind {
+        Self::from_description(Describer::run(KE::describe, std::any::type_name::<KE>()))
+    }
+
+    fn from_description(description: KeyDescription) -> Self {
+        let name = match description {
+            KeyDescription::Basic(KeyKind::Usize) => return Self::Basic(KeyKind::Unsigned),
+            KeyDescription::Basic(KeyKind::Isize) => return Self::Basic(KeyKind::Signed),
+            KeyDescription::Basic(kind) => return Self::Basic(kind),
+            KeyDescription::Other(name) => name.into_owned(),
+            KeyDescription::Composite(composite) => match composite.kind {
                 CompositeKind::Struct(name) => name.into_owned(),
                 kind => format!("{kind:?}"),
             },
-            None => std::any::type_name::<KE>().to_owned(),
         };
         Self::Other(name)
     }

@@ -16,7 +16,8 @@ thread_local! {
 
 /// Records the failure, and returns the error with the document named in it.
 #[cold]
-pub(crate) fn record(collection: CollectionName, header: &Header, error: Error) -> Error {
+pub(crate) fn record(collection: fn() -> CollectionName, header: &Header, error: Error) -> Error {
+    let collection = collection();
     let error = error.context(|| display::unreadable(&collection, &header.id));
     let failure = Box::new((collection, header.clone(), error.clone()));
     // Fails only while the thread exits.

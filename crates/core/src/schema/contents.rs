@@ -11,9 +11,10 @@ use crate::{Error, Result};
 pub(crate) fn natural_id<C: SerializedCollection>(
     contents: &C::Contents,
 ) -> Result<Option<DocumentId>> {
-    let id = C::natural_id(contents);
-    id.map(|id| DocumentId::new::<C::PrimaryKey, C::PrimaryKey>(&id))
-        .transpose()
+    match C::natural_id(contents) {
+        Some(id) => DocumentId::new::<C::PrimaryKey, C::PrimaryKey>(&id).map(Some),
+        None => Ok(None),
+    }
 }
 
 /// Serializes contents that are to be stored under `id`, unless their natural id is another one.

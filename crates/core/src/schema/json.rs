@@ -4,8 +4,6 @@
 //! implement serde's traits, and the [`Schematic`](crate::schema::Schematic::json_documents) holds it. It requires the
 //! feature `json`.
 
-#[cfg(feature = "json")]
-use std::fmt::Debug;
 use std::marker::PhantomData;
 
 use serde::Serialize;
@@ -14,9 +12,9 @@ use serde::de::DeserializeOwned;
 #[cfg(feature = "json")]
 pub use crate::catalog::FromJson;
 pub use crate::catalog::JsonDocuments;
-#[cfg(feature = "json")]
-use crate::json;
 use crate::schema::SerializedCollection;
+#[cfg(feature = "json")]
+use crate::{Error, catalog::ContentsSlot, document::DocumentId, json};
 
 /// A marker for autoref specialization: a method on `&Probe<C>` resolves to [`ByType`] if the contents implement
 /// serde's traits, and otherwise to [`Unknown`].
@@ -40,7 +38,9 @@ pub trait ByType {
 impl<C: SerializedCollection<Contents: Serialize + DeserializeOwned>> ByType for Probe<C> {
     fn json_documents(&self) -> Option<JsonDocuments> {
         #[cfg(feature = "json")]
-        return Some(codec::<C>());
+        return Some(JsonDocuments {
+            with_slot: |user| user(&mut TypedSlot::<C>(None)),
+        });
         #[cfg(not(feature = "json"))]
         None
     }
@@ -56,18 +56,25 @@ pub trait Unknown {
 impl<C> Unknown for &Probe<C> {}
 
 #[cfg(feature = "json")]
-fn codec<C: SerializedCollection<Contents: Serialize + DeserializeOwned>>() -> JsonDocuments {
-    JsonDocuments {
-        write: |contents, json| json::write(&C::deserialize(contents)?, json),
-        read: |json| {
-            let json::Read { value, ignored } = json::read::<C::Contents>(json)?;
-            Ok(FromJson {
-                contents: C::serialize(&value)?,
-                id: super::contents::natural_id::<C>(&value)?,
-                ignored,
-            })
-        },
-        check_path: json::check_path::<C::Contents>,
-        patch: |contents, patch| C::serialize(&json::patch(&C::deserialize(contents)?, patch)?),
+struct TypedSlot<C: SerializedCollection>(Option<C::Contents>);
+
+#[cfg(feature = "json")]
+impl<C: SerializedCollection<Contents: Serialize + DeserializeOwned>> ContentsSlot
+    for TypedSlot<C>
+{
+    fn slot(&mut self) -> &mut dyn json::Slot {
+        &mut self.0
+    }
+
+    fn deserialize(&mut self, contents: &[u8]) -> Result<&dyn json::Writable, Error> {
+        Ok(self.0.insert(C::deserialize(contents)?))
+    }
+
+    fn serialize(&self) -> Result<Vec<u8>, Error> {
+        C::serialize(self.0.as_ref().expect("the slot is filled"))
+    }
+
+    fn natural_id(&self) -> Result<Option<DocumentId>, Error> {
+        super::contents::natural_id::<C>(self.0.as_ref().expect("the slot is filled"))
     }
 }

@@ -96,14 +96,10 @@ pub trait SerializedCollection: Collection {
     /// [`Error::Other`] of origin `serialization`.
     fn deserialize(data: &[u8]) -> Result<Self::Contents> {
         // Check the version first, since some formats accept any bytes.
-        let (version, _) = versions::split(data);
-        if version > Self::version() {
-            let newer = versions::VersionError::newer::<Self>(version);
-            return Err(Error::serialization(newer));
-        }
+        check_version(data, Self::version())?;
         Self::format()
             .deserialize_owned(data)
-            .map_err(|error| unreadable(&error.to_string()))
+            .map_err(|error| unreadable(&error))
     }
 
     /// Serializes contents.
@@ -463,7 +459,19 @@ where
     }
 }
 
-fn unreadable(error: &str) -> Error {
+/// Fails if the contents have a version after `known`.
+fn check_version(data: &[u8], known: u16) -> Result<(), Error> {
+    let (version, _) = versions::split(data);
+    if version > known {
+        let newer = versions::VersionError::newer(version, known);
+        return Err(Error::serialization(newer));
+    }
+    Ok(())
+}
+
+#[cold]
+fn unreadable(error: &dyn std::fmt::Display) -> Error {
+    let error = error.to_string();
     let help = if error.contains("missing field") {
         "if the field is new, put `#[serde(default)]` on it, or list the former type in `previous`"
     } else {

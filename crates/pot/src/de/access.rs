@@ -231,7 +231,7 @@ impl<'a, 'de> Variant<'a, 'de> {
             }
             Token::Variant | Token::Map(Some(1)) => (reader.name()?, Form::Fields(Some(0))),
             Token::Map(None) => (reader.name()?, Form::Fields(None)),
-            other => return Err(other.unexpected(format_args!("the enum `{type_name}`"))),
+            other => return Err(other.unexpected(&format!("the enum `{type_name}`"))),
         };
         Ok(Self { reader, name, form })
     }

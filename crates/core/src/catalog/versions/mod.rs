@@ -121,7 +121,7 @@ where
                 data,
             }),
             Ordering::Equal => self.0.deserialize_owned(data).map_err(VersionError::new),
-            Ordering::Greater => Err(VersionError::newer::<C>(version)),
+            Ordering::Greater => Err(VersionError::newer(version, C::version())),
         }
     }
 
@@ -142,9 +142,9 @@ impl VersionError {
         Self(error.to_string())
     }
 
-    /// Contents of a version that `C` does not have yet.
-    pub(crate) fn newer<C: Collection + ?Sized>(version: u16) -> Self {
-        let known = C::version();
+    /// Contents of a version after `known`, the latest one of this program.
+    #[cold]
+    pub(crate) fn newer(version: u16, known: u16) -> Self {
         Self(format!(
             "a newer program wrote it, as version {version}; this program reads versions up to {known} and leaves it as it is"
         ))

@@ -2,11 +2,12 @@
 //! adapter that lets the engine call its typed functions on bytes.
 
 use std::any::TypeId;
+use std::borrow::Cow;
 
 use arc_bytes::serde::Bytes;
 
 use crate::catalog::{Schematic, Serialized};
-use crate::document::BorrowedDocument;
+use crate::document::{BorrowedDocument, Header};
 use crate::key::{ByteSource, Key, KeyDescription, KeyEncoding, KeyLayout};
 use crate::schema::reductions::Shape;
 use crate::schema::view::{
@@ -73,19 +74,12 @@ where
     }
 
     fn map(&self, document: &BorrowedDocument<'_>) -> Result<Vec<map::Serialized>, Error> {
-        let mut mappings = self
-            .schema
-            .map(document)?
-            .into_iter()
-            .map(|map::Map { source, key, value }| {
-                let key = key.as_ord_bytes().map_err(Error::key_serialization)?;
-                Ok(map::Serialized {
-                    source,
-                    key: Bytes::from(key.into_owned()),
-                    value: Bytes::from(V::serialize(&value)?),
-                })
-            })
-            .collect::<Result<Vec<_>, Error>>()?;
+        let emitted = self.schema.map(document)?;
+        let mut mappings = Vec::with_capacity(emitted.len());
+        for map::Map { source, key, value } in &emitted {
+            let key = key.as_ord_bytes().map_err(Error::key_serialization)?;
+            push_mapping(&mut mappings, source, key, V::serialize(value)?);
+        }
         if self.schema.has_distinct_keys() {
             keep_distinct_keys(&mut mappings);
         }
@@ -105,6 +99,19 @@ where
         }
         Ok(V::serialize(&self.schema.reduce(&decoded, rereduce)?)?)
     }
+}
+
+fn push_mapping(
+    to: &mut Vec<map::Serialized>,
+    source: &Header,
+    key: Cow<'_, [u8]>,
+    value: Vec<u8>,
+) {
+    to.push(map::Serialized {
+        source: source.clone(),
+        key: Bytes::from(key.into_owned()),
+        value: Bytes::from(value),
+    });
 }
 
 fn keep_distinct_keys(mappings: &mut Vec<map::Serialized>) {
