@@ -5,6 +5,7 @@
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
+use crate::Result;
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 use crate::connection::Authentication;
 use crate::connection::{self, Connection, HasSession, IdentityReference, StorageConnection};
@@ -12,7 +13,6 @@ use crate::connection::{self, Connection, HasSession, IdentityReference, Storage
 use crate::connection::{AsyncConnection, AsyncStorageConnection};
 use crate::request::{Response, StorageRequest};
 use crate::schema::{Nameable, NamedReference, Schema, SchemaName, SchemaSummary};
-use crate::{Error, Result};
 
 /// An executor of storage requests, and the source of further handles. It is an [`AsyncStorageConnection`].
 ///
@@ -40,7 +40,7 @@ pub trait AsyncStorageHandle: HasSession + Sized + Send + Sync {
     #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
     async fn authenticated(&self, authentication: Authentication) -> Result<Self> {
         drop(authentication);
-        Err(Error::unsupported(
+        Err(crate::Error::unsupported(
             "this connection was built without authentication",
         ))
     }
