@@ -11,6 +11,8 @@ mod accounts;
 #[cfg(feature = "full")]
 mod async_closing;
 #[cfg(feature = "full")]
+mod async_commits;
+#[cfg(feature = "full")]
 mod backup;
 #[cfg(feature = "full")]
 mod building_views;
@@ -36,6 +38,8 @@ mod golden;
 mod idempotency;
 #[cfg(feature = "full")]
 mod invalid_ids;
+#[cfg(feature = "full")]
+mod key_callbacks;
 #[cfg(feature = "full")]
 mod kill;
 #[cfg(feature = "full")]

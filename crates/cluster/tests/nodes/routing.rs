@@ -349,3 +349,45 @@ fn async_requests_wait_for_the_quorum_without_a_thread() {
         assert!(has_worked);
     }
 }
+
+/// Regression: an administrative request held a blocking thread until its quorum responded.
+#[test]
+fn administrative_requests_wait_for_the_quorum_without_a_thread() {
+    use bonsaidb_core::connection::AsyncStorageConnection;
+    let disk = std::sync::Arc::new(bonsaidb_testkit::disk::FaultyFolder::new(0));
+    let machine = Machine::with(|configuration| configuration.on_folder(disk.clone())).bootstrap();
+    machine.storage.create_user("first").unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .max_blocking_threads(1)
+        .enable_time()
+        .build()
+        .unwrap();
+    let held = disk.hold_syncs();
+    let requests = [0, 1, 2].map(|number| {
+        let storage = machine
+            .storage
+            .to_async_with_runtime(runtime.handle().clone());
+        runtime.spawn(async move {
+            match number {
+                0 => storage.create_user("ada").await.map(drop),
+                1 => storage
+                    .create_database::<Note>("new", false)
+                    .await
+                    .map(drop),
+                _ => storage.delete_database("notes").await,
+            }
+        })
+    });
+    runtime.block_on(async {
+        for _ in 0..40 {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+            let probe = tokio::time::timeout(Duration::from_secs(4), runtime.spawn_blocking(|| ()));
+            probe.await.expect("the thread is held").unwrap();
+        }
+    });
+    assert!(!requests.iter().any(tokio::task::JoinHandle::is_finished));
+    drop(held);
+    for request in requests {
+        runtime.block_on(request).unwrap().unwrap();
+    }
+}

@@ -94,6 +94,7 @@ pub struct FailedCall {
 #[derive(Clone, Debug)]
 pub struct FaultyFolder {
     disk: Arc<Mutex<Disk>>,
+    sync_gate: Arc<Mutex<()>>,
 }
 
 impl FaultyFolder {
@@ -105,7 +106,15 @@ impl FaultyFolder {
     fn on(disk: Disk) -> Self {
         Self {
             disk: Arc::new(Mutex::new(disk)),
+            sync_gate: Arc::default(),
         }
+    }
+
+    /// Blocks the syncs of files until the guard is dropped.
+    pub fn hold_syncs(&self) -> MutexGuard<'_, ()> {
+        self.sync_gate
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn disk(&self) -> MutexGuard<'_, Disk> {
@@ -349,6 +358,7 @@ impl Backing for FaultyFile {
     }
 
     fn sync(&self) -> io::Result<()> {
+        drop(self.folder.hold_syncs());
         self.folder.disk().sync(self.file)
     }
 }
