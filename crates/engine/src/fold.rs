@@ -1,5 +1,5 @@
 //! Streaming aggregation: it applies a view's reduce function to index entries batch by batch. It serves queries that
-//! cannot use precomputed aggregates: those with a limit, and those merged from shards.
+//! cannot use precomputed aggregates: those with a limit, and those merged from several databases.
 
 use std::collections::VecDeque;
 

@@ -50,7 +50,6 @@ pub use context::Context;
 pub use database::follower::apply_remote_entry;
 pub use database::kinds::{drop_indexes, is_index_table, stored_indexes};
 pub use database::{Engine, described, recovery_marker, stored_schema, update_tables};
-pub use documents::IdPartition;
 use error::Result;
 #[cfg(feature = "encryption")]
 pub use error::VaultError;

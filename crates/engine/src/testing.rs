@@ -42,7 +42,7 @@ impl TestDatabase {
 
     fn open_in<S: Schema>(storage: Store, configure: impl FnOnce(&mut EngineOptions)) -> Self {
         let mut options = EngineOptions {
-            id_partition: None,
+            id_filter: None,
             kv_flusher: Arc::new(Jobs::new(1)),
             key_value_persistence: KeyValuePersistence::lazy([]),
             jobs: Arc::new(Jobs::new(4)),

@@ -86,7 +86,7 @@ impl Engine {
                 name,
                 &schematic,
                 options.compression,
-                options.id_partition,
+                options.id_filter.clone(),
                 store.memory().bytes(),
                 is_followed,
             )?;

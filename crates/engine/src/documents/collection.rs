@@ -12,7 +12,7 @@ use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{LogIndex, Plan, Scope, Snapshot, TableId};
 
 use super::id_allocator::IdAllocator;
-use super::id_allocator::IdPartition;
+use super::id_allocator::IdFilter;
 use crate::Result;
 use crate::compression::Compression;
 use crate::documents::Packing;
@@ -99,7 +99,7 @@ impl Collection {
         name: &CollectionName,
         schematic: &Schematic,
         compression: Option<Compression>,
-        partition: Option<IdPartition>,
+        id_filter: Option<IdFilter>,
         memory_bytes: usize,
         has_lazy_views: bool,
     ) -> Result<Self> {
@@ -124,7 +124,7 @@ impl Collection {
             greatest_id_key,
             gap_key,
             free_id_key,
-            ids: IdAllocator::new(schematic.next_id_function(name)?).in_partition(partition),
+            ids: IdAllocator::new(schematic.next_id_function(name)?).with_filter(id_filter),
             natural_id: schematic.natural_id_function(name),
         })
     }

@@ -6,6 +6,7 @@
 //! The successor of an id comes from the key type, which may be user code. It runs without a lock, and the reservation
 //! is then a compare-and-swap.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bonsaidb_core as core;
@@ -17,24 +18,17 @@ use crate::sync::Latch;
 use crate::user_code;
 use crate::{Error, Result};
 
-/// The most consecutive ids of other partitions that are skipped. Only a key type whose values cycle reaches this.
+/// The most consecutive ids that a filter may reject. Only a key type whose values cycle reaches this.
 const SKIPPED_MAX: usize = 1 << 16;
 
-/// A hash partition of the id space: the ids for which [`DocumentId::shard`] returns `number`.
-#[derive(Clone, Copy, Debug)]
-pub struct IdPartition {
-    /// The number of the partition, from 1 to `count`.
-    pub number: u16,
-    /// The number of partitions.
-    pub count: u16,
-}
+/// A predicate that accepts the ids which a database may assign.
+pub type IdFilter = Arc<dyn Fn(&DocumentId) -> bool + Send + Sync>;
 
 /// The id allocator of one collection.
-#[derive(Debug)]
 pub struct IdAllocator {
     next_id: NextId,
-    /// Ids outside of the partition are skipped.
-    partition: Option<IdPartition>,
+    /// The allocator skips the ids that this rejects.
+    filter: Option<IdFilter>,
     /// The greatest id reserved since opening.
     last: Latch<Option<DocumentId>>,
     /// The greatest id that was planned without a reservation since then.
@@ -42,6 +36,8 @@ pub struct IdAllocator {
     /// Set once the key type is known to have no successors.
     has_no_next: AtomicBool,
 }
+
+core::debug_fields!(self => IdAllocator { last: self.last });
 
 /// The ids reserved for one transaction and collection, in order. They stay reserved across retries.
 #[derive(Debug, Default)]
@@ -73,15 +69,15 @@ impl IdAllocator {
     pub const fn new(next_id: NextId) -> Self {
         Self {
             next_id,
-            partition: None,
+            filter: None,
             last: Latch::new(None),
             unreserved: Latch::new(None),
             has_no_next: AtomicBool::new(false),
         }
     }
 
-    pub fn in_partition(self, partition: Option<IdPartition>) -> Self {
-        Self { partition, ..self }
+    pub fn with_filter(self, filter: Option<IdFilter>) -> Self {
+        Self { filter, ..self }
     }
 
     /// Whether `id` raises the high-water mark. It does not if the key type has no successors, or if `id` does not
@@ -100,19 +96,19 @@ impl IdAllocator {
         }
     }
 
-    /// Returns the next id of the partition, or its first one, whether or not it is in use.
+    /// Returns the next id that the filter accepts, or the first one, whether or not it is in use.
     pub fn id_after(&self, mut id: Option<DocumentId>) -> Result<DocumentId> {
-        let Some(IdPartition { number, count }) = self.partition else {
+        let Some(accepts) = &self.filter else {
             return self.next_value(id);
         };
         for _ in 0..SKIPPED_MAX {
             let next = self.next_value(id)?;
-            if next.shard(count) == number {
+            if accepts(&next) {
                 return Ok(next);
             }
             id = Some(next);
         }
-        let text = "none of the next values of the primary key belongs to the shard: insert the document with an id";
+        let text = "this database may assign none of the next values of the primary key: insert the document with an id";
         Err(core::Error::unsupported(text).into())
     }
 

@@ -13,7 +13,7 @@ pub(crate) mod packing;
 mod read;
 
 pub use collection::{Collection, update};
-pub use id_allocator::IdPartition;
+pub use id_allocator::IdFilter;
 pub(crate) use ids::IdAssigner;
 pub use packed::{push_revision, split_revision};
 pub use packing::Packing;

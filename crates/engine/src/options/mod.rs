@@ -8,7 +8,7 @@ use std::sync::Arc;
 pub use persistence::{KeyValuePersistence, PersistenceThreshold};
 
 use crate::compression::Compression;
-use crate::documents::IdPartition;
+use crate::documents::IdFilter;
 use crate::jobs::Jobs;
 use crate::progress::{
     CompactionProgress, IndexingProgress, ProgressListener, VerificationProgress,
@@ -19,7 +19,7 @@ use crate::transactions::retention::Retention;
 #[derive(Clone)]
 pub struct EngineOptions {
     /// The ids that the engine may assign; all if `None`.
-    pub id_partition: Option<IdPartition>,
+    pub id_filter: Option<IdFilter>,
     /// The thread that flushes the key-value stores of all databases.
     pub kv_flusher: Arc<Jobs>,
     /// The flush policy of the key-value store.

@@ -56,7 +56,7 @@ impl IdCounters {
             .is_some_and(|layout| layout.reads(&self.layout))
     }
 
-    /// Returns the greatest id alone. Gaps do not apply to a shard that holds other documents.
+    /// Returns the greatest id alone. Gaps do not apply to a database that holds other documents.
     #[must_use]
     pub fn without_gaps(self) -> Self {
         Self {

@@ -230,7 +230,7 @@ impl StorageConfiguration {
     /// Returns the options of the storage's engines, with new thread pools.
     pub(crate) fn engine_options(&self) -> EngineOptions {
         EngineOptions {
-            id_partition: None,
+            id_filter: None,
             jobs: Arc::new(Jobs::new(self.workers.worker_count)),
             kv_flusher: Arc::new(Jobs::new(1)),
             key_value_persistence: self.key_value_persistence.clone(),

@@ -13,8 +13,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
-use bonsaidb_engine::{Engine, EngineOptions, IdPartition, described, update_tables};
+use bonsaidb_engine::{Engine, EngineOptions, described, update_tables};
 use bonsaidb_store::Store;
 pub use layout::{Layout, listed_shards};
 pub use open::OpenDatabase;
@@ -160,10 +161,8 @@ impl Registry {
         schematic: &Arc<Schematic>,
     ) -> Result<Arc<OpenDatabase>, Error> {
         let mut options = self.options.clone();
-        options.id_partition = shards::name::shard(name).map(|part| IdPartition {
-            number: part.number,
-            count: part.shards,
-        });
+        options.id_filter = shards::name::shard(name)
+            .map(|part| Arc::new(move |id: &DocumentId| id.shard(part.shards) == part.number) as _);
         if name == ADMIN_DATABASE_NAME {
             // Creating and deleting databases waits for the admin views, so a listener that opens a database would deadlock.
             options.progress = ProgressListener::default();
