@@ -231,19 +231,27 @@ impl Status {
             .placements
             .iter()
             .filter(|(_, one)| one.goal.nodes.contains(&node))
-            .filter_map(|(database, _)| {
-                let (_, leader) = self.leader_of(database)?;
-                // A new leader knows nothing of a node that is missing.
-                let reported = self
-                    .replica(node, database)
-                    .map_or(0, |replica| replica.applied);
-                let at_most = leader.applied.saturating_sub(reported);
-                Some(at_most.min(*leader.lag.get(&node).unwrap_or(&at_most)))
-            });
+            .filter_map(|(database, _)| self.replica_lag(node, database));
         self.leader.map(|_| lags.sum())
     }
 
-    /// The role of a node: `leader`, `voter`, `learner` (non-voting), `leaving` or `missing`, with `, this node` for the
+    /// The most committed entries that a member of a database lacks. `None` without a leader.
+    pub fn database_lag(&self, database: &str) -> Option<u64> {
+        let members = self.leader_of(database)?.1.lag.keys();
+        members
+            .filter_map(|node| self.replica_lag(*node, database))
+            .max()
+    }
+
+    fn replica_lag(&self, node: NodeId, database: &str) -> Option<u64> {
+        let (_, leader) = self.leader_of(database)?;
+        // A new leader assumes that a missing node has no entry at all. The node's last heartbeat bounds its lag.
+        let reported = self.replica(node, database).map_or(0, |one| one.applied);
+        let at_most = leader.applied.saturating_sub(reported);
+        Some(at_most.min(*leader.lag.get(&node).unwrap_or(&at_most)))
+    }
+
+    /// The role of a node: `leads`, `votes`, `follows`, `is leaving` or `is missing`, with `, this one` for the
     /// reporting node.
     pub fn state(&self, node: NodeId) -> String {
         let role = match self.nodes.get(&node) {

@@ -178,7 +178,7 @@ pub(super) fn databases(status: &Status) -> String {
             or_dash(leader.map(|(id, _)| ids([&id]))),
             or_dash(replica.map(|replica| replica.voters.len())),
             or_dash(replica.map(|replica| replica.applied)),
-            or_dash(leader.and_then(|(_, replica)| replica.lag.values().max())),
+            or_dash(leader.and(status.database_lag(name))),
             or_dash(status.bytes(name).map(size)),
             if one.goal.nodes.len() == status.nodes.len() {
                 "all".to_owned()

@@ -391,3 +391,21 @@ fn administrative_requests_wait_for_the_quorum_without_a_thread() {
         runtime.block_on(request).unwrap().unwrap();
     }
 }
+
+/// Regression: the status showed the whole log as the lag of a database whose leader had crashed.
+#[test]
+fn the_lag_of_a_crashed_leader_counts_only_later_entries() {
+    let [mut leader, second, _third] = cluster::<3>(Mode::Quorum);
+    leader.push(0..50);
+    second.status();
+    leader.kill();
+    wait(|| second.notes().set_numeric_key("later", 1_u64).execute());
+    let lag = wait(|| {
+        second
+            .status()
+            .database_lag("notes")
+            .filter(|lag| *lag > 0)
+            .ok_or("no new leader")
+    });
+    assert!(lag < 25, "{lag}");
+}
