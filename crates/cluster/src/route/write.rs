@@ -47,12 +47,21 @@ impl Writer<'_> {
                 output.ok_or_else(unexpected_output)?.into()
             }
             Request::DeleteSelected(query) => Box::pin(self.delete_selected(query)).await?.into(),
-            other => {
-                return Err(Error::internal(format!(
-                    "`{}` is not a write",
-                    other.name()
-                )));
-            }
+            // No wildcard, so that a new write does not compile without its route.
+            Request::Publish(..)
+            | Request::Get(..)
+            | Request::GetMultiple(..)
+            | Request::Select(_)
+            | Request::Count(..)
+            | Request::Reduce(_)
+            | Request::ReduceGrouped(_)
+            | Request::ListKeys(_)
+            | Request::KeyExpiration(..)
+            | Request::ListTransactions(..)
+            | Request::FollowTransactions { .. }
+            | Request::LastTransactionId
+            | Request::CountShards
+            | Request::Compact(_) => return Err(Error::internal("a read was routed as a write")),
         })
     }
 

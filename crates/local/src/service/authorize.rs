@@ -13,7 +13,7 @@ use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::request::{Needs, Request, Response, Service};
 use bonsaidb_core::schema::CollectionName;
 #[cfg(feature = "async")]
-use bonsaidb_core::{connection::AsyncPages, request::AsyncService};
+use bonsaidb_core::{connection::AsyncPages, request::AsyncService, request::Effect};
 use bonsaidb_macros::twin;
 
 use super::validate::validate;
@@ -47,7 +47,15 @@ impl AsyncService for AsyncAuthorize<'_> {
             Request::Select(selection) => view_collection(selection).cloned(),
             _ => None,
         };
+        // A routed read may wait for seconds, and then see writes that followed a revocation.
+        #[only(async)]
+        let routed = (database.is_distributed() && request.effect() == Effect::Read)
+            .then(|| Box::new(request.clone()));
         let response = inner.call(request).await;
+        #[only(async)]
+        if let Some(request) = routed {
+            database.inspect(*request, check).await?;
+        }
         if let (Some(collection), Ok(Response::Page(page))) = (&view_collection, &response) {
             check_documents(database, collection, page)?;
         }

@@ -44,10 +44,10 @@ fn expect_indexable(
     if contents.len() < LONG_BYTES {
         return Ok(());
     }
-    let id = id.cloned().map_or_else(
-        || engine.schematic.next_id_for_collection(collection, None),
-        Ok,
-    );
+    let first = || engine.schematic.next_id_for_collection(collection, None);
+    let id = id
+        .cloned()
+        .map_or_else(|| user_code::call("finding the first id", first), Ok);
     let document = BorrowedDocument::new(id.map_err(|error| error.to_string())?, contents);
     let mut views = engine
         .views()
