@@ -15,6 +15,7 @@ use bonsaidb_store::Snapshot;
 use crate::cursor::{distinct, documents};
 use crate::database::Engine;
 use crate::limits::{Budget, PageCapacity};
+use crate::sync::WaitPolicy;
 use crate::views::Reads;
 use crate::write::{PendingWrite, Write};
 use crate::{Cursor, Error, Fold, Result, transactions};
@@ -60,6 +61,8 @@ pub struct Access<'a> {
     pub policy: &'a dyn Policy,
     /// The idempotency token of a write.
     pub token: Option<&'a WriteToken>,
+    /// The waits that transactions and key-value operations may incur.
+    pub wait: WaitPolicy,
 }
 
 impl<'a> Access<'a> {
@@ -69,24 +72,27 @@ impl<'a> Access<'a> {
             engine,
             policy: &Unrestricted,
             token: None,
+            wait: WaitPolicy::Block,
         }
     }
 
+    /// Returns the access with another wait policy.
+    #[must_use]
+    pub const fn waiting(self, wait: WaitPolicy) -> Self {
+        Self { wait, ..self }
+    }
+
     /// Executes an authorized request on the calling thread. A transaction returns when it is durable.
-    pub fn execute(&self, request: Request) -> Result<Response> {
+    pub fn execute(&self, mut request: Request) -> Result<Response> {
         let engine = self.engine;
         let (kv, log) = (&engine.key_value, &engine.transaction_log);
         Ok(match request {
             Request::Transaction(transaction) => self.submit(&transaction)?.wait()?.into(),
-            Request::TransactionWithKeys(transaction, keys) => {
-                let mut write = self.write(&transaction);
-                write.kv = Some(&keys);
-                engine.writer.submit(write)?.wait()?.into()
-            }
-            Request::KeyOperation(operation) => kv.execute(operation)?.into(),
-            Request::KeyTransaction(keys) => kv.execute_all(&keys)?.into(),
+            Request::KeyOperation(mut operation) => kv.execute(&mut operation, self.wait)?.into(),
+            Request::TransactionWithKeys(..)
+            | Request::KeyTransaction(_)
+            | Request::KeyExpiration(..) => self.submit_kv(&mut request)?.wait()?,
             Request::ListKeys(range) => kv.list(&range)?.into(),
-            Request::KeyExpiration(namespace, key) => self.expiration(namespace, key)?.into(),
             Request::Get(collection, id) => self.get(&collection, &id)?.into(),
             Request::GetMultiple(collection, ids) => {
                 documents(engine, &engine.store.snapshot()?, &collection)?
@@ -154,6 +160,29 @@ impl<'a> Access<'a> {
         Ok(pending.map(|applied| applied.map_or_else(Vec::new, |applied| applied.documents)))
     }
 
+    /// Executes a request that names key-value entries, up to its commit. The request stays intact if the wait policy refuses it.
+    pub fn submit_kv(&self, request: &mut Request) -> Result<PendingWrite<Response>> {
+        let kv = &self.engine.key_value;
+        if let Request::TransactionWithKeys(_, keys) | Request::KeyTransaction(keys) = request
+            && self.wait != WaitPolicy::Block
+        {
+            kv.check_unlocked(keys)?;
+        }
+        Ok(PendingWrite::Done(Some(match request {
+            Request::TransactionWithKeys(transaction, keys) => {
+                let mut write = self.write(transaction);
+                write.kv = Some(keys);
+                return Ok(self.engine.writer.submit(write)?.map(Response::from));
+            }
+            Request::KeyOperation(operation) => kv.execute(operation, self.wait)?.into(),
+            Request::KeyTransaction(keys) => kv.execute_all(keys, self.wait)?.into(),
+            Request::KeyExpiration(namespace, key) => {
+                self.expiration(namespace.clone(), key.clone())?.into()
+            }
+            _ => return Err(Error::InternalCommunication),
+        })))
+    }
+
     /// Makes one attempt to delete the documents of a query. See [`DeletionRetries`].
     pub fn submit_deletions(&self, query: &ViewQuery) -> Result<PendingWrite<u64>> {
         let ((ids, snapshot), writer) = (self.to_delete(query)?, &self.engine.writer);
@@ -178,6 +207,7 @@ impl<'a> Access<'a> {
         Write {
             operations: &transaction.operations,
             token: self.token,
+            wait: self.wait,
             ..Write::default()
         }
     }
@@ -227,7 +257,7 @@ impl<'a> Access<'a> {
             let entry = self.engine.newest().key_value.committed(&get)?;
             return Ok(entry.and_then(|entry| entry.expiration));
         }
-        self.engine.key_value.expiration(&get)
+        self.engine.key_value.expiration(&get, self.wait)
     }
 
     fn follow(

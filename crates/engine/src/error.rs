@@ -75,6 +75,14 @@ pub enum Error {
     #[doc(hidden)]
     #[error("a condition does not hold")]
     ConditionFailed,
+    /// Another transaction has locked a key. The async handles await its end, and retry.
+    #[doc(hidden)]
+    #[error("a key is locked")]
+    KeyLocked,
+    /// The key-value cache accepts no write before a flush. The async handles await one, and retry.
+    #[doc(hidden)]
+    #[error("the key-value cache needs a flush")]
+    FlushNeeded,
     /// A login was rate-limited, after too many failed or queued attempts.
     #[error("too many logins have failed or are waiting; try again in a minute")]
     TooManyLogins,
@@ -520,6 +528,7 @@ fn to_core(error: &Error) -> core::Error {
         Error::Store(error) => return store_to_core(error, message),
         Error::Job(shared) => return to_core(shared),
         Error::TooManyLogins => return core::Error::TooManyLogins,
+        Error::KeyLocked | Error::FlushNeeded => return core::Error::Internal(message),
         Error::OutdatedWrite { .. } => return core::Error::Expired(message),
         Error::Elsewhere(_) => return core::Error::Unsupported(message),
         Error::KeyTooLong { .. } | Error::ValueTooLong { .. } | Error::RestoreTooLarge { .. } => {

@@ -67,9 +67,10 @@ impl ReplicaState {
         self.prepared_at.load(Ordering::Acquire) == store.foreign_writes()
     }
 
-    /// Records that the tables matched the schema of this node after `remote_writes` writes of other nodes.
-    pub fn set_prepared(&self, remote_writes: u64) {
-        self.prepared_at.store(remote_writes, Ordering::Release);
+    /// Records that the tables matched the schema of this node after `remote_writes` writes of other nodes. Returns whether
+    /// that is new.
+    pub fn set_prepared(&self, remote_writes: u64) -> bool {
+        self.prepared_at.swap(remote_writes, Ordering::AcqRel) != remote_writes
     }
 
     /// Returns the number of writes by other nodes since the last call.

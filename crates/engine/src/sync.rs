@@ -15,6 +15,18 @@ thread_local! {
     static HELD: Cell<usize> = const { Cell::new(0) };
 }
 
+/// The waits that the calling thread accepts. An operation that needs another one fails without effect, and can be retried.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum WaitPolicy {
+    /// All waits, for a blocking caller.
+    #[default]
+    Block,
+    /// No wait for a sync, for work on behalf of an async caller. The errors are `KeyLocked` and `FlushNeeded`.
+    NoSync,
+    /// No wait for a sync or a lease, for work within an async task. The store's `WouldBlock` is a further error.
+    Inline,
+}
+
 /// A mutex that is held briefly, and never while user code runs.
 #[derive(Debug, Default)]
 pub struct Latch<T>(Mutex<T>);

@@ -155,7 +155,20 @@ impl Database {
         &self,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
-        self.inner.submit(Kind::Transaction, &mut plan)
+        self.inner.submit(Kind::Transaction, true, &mut plan)
+    }
+
+    /// Like [`submit`](Self::submit). Without `may_lease`, it neither takes a lease nor waits for one.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`submit`](Self::submit), and [`Error::WouldBlock`].
+    pub fn try_submit<T, E: From<Error>>(
+        &self,
+        may_lease: bool,
+        mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
+    ) -> Result<Pending<(T, Option<LogIndex>), E>> {
+        self.inner.submit(Kind::Transaction, may_lease, &mut plan)
     }
 
     /// Returns whether [`submit`](Self::submit) is likely to block now, so that an async caller should call it on a

@@ -245,6 +245,9 @@ pub enum Error {
         "the storage was opened before `fork`, and a child process cannot use it: open it after forking"
     )]
     Forked,
+    /// [`Database::try_submit`](crate::Database::try_submit) needed a lease, and wrote nothing.
+    #[error("the transaction has to wait for a lease")]
+    WouldBlock,
     /// A plan attempted another write to its own database.
     #[error("a plan for database `{database}` attempted a nested write to it")]
     NestedWrite {

@@ -13,6 +13,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::request::RequestContext;
+use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::{Error, write};
 use bonsaidb_local::node_support::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
@@ -90,7 +91,14 @@ async fn prepared(local: &LocalService) -> Result<LocalService, Error> {
         let here = local.current().await?;
         let engine = here.access().engine;
         if !(engine.store.takes_writes() && engine.is_prepared()) {
-            here.run(|here| here.access().engine.prepare()).await?;
+            engine.key_value.flush_async().await?; // Entries from before the database was replicated.
+            let migration = here.commit(false, |access| access.engine.submit_migration());
+            let remote_writes = migration.await?;
+            here.run(move |here| {
+                here.access().engine.set_prepared(remote_writes);
+                Ok::<_, Error>(())
+            })
+            .await?;
         }
         if !engine.is_outdated() {
             return Ok(here);
@@ -123,7 +131,7 @@ async fn decide(
     let is_quick = keys <= INLINE_KEYS_MAX && here.is_quick_to_plan(&write.documents.operations);
     let (planned, refused) = (Arc::clone(write), Arc::clone(write));
     let committed = here.commit(is_quick, move |access| {
-        access.engine.writer.submit(planned.borrowed())
+        access.engine.writer.submit(planned.borrowed(access.wait))
     });
     let refusal = match committed.await.map_err(retryable) {
         Ok(Some(applied)) => return Ok(Some(applied)),
@@ -134,7 +142,10 @@ async fn decide(
         // This commit confirms it.
         let recorded = here.commit(false, move |access| {
             let writer = &access.engine.writer;
-            writer.submit_refusal(refused.borrowed(), refusal.err())
+            writer.submit_refusal(
+                refused.borrowed(access.wait),
+                refusal.as_ref().err().cloned(),
+            )
         });
         return recorded.await.map_err(retryable);
     }
@@ -149,12 +160,13 @@ async fn decide(
 }
 
 impl Write {
-    fn borrowed(&self) -> write::Write<'_> {
+    fn borrowed(&self, wait: WaitPolicy) -> write::Write<'_> {
         write::Write {
             operations: &self.documents.operations,
             kv: self.keys.as_ref(),
             token: Some(&self.token),
             restored: self.restored.as_ref(),
+            wait,
         }
     }
 }

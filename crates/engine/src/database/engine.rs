@@ -14,7 +14,7 @@ use bonsaidb_store::{self as store, Scope};
 
 use super::kinds::KINDS;
 use super::recovery_marker;
-use super::table_setup::{update_local_tables, update_replicated_tables, update_tables};
+use super::table_setup::{plan_replicated_tables, update_local_tables, update_tables};
 use crate::context::Context;
 use crate::documents::{self, Collection};
 use crate::housekeeping::Housekeeper;
@@ -27,8 +27,8 @@ use crate::sync::lock;
 use crate::tables::{ABSENT, META_TABLE};
 use crate::transactions::{TRANSACTIONS_TABLE, TransactionLog, epoch, history};
 use crate::views::ViewIndex;
-use crate::write::Writer;
 use crate::write::idempotency::IDEMPOTENCY_TABLE;
+use crate::write::{PendingWrite, Writer};
 use crate::{Error, Result, description, encryption};
 
 /// An open database. It dereferences to the [`Context`] that its parts share.
@@ -61,7 +61,7 @@ impl Engine {
         let is_replica = store.is_replicated() && !options.read_only;
         if !is_replica && !options.read_only {
             update_tables(&store, &schematic)?;
-            history::update(&store, options.keeps_history)?;
+            store.transact(|plan| history::update(plan, options.keeps_history))?;
         }
         let replica = ReplicaState::new(&store.snapshot()?);
         if is_replica {
@@ -205,24 +205,28 @@ impl Engine {
         newest.unwrap_or_else(|| Arc::clone(self))
     }
 
-    /// Migrates the tables to the schema of this node, which must lead. This may leave the engine outdated.
-    pub fn prepare(&self) -> Result<()> {
+    /// Submits the migration of the tables to the schema of this node, which must lead. Its commit may leave the engine outdated, and
+    /// returns the argument for [`set_prepared`](Self::set_prepared).
+    pub fn submit_migration(&self) -> Result<PendingWrite<u64>> {
         if !self.store.takes_writes() {
             let database = self.name.clone();
             return Err(store::Error::NotLeading { database }.into());
         }
-        if !self.is_prepared() {
-            let now = self.store.foreign_writes();
-            self.key_value.disable_cache()?;
-            update_replicated_tables(&self.store, &self.schematic)?;
-            history::update(&self.store, self.options.keeps_history)?;
-            self.replica.set_prepared(now);
-            // Otherwise the successor engine does this.
-            if !self.is_outdated() {
-                self.housekeeper.start();
-            }
+        let remote_writes = self.store.foreign_writes();
+        self.key_value.disable_cache()?;
+        let pending = self.store.submit(|plan| {
+            plan_replicated_tables(plan, &self.schematic, true)?;
+            history::update(plan, self.options.keeps_history)
+        })?;
+        Ok(PendingWrite::Submitted(pending).map(|_| remote_writes))
+    }
+
+    /// Records a committed migration, and starts the background work of a leader.
+    pub fn set_prepared(&self, remote_writes: u64) {
+        // The successor of an outdated engine starts its own.
+        if self.replica.set_prepared(remote_writes) && !self.is_outdated() {
+            self.housekeeper.start();
         }
-        Ok(())
     }
 
     /// Counts the writes of other nodes as changes, so that this node trims its node-local logs.
@@ -236,7 +240,7 @@ impl Engine {
         }
     }
 
-    /// Returns whether no other node has written since [`prepare`](Self::prepare).
+    /// Returns whether no other node has written since the last [migration](Self::submit_migration).
     pub fn is_prepared(&self) -> bool {
         self.replica.is_prepared(&self.store)
     }

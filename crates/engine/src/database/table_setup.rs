@@ -14,35 +14,32 @@ use crate::{Result, description, documents};
 /// Creates and drops tables to match a schema: first the replicated ones, then the node-local ones. Writes nothing if
 /// they match already.
 pub fn update_tables(store: &store::Database, schematic: &Schematic) -> Result<()> {
-    update_replicated_tables(store, schematic)?;
+    store.transact(|plan| plan_replicated_tables(plan, schematic, store.is_replicated()))?;
     update_local_tables(store, schematic)
 }
 
-pub(super) fn update_replicated_tables(
-    store: &store::Database,
+pub(super) fn plan_replicated_tables(
+    plan: &mut store::Plan<'_>,
     schematic: &Schematic,
+    is_replicated: bool,
 ) -> Result<()> {
-    let indexes = kinds::table_update(Some(schematic), store.is_replicated());
-    store.transact(|plan| {
-        let is_new = plan.find_table(META_TABLE, Scope::Replicated).is_none();
-        let meta = plan.table(META_TABLE, Scope::Replicated)?;
-        if is_new {
-            epoch::begin(plan, meta);
-        }
-        schema::store(plan, meta, &schematic.name)?;
-        for name in [
-            TRANSACTIONS_TABLE,
-            KEYS_TABLE,
-            EXPIRATIONS_TABLE,
-            IDEMPOTENCY_TABLE,
-        ] {
-            plan.table(name, Scope::Replicated)?;
-        }
-        documents::update(plan, schematic, Scope::Replicated)?;
-        description::update(plan, meta, schematic)?;
-        indexes(plan, Scope::Replicated)
-    })?;
-    Ok(())
+    let is_new = plan.find_table(META_TABLE, Scope::Replicated).is_none();
+    let meta = plan.table(META_TABLE, Scope::Replicated)?;
+    if is_new {
+        epoch::begin(plan, meta);
+    }
+    schema::store(plan, meta, &schematic.name)?;
+    for name in [
+        TRANSACTIONS_TABLE,
+        KEYS_TABLE,
+        EXPIRATIONS_TABLE,
+        IDEMPOTENCY_TABLE,
+    ] {
+        plan.table(name, Scope::Replicated)?;
+    }
+    documents::update(plan, schematic, Scope::Replicated)?;
+    description::update(plan, meta, schematic)?;
+    kinds::table_update(Some(schematic), is_replicated)(plan, Scope::Replicated)
 }
 
 /// Migrates the node-local tables.

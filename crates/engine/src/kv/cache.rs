@@ -153,8 +153,10 @@ enum Status {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Presence {
     Cached(Slot),
-    /// Another thread is loading it, or has locked it.
-    Busy,
+    /// Another thread is loading it.
+    Loading,
+    /// A transaction has locked it.
+    Locked,
     Missing,
 }
 
@@ -216,10 +218,9 @@ impl Cache {
             return Presence::Missing;
         };
         match self.cached(*slot) {
-            Some(cached) if !cached.is_locked && cached.status != Status::Loading => {
-                Presence::Cached(*slot)
-            }
-            _ => Presence::Busy,
+            Some(cached) if cached.is_locked => Presence::Locked,
+            Some(cached) if cached.status != Status::Loading => Presence::Cached(*slot),
+            _ => Presence::Loading,
         }
     }
 
@@ -359,7 +360,7 @@ impl Cache {
 
     /// Whether further writes must wait for a flush: the dirty limit is exceeded, or the last flush failed.
     pub fn needs_flush(&self) -> bool {
-        self.changed_bytes > self.changed_bytes_max() || self.is_failing
+        self.changed_bytes > self.changed_bytes_max() || self.is_failing && !self.is_stored()
     }
 
     /// Whether dirty entries exceed half of their limit.
@@ -377,12 +378,6 @@ impl Cache {
         let mut entries = self.entries.iter().flatten();
         self.locked > 0
             && entries.any(|one| one.is_locked && matches!(one.status, Status::Writing(_)))
-    }
-
-    /// Whether any key is locked, so that an operation may block.
-    #[cfg(feature = "async")]
-    pub fn has_locks(&self) -> bool {
-        self.locked > 0
     }
 
     /// Whether a batch may start, given the store's rollback count (invariant 7).

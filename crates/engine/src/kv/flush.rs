@@ -5,18 +5,18 @@ use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::keyvalue::Timestamp;
-use bonsaidb_store::{self as store, Pending, Plan};
+use bonsaidb_store::{self as store, Plan};
 
 use super::cache::{Batch, Changes, STEP};
 use super::entry::Entry;
 use super::store::{KeyValueStore, damaged, now};
 use super::tables::{EXPIRED_ROWS, Row};
+use crate::Result;
 use crate::changeset;
 use crate::context::Context;
 use crate::kv::journal::{COMMITTED_KEY, Journal};
-use crate::sync::lock;
+use crate::sync::{WaitPolicy, lock};
 use crate::tables::{ABSENT, read_counter};
-use crate::{Error, Result};
 
 /// The delay before a failed flush is retried.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -35,6 +35,15 @@ pub struct PlannedBatch<'a> {
 pub struct SubmittedBatch {
     batch: Batch,
     changes: Changes,
+}
+
+impl PlannedBatch<'_> {
+    /// Records that the store has admitted the batch, and lets the next one start.
+    pub(super) fn admitted(mut self) -> Option<SubmittedBatch> {
+        let mut taken = self.taken.take()?;
+        self.store.cache.lock().submitted(&mut taken.batch);
+        Some(taken)
+    }
 }
 
 impl Drop for PlannedBatch<'_> {
@@ -57,8 +66,22 @@ impl KeyValueStore {
         let store = &self.context.store;
         let pending = store.submit(|plan| self.plan_batch(plan, Changes::new()))?;
         let mut batch = None;
-        let pending = pending.map(|planned| planned.map(|(planned, _)| batch = Some(planned)));
-        self.commit_batch(batch, pending)
+        let pending = pending.map(|planned| planned.map(|(one, _)| batch = one.admitted()));
+        let result = pending.wait();
+        self.finish_batch(batch, result.is_ok());
+        result
+    }
+
+    /// Awaits a [`flush`](Self::flush) by the background thread.
+    #[cfg(feature = "async")]
+    pub async fn flush_async(self: &Arc<Self>) -> Result<()> {
+        if self.cache.lock().is_stored() {
+            return Ok(());
+        }
+        let (sender, flushed) = bonsaidb_core::circulate::flume::bounded(1);
+        let (this, flusher) = (Arc::clone(self), &self.context.options.kv_flusher);
+        flusher.spawn(move || drop(sender.send(this.flush())));
+        flushed.recv_async().await.or(Err(store::Error::Closed))?
     }
 
     /// Refuses further operations, and flushes.
@@ -117,7 +140,7 @@ impl KeyValueStore {
                 Err(error) if error.is_damaged_value() => Ok(None),
                 entry => entry,
             };
-            let (mut cache, slot) = self.with_entry_read(&key, read)?;
+            let (mut cache, slot) = self.with_entry_read(&key, WaitPolicy::Block, read)?;
             cache.change(slot, entry);
         }
         Ok(())
@@ -129,25 +152,6 @@ impl KeyValueStore {
             Some(journal) if journal.uncommitted().is_none() => journal.remove(),
             _ => Ok(()),
         }
-    }
-
-    /// Waits for the transaction that contains `planned`, and updates the cache with its outcome.
-    pub(super) fn commit_batch<T>(
-        self: &Arc<Self>,
-        planned: Option<PlannedBatch<'_>>,
-        pending: Pending<T, Error>,
-    ) -> Result<T> {
-        // The next batch can be planned as soon as `planned` is dropped.
-        let submitted = planned.and_then(|mut planned| {
-            let mut taken = planned.taken.take()?;
-            self.cache.lock().submitted(&mut taken.batch);
-            Some(taken)
-        });
-        let result = pending.wait();
-        if let Some(batch) = submitted {
-            self.finish_batch(batch, result.is_ok());
-        }
-        result
     }
 
     /// Plans the write of all dirty entries, plus the `changes` of locked keys.
@@ -188,11 +192,10 @@ impl KeyValueStore {
     }
 
     /// Updates the cache with the outcome of a batch.
-    pub fn finish_batch(
-        self: &Arc<Self>,
-        SubmittedBatch { batch, changes }: SubmittedBatch,
-        is_written: bool,
-    ) {
+    pub fn finish_batch(self: &Arc<Self>, batch: Option<SubmittedBatch>, is_written: bool) {
+        let Some(SubmittedBatch { batch, changes }) = batch else {
+            return;
+        };
         if !is_written {
             let retry_at = Instant::now() + RETRY_AFTER;
             self.cache.lock().failed(&batch, retry_at);
@@ -253,7 +256,7 @@ impl KeyValueStore {
             let is_last = rows.len() < EXPIRED_ROWS;
             let mut orphans = Vec::new();
             for (time, key) in rows {
-                let (mut cache, slot) = self.with_entry(&key)?;
+                let (mut cache, slot) = self.with_entry(&key, WaitPolicy::Block)?;
                 if cache.get(slot).is_some_and(|entry| entry.has_expired(now)) {
                     cache.change(slot, None);
                 } else if cache.stored_expiration(slot) != Some(time) {

@@ -16,7 +16,7 @@ use super::entry::{Entry, SHORT_KEY_BYTES, row_key, row_key_of, short_row_key};
 use super::snapshot::KvSnapshot;
 use super::tables::{EXPIRATIONS_TABLE, KEYS_TABLE, KvTables};
 use crate::context::Context;
-use crate::sync::{Latch, LatchGuard, lock};
+use crate::sync::{Latch, LatchGuard, WaitPolicy, lock};
 use crate::tables::{ABSENT, continue_if, has_rows, split_row_key};
 use crate::transactions::notifier::Notifier;
 use crate::{Error, Result};
@@ -36,6 +36,8 @@ pub struct KeyValueStore {
     pub(super) cache: Latch<Cache>,
     /// Notified when a key is loaded or unlocked, or a batch ends.
     pub(super) released: Condvar,
+    /// Notified when keys are unlocked, for async callers.
+    pub unlocked: Notifier,
     /// Held during a flush.
     pub(super) flushing: Mutex<()>,
     /// Held from taking a batch until its admission, so that batches commit in order.
@@ -51,9 +53,9 @@ pub(super) fn now() -> Timestamp {
 }
 
 impl KeyValueStore {
-    /// Returns the expiration time of the key of `operation`.
-    pub fn expiration(self: &Arc<Self>, operation: &KeyOperation) -> Result<Option<Timestamp>> {
-        let (mut cache, slot) = self.with_entry(&row_key(operation)?)?;
+    /// Returns the expiration time of the key of `get`.
+    pub fn expiration(&self, get: &KeyOperation, wait: WaitPolicy) -> Result<Option<Timestamp>> {
+        let (mut cache, slot) = self.with_entry(&row_key(get)?, wait)?;
         Ok(cache.get(slot).and_then(|entry| entry.expiration))
     }
 
@@ -73,6 +75,7 @@ impl KeyValueStore {
             },
             cache: Latch::new(Cache::new(reservation)),
             released: Condvar::new(),
+            unlocked: Notifier::default(),
             flushing: Mutex::default(),
             planning: Mutex::default(),
             changes: Notifier::default(),
@@ -91,24 +94,28 @@ impl KeyValueStore {
         Ok(())
     }
 
-    /// Executes one operation.
-    pub fn execute(self: &Arc<Self>, operation: KeyOperation) -> Result<Output> {
+    /// Executes one operation. It consumes the command, unless `wait` refuses the operation.
+    pub fn execute(
+        self: &Arc<Self>,
+        operation: &mut KeyOperation,
+        wait: WaitPolicy,
+    ) -> Result<Output> {
         let long;
         let mut buffer = [0; SHORT_KEY_BYTES];
-        let key = if let Some(short) = short_row_key(&operation, &mut buffer) {
+        let key = if let Some(short) = short_row_key(operation, &mut buffer) {
             short
         } else {
-            long = row_key(&operation)?;
+            long = row_key(operation)?;
             &long
         };
         if !matches!(operation.command, Command::Get { delete: false }) {
-            self.apply_back_pressure()?;
+            self.apply_back_pressure(wait)?;
         }
-        let (mut cache, slot) = match self.with_entry(key) {
+        let (mut cache, slot) = match self.with_entry(key, wait) {
             Err(error)
                 if error.is_damaged_value() && command::is_unconditional(&operation.command) =>
             {
-                return self.replace(key, operation.command);
+                return self.replace(key, operation.command.clone(), wait);
             }
             found => found?,
         };
@@ -116,7 +123,8 @@ impl KeyValueStore {
         // Most entries never expire, which saves reading the clock.
         let before = stored.filter(|one| one.expiration.is_none() || !one.has_expired(now()));
         let has_expired = stored.is_some() && before.is_none();
-        let (output, change) = command::execute(before, operation.command, now)?;
+        let command = std::mem::replace(&mut operation.command, Command::Get { delete: false });
+        let (output, change) = command::execute(before, command, now)?;
         // An expired entry is deleted, so that it does not reappear if the clock is set back.
         let only_expires = matches!(change, Change::None);
         if only_expires && !has_expired {
@@ -139,12 +147,12 @@ impl KeyValueStore {
     }
 
     /// Executes an unconditional command on a key whose entry is damaged.
-    fn replace(self: &Arc<Self>, key: &[u8], command: Command) -> Result<Output> {
+    fn replace(self: &Arc<Self>, key: &[u8], command: Command, wait: WaitPolicy) -> Result<Output> {
         let (output, change) = command::execute(Some(&DAMAGED), command, now)?;
         if !self.is_writable() {
             return Err(store::Error::ReadOnly.into());
         }
-        let (mut cache, slot) = self.with_entry_read(key, |_| Ok(None))?;
+        let (mut cache, slot) = self.with_entry_read(key, wait, |_| Ok(None))?;
         let after = change.into_entry();
         if let Err(error) = cache.journal([(key, after.as_ref())]) {
             cache.remove_if_clean(slot); // The damaged entry must not be cached as absent.
@@ -161,24 +169,21 @@ impl KeyValueStore {
 
     /// Flushes if dirty entries exceed their limit, or the last flush failed. An error refuses the write, so that no
     /// write is acknowledged that is known to be at risk.
-    pub(super) fn apply_back_pressure(self: &Arc<Self>) -> Result<()> {
+    pub(super) fn apply_back_pressure(self: &Arc<Self>, wait: WaitPolicy) -> Result<()> {
         self.context.store.check_process()?;
         if self.context.store.is_replicated() && !self.context.options.read_only {
             // The cluster node is stopped, so a cached change would never be flushed.
             let database = self.context.name.clone();
             return Err(store::Error::NotLeading { database }.into());
         }
-        if self.cache.lock().needs_flush() {
-            self.flush()?;
+        if !self.cache.lock().needs_flush() {
+            return Ok(());
         }
-        Ok(())
-    }
-
-    /// Whether an operation may have to wait, for the disk or for a key.
-    #[cfg(feature = "async")]
-    pub fn may_wait(&self) -> bool {
-        let cache = self.cache.lock();
-        cache.has_locks() || cache.needs_flush() || self.context.store.is_replicated()
+        if wait == WaitPolicy::Block {
+            self.flush()
+        } else {
+            Err(Error::FlushNeeded)
+        }
     }
 
     /// Returns a receiver that fires at the next change, or when the database closes. Subscribe first and then read, to
@@ -231,14 +236,19 @@ impl KeyValueStore {
     }
 
     /// Loads the entry of `key`, and returns the latched cache and the slot.
-    pub(super) fn with_entry(&self, key: &[u8]) -> Result<(LatchGuard<'_, Cache>, Slot)> {
-        self.with_entry_read(key, |key| self.tables.read(key))
+    pub(super) fn with_entry(
+        &self,
+        key: &[u8],
+        wait: WaitPolicy,
+    ) -> Result<(LatchGuard<'_, Cache>, Slot)> {
+        self.with_entry_read(key, wait, |key| self.tables.read(key))
     }
 
     /// Like [`with_entry`](Self::with_entry), with `read` as the loader.
     pub(super) fn with_entry_read(
         &self,
         key: &[u8],
+        wait: WaitPolicy,
         read: impl FnOnce(&[u8]) -> Result<Option<Entry>>,
     ) -> Result<(LatchGuard<'_, Cache>, Slot)> {
         self.context.store.check_process()?;
@@ -252,7 +262,8 @@ impl KeyValueStore {
             }
             match cache.presence(key) {
                 Presence::Cached(slot) => return Ok((cache, slot)),
-                Presence::Busy => cache = cache.wait(&self.released),
+                Presence::Locked if wait != WaitPolicy::Block => return Err(Error::KeyLocked),
+                Presence::Locked | Presence::Loading => cache = cache.wait(&self.released),
                 Presence::Missing => break,
             }
         }

@@ -1,30 +1,32 @@
 //! Multi-key transactions of the key-value store.
 //!
 //! A transaction locks its keys in sorted order, which prevents deadlock. Other operations on those keys wait, and so
-//! see all changes or none.
+//! see all changes or none. With documents, the locks last until the commit is durable. The commit itself releases them,
+//! so a future that is dropped or not polled holds none.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use bonsaidb_core::keyvalue::Command;
 use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp, Value};
-use bonsaidb_store::{self as store, Pending, Plan};
+use bonsaidb_store::{self as store, Plan};
 
-use super::cache::{Changes, Key};
+use super::cache::{Changes, Key, Presence};
 use super::command::{self, Change};
 use super::entry::{Entry, VALUE_BYTES_MAX, row_key, row_key_of};
 use super::flush::PlannedBatch;
 use super::store::{KeyValueStore, now};
 use crate::limits::Budget;
+use crate::sync::WaitPolicy;
 use crate::{Error, Result};
 
 /// The locked keys of a transaction, with their entries.
-pub struct KeyLocks<'a> {
-    store: &'a KeyValueStore,
+struct KeyLocks {
+    store: Arc<KeyValueStore>,
     entries: Changes,
 }
 
-impl Drop for KeyLocks<'_> {
+impl Drop for KeyLocks {
     fn drop(&mut self) {
         let mut cache = self.store.cache.lock();
         for key in self.entries.keys() {
@@ -32,6 +34,7 @@ impl Drop for KeyLocks<'_> {
         }
         drop(cache);
         self.store.released.notify_all();
+        self.store.unlocked.notify();
     }
 }
 
@@ -39,46 +42,59 @@ impl Drop for KeyLocks<'_> {
 pub struct LockedWrite<'a> {
     // Dropped in this order.
     batch: PlannedBatch<'a>,
-    locks: KeyLocks<'a>,
+    locks: KeyLocks,
+}
+
+impl LockedWrite<'_> {
+    /// Records that the store has admitted the write. Returns its completion, which takes whether the write has committed, updates
+    /// the cache, and unlocks the keys.
+    pub fn admitted(self) -> impl FnOnce(bool) + use<> {
+        let (batch, locks) = (self.batch.admitted(), self.locks);
+        move |is_written| {
+            locks.store.finish_batch(batch, is_written);
+            drop(locks);
+        }
+    }
 }
 
 impl KeyValueStore {
     /// Adds a key-value transaction to a plan. Fails with [`Error::ConditionFailed`] if a condition does not hold.
     ///
-    /// An unreplicated store caches its entries, and returns locks that the caller passes to [`commit`](Self::commit). No user code may run until then.
+    /// An unreplicated store caches its entries, and returns locks. No user code may run until the write is [admitted](LockedWrite::admitted).
     pub fn plan(
-        &self,
+        self: &Arc<Self>,
         plan: &mut Plan<'_>,
         transaction: &KeyTransaction,
+        wait: WaitPolicy,
     ) -> Result<(Vec<Output>, Option<Box<LockedWrite<'_>>>)> {
         if self.context.store.is_replicated() {
             let outputs = self.tables.plan(plan, transaction)?;
             return Ok((outputs.ok_or(Error::ConditionFailed)?, None));
         }
-        let locks = self.lock_keys(transaction)?;
+        let locks = self.lock_keys(transaction, wait)?;
         let (outputs, changes) = locks.execute(transaction)?.ok_or(Error::ConditionFailed)?;
         let batch = self.plan_batch(plan, changes)?;
         Ok((outputs, Some(Box::new(LockedWrite { batch, locks }))))
     }
 
-    /// Waits for the transaction of `write`, then updates the cache and unlocks the keys.
-    pub fn commit<T>(
-        self: &Arc<Self>,
-        write: LockedWrite<'_>,
-        pending: Pending<T, Error>,
-    ) -> Result<T> {
-        let result = self.commit_batch(Some(write.batch), pending);
-        drop(write.locks);
-        result
+    /// Fails with [`Error::KeyLocked`] if a key of the transaction is locked. This saves a futile plan.
+    pub fn check_unlocked(&self, transaction: &KeyTransaction) -> Result<()> {
+        let (keys, cache) = (row_keys(transaction)?, self.cache.lock());
+        let is_locked = |key: &Vec<u8>| cache.presence(key) == Presence::Locked;
+        if keys.iter().any(is_locked) {
+            return Err(Error::KeyLocked);
+        }
+        Ok(())
     }
 
     /// Executes the operations of a transaction, or none of them.
     pub fn execute_all(
         self: &Arc<Self>,
         transaction: &KeyTransaction,
+        wait: WaitPolicy,
     ) -> Result<Option<Vec<Output>>> {
-        self.apply_back_pressure()?;
-        let locks = self.lock_keys(transaction)?;
+        self.apply_back_pressure(wait)?;
+        let locks = self.lock_keys(transaction, wait)?;
         let Some((outputs, changes)) = locks.execute(transaction)? else {
             return Ok(None);
         };
@@ -100,14 +116,14 @@ impl KeyValueStore {
     }
 
     /// Locks all keys of a transaction.
-    pub fn lock_keys(&self, transaction: &KeyTransaction) -> Result<KeyLocks<'_>> {
-        let keys = row_keys(transaction)?;
+    fn lock_keys(self: &Arc<Self>, kv: &KeyTransaction, wait: WaitPolicy) -> Result<KeyLocks> {
+        let keys = row_keys(kv)?;
         let mut locks = KeyLocks {
-            store: self,
+            store: Arc::clone(self),
             entries: Changes::new(),
         };
         for key in keys {
-            let (mut cache, slot) = self.with_entry(&key)?;
+            let (mut cache, slot) = self.with_entry(&key, wait)?;
             let entry = cache.lock_key(slot);
             drop(cache);
             locks.entries.insert(Key::from(key), entry);
@@ -116,7 +132,7 @@ impl KeyValueStore {
     }
 }
 
-impl KeyLocks<'_> {
+impl KeyLocks {
     /// Computes the outputs and changes, without applying them.
     pub fn execute(&self, transaction: &KeyTransaction) -> Result<Option<(Vec<Output>, Changes)>> {
         let Some((outputs, changes)) = evaluate(&self.entries, transaction, now())? else {

@@ -6,7 +6,7 @@
 
 use std::ops::ControlFlow;
 
-use bonsaidb_store::{Database, Plan, Scope, Snapshot, TableId};
+use bonsaidb_store::{Plan, Scope, Snapshot, TableId};
 
 use super::PIECE_BYTES;
 use super::retention::{HISTORY_SEGMENTS, Segment};
@@ -20,24 +20,20 @@ pub const HISTORY_TABLE: &str = "history";
 /// The key prefix that marks an unreadable before-image.
 const DAMAGED: &str = "~damaged";
 
-/// Creates the table if history is enabled, and otherwise drops it.
-pub fn update(database: &Database, is_kept: bool) -> Result<()> {
-    let found = database.snapshot()?;
-    if found.find_table(HISTORY_TABLE, Scope::Replicated).is_some() == is_kept {
+/// Creates the table if history is to be kept, and drops it if not.
+pub fn update(plan: &mut Plan<'_>, is_kept: bool) -> Result<()> {
+    if plan.find_table(HISTORY_TABLE, Scope::Replicated).is_some() == is_kept {
         return Ok(());
     }
-    database.transact(|plan| {
-        let table = plan.table(HISTORY_TABLE, Scope::Replicated)?;
-        if is_kept {
-            return Ok(());
-        }
-        let meta = plan.table(META_TABLE, Scope::Replicated)?;
-        for segment in Segment::read_all(plan, meta, HISTORY_SEGMENTS)? {
-            plan.delete(meta, Segment::key_of(HISTORY_SEGMENTS, segment.last));
-        }
-        plan.drop_table(table).map_err(Error::from)
-    })?;
-    Ok(())
+    let table = plan.table(HISTORY_TABLE, Scope::Replicated)?;
+    if is_kept {
+        return Ok(());
+    }
+    let meta = plan.table(META_TABLE, Scope::Replicated)?;
+    for segment in Segment::read_all(plan, meta, HISTORY_SEGMENTS)? {
+        plan.delete(meta, Segment::key_of(HISTORY_SEGMENTS, segment.last));
+    }
+    Ok(plan.drop_table(table)?)
 }
 
 /// Returns the history table, if history is enabled.

@@ -20,7 +20,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::keyvalue::{AppliedWithKeys, Command::Get, KeyTransaction};
 use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_core::transaction::{Command, Operation, WriteToken};
-use bonsaidb_store::{Pending, Snapshot};
+use bonsaidb_store::{Error::WouldBlock, Pending, Snapshot};
 use idempotency::IdempotentWrite;
 pub use pending::PendingWrite;
 pub use restored::{IdCounters, Restored};
@@ -28,6 +28,7 @@ use transaction::TransactionPlanner;
 
 use crate::context::Context;
 use crate::kv::KeyValueStore;
+use crate::sync::WaitPolicy;
 use crate::views::ViewIndex;
 use crate::{Error, Result};
 
@@ -42,6 +43,8 @@ pub struct Write<'a> {
     pub token: Option<&'a WriteToken>,
     /// The revisions and id counters, if the write is part of a restore.
     pub restored: Option<&'a Restored>,
+    /// The waits that planning may incur.
+    pub wait: WaitPolicy,
 }
 
 /// The results of a [`Write`], or `None` if a key-value condition does not hold.
@@ -82,23 +85,27 @@ impl Writer {
 
     /// Plans a write and enqueues its commit.
     ///
-    /// This does not wait for the disk, with one exception: in an unreplicated database, a write with `kv` locks its keys until it is
-    /// durable. A future that is not polled must not hold those locks, so such a call blocks.
+    /// In an unreplicated database, a write with `kv` locks its keys until it is durable. Under [`WaitPolicy::Block`], this call then leads
+    /// that commit. No other call waits for its commit.
     pub fn submit(&self, write: Write<'_>) -> Result<Submitted> {
         // A read-only transaction is idempotent anyway, and recording its result would let a reader commit.
         let token = write.token.filter(|_| !write.is_read_only());
         let mut idempotent = token.map(|token| self.idempotent(token, write));
         self.plan(write, idempotent.as_mut()).or_else(|error| {
+            let is_postponed = matches!(error, Error::KeyLocked | Error::Store(WouldBlock));
+            let Some(mut idempotent) = idempotent.filter(|_| !is_postponed) else {
+                return Err(error);
+            };
             // The first attempt may have committed under an earlier schema, which had the collection or lacked a view.
-            match idempotent
-                .map(|mut idempotent| self.context.store.submit(|plan| idempotent.find(plan)))
-            {
-                Some(Ok(found)) => {
+            let (store, may_lease) = (&self.context.store, write.wait != WaitPolicy::Inline);
+            match store.try_submit(may_lease, |plan| idempotent.find(plan)) {
+                Ok(found) => {
                     Ok(submitted(found.map(|found| {
                         found.ok().and_then(|(applied, _)| applied).ok_or(error)
                     })))
                 }
-                _ => Err(error),
+                Err(WouldBlock) => Err(WouldBlock.into()),
+                Err(_) => Err(error),
             }
         })
     }
@@ -111,7 +118,7 @@ impl Writer {
         let Write { operations, kv, .. } = write;
         let mut writes = TransactionPlanner::new(self, write.restored);
         let steps = writes.prepare(operations)?;
-        let pending = writes.submit(repairs(operations), |writes, plan| {
+        let pending = writes.submit(repairs(operations), write.wait, |writes, plan| {
             if let Some(idempotent) = &mut idempotent
                 && let Some(applied) = idempotent.find(plan)?
             {
@@ -123,7 +130,7 @@ impl Writer {
             }
             // Last, because no user code may run while keys are locked.
             let (keys, locked) = match kv {
-                Some(kv) => self.key_value.plan(plan, kv)?,
+                Some(kv) => self.key_value.plan(plan, kv, write.wait)?,
                 None => (Vec::new(), None),
             };
             if locked.is_none() {
@@ -134,17 +141,24 @@ impl Writer {
             }
             Ok((AppliedWithKeys { documents, keys }, locked))
         })?;
-        let mut locked = None;
-        let pending = pending.map(|planned| {
+        let (mut locked, mut is_postponed) = (None, false);
+        let mut pending = pending.map(|planned| {
+            is_postponed = matches!(planned, Err(Error::KeyLocked));
             let (applied, locks) = planned?;
             locked = locks;
             Ok(applied)
         });
-        let Some(locked) = locked else {
-            return Ok(submitted(pending));
-        };
-        let applied = self.key_value.commit(*locked, pending)?;
-        Ok(PendingWrite::Done(Some(Some(applied))))
+        match locked.map(|locked| locked.admitted()) {
+            None if is_postponed => return Err(Error::KeyLocked),
+            None => {}
+            Some(complete) if write.wait == WaitPolicy::Block => {
+                let applied = pending.wait();
+                complete(applied.is_ok());
+                return Ok(PendingWrite::Done(Some(Some(applied?))));
+            }
+            Some(complete) => pending.on_completion(complete),
+        }
+        Ok(submitted(pending))
     }
 
     /// Records under its token that a write failed with `error`, or on a key-value condition if that is `None`. A delayed earlier attempt

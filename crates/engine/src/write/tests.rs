@@ -9,6 +9,7 @@ use bonsaidb_core::transaction::{Operation, WriteToken};
 use serde::{Deserialize, Serialize};
 
 use super::{PendingWrite, Write};
+use crate::sync::WaitPolicy;
 use crate::testing::TestDatabase;
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -50,13 +51,17 @@ fn with_write(test: impl FnOnce(&TestDatabase, Write<'_>)) {
         kv: Some(&kv),
         token: Some(&TOKEN),
         restored: None,
+        wait: WaitPolicy::NoSync,
     };
     test(&TestDatabase::open::<Item>(), write);
 }
 
 fn counter(db: &TestDatabase) -> Output {
     db.key_value
-        .execute(on_counter(Command::Get { delete: false }))
+        .execute(
+            &mut on_counter(Command::Get { delete: false }),
+            WaitPolicy::Block,
+        )
         .unwrap()
 }
 

@@ -10,6 +10,7 @@ use bonsaidb_store::{Pending, Plan, Snapshot};
 
 use super::collection::CollectionPlanner;
 use super::{Restored, Writer};
+use crate::sync::WaitPolicy;
 use crate::transactions::{COLLECTIONS_MAX, Record, history};
 use crate::views::build_eager_views;
 use crate::{Error, Result};
@@ -153,7 +154,7 @@ impl<'a> TransactionPlanner<'a> {
         snapshot: &Snapshot,
     ) -> Result<Pending<u64, Error>> {
         let position = self.position(collection)?;
-        self.submit(Some(&[]), |writes, plan| {
+        self.submit(Some(&[]), WaitPolicy::Block, |writes, plan| {
             for id in ids {
                 if writes.collections[position as usize].delete_as_of(plan, snapshot, id)? {
                     writes.note(position, id, true);
@@ -168,11 +169,13 @@ impl<'a> TransactionPlanner<'a> {
     pub fn submit<T>(
         mut self,
         repairs: Option<&[Operation]>,
+        wait: WaitPolicy,
         mut plan_all: impl FnMut(&mut Self, &mut Plan<'_>) -> Result<T>,
     ) -> Result<Pending<T, Error>> {
         let views = self.collections.iter().flat_map(|one| one.eager.views);
         let _paused = build_eager_views(&self.writer.context, views, repairs)?;
-        let pending = self.writer.context.store.submit(|plan| {
+        let may_lease = wait != WaitPolicy::Inline;
+        let pending = self.writer.context.store.try_submit(may_lease, |plan| {
             self.begin();
             for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
                 counters.plan(plan, &self.writer.context)?;

@@ -5,10 +5,11 @@ use std::time::Duration;
 use bonsaidb_core::Error;
 use bonsaidb_core::json::{self, Json};
 use bonsaidb_core::keyvalue::{
-    AsyncKeyValue, Command, KeyCheck, KeyOperation, KeyRange, KeyStatus, KeyValue, Numeric, Output,
+    AsyncKeyValue, Command, KeyCheck, KeyOperation, KeyRange, KeyStatus, Numeric, Output,
     SetCommand, Timestamp, Value,
 };
-use bonsaidb_local::Database;
+use bonsaidb_core::request::{AsyncService, Request};
+use bonsaidb_local::AsyncDatabase;
 use bonsaidb_maintenance::inspect::Contents;
 use serde_json::json;
 
@@ -95,9 +96,7 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     keys.truncate(limit as usize);
     let after = keys.last().filter(|_| has_more).cloned();
     if with_values {
-        let database = database.to_blocking();
-        let read = move || entries(&database, namespace.as_deref(), keys);
-        let (entries, stopped_at) = bonsaidb_local::run_blocking(read).await?;
+        let (entries, stopped_at) = entries(&database, namespace.as_deref(), keys).await?;
         let mut body = br#"{"items":["#.to_vec();
         for (key, value, expiration) in entries {
             // One at a time: a tree of JSON takes many times the bytes of its value.
@@ -126,8 +125,8 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
 type Entry = (String, Value, Option<Timestamp>);
 
 /// Reads the keys that still exist, up to [`PAGE_BYTES`]. Also returns the last key read, if any remain.
-fn entries(
-    database: &Database,
+async fn entries(
+    database: &AsyncDatabase,
     namespace: Option<&str>,
     keys: Vec<String>,
 ) -> Result<(Vec<Entry>, Option<String>), Error> {
@@ -137,13 +136,15 @@ fn entries(
             let last = entries.last().map(|(key, ..)| key.clone());
             return Ok((entries, last));
         }
-        let expiration = database.key_expiration(namespace, &key)?;
+        tokio::task::consume_budget().await; // The reads may all run inline.
+        let request = Request::KeyExpiration(namespace.map(str::to_owned), key.clone());
+        let expiration = database.call(request).await?.try_into()?;
         let get = KeyOperation {
             namespace: namespace.map(str::to_owned),
             key: key.clone(),
             command: Command::Get { delete: false },
         };
-        if let Output::Value(Some(value)) = database.execute_key_operation(get)? {
+        if let Output::Value(Some(value)) = database.execute_key_operation(get).await? {
             bytes += length(&value);
             entries.push((key, value, expiration));
         }

@@ -334,8 +334,8 @@ impl Database {
         let write = Write {
             operations: &documents.operations,
             kv: Some(keys),
-            token: None,
             restored: Some(restored),
+            ..Write::default()
         };
         self.state.writer.submit(write)?.wait().map(drop)
     }

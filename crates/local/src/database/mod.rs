@@ -97,9 +97,9 @@ impl Database {
             Routing::Default | Routing::Local => None,
         };
         Access {
-            engine: &self.state.engine,
             policy: self,
             token,
+            ..Access::new(&self.state.engine)
         }
     }
 

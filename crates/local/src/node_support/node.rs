@@ -38,7 +38,9 @@ impl Storage {
         let open = self.open_local(database)?.state;
         open.count_remote_writes();
         if open.store.takes_writes() {
-            open.prepare()?;
+            if !open.is_prepared() {
+                open.set_prepared(open.submit_migration()?.wait()?);
+            }
             open.key_value.tables.remove_expired()?;
         }
         Ok(())

@@ -63,7 +63,16 @@ pub(super) fn metered<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
     }
 }
 
-/// Returns the processor time of this thread. It is zero on systems that do not report it.
+/// Wraps a future that is about to move to another task.
+pub(crate) fn metered_task<F: Future>(future: F) -> impl Future<Output = F::Output> {
+    let (meter, mut future) = (CURRENT.with_borrow(Clone::clone), Box::pin(future));
+    std::future::poll_fn(move |context| match &meter {
+        Some(meter) => with_cpu_meter(meter, || future.as_mut().poll(context)),
+        None => future.as_mut().poll(context),
+    })
+}
+
+/// Returns the processor time of this thread. It is zero on systems that do not tell.
 fn thread_cpu_time() -> Duration {
     #[cfg(any(target_os = "linux", target_os = "macos"))]
     return rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime)

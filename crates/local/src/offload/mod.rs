@@ -3,8 +3,9 @@
 mod cpu_time;
 mod scheduler;
 
+pub(crate) use cpu_time::metered_task;
 pub use cpu_time::{CpuMeter, with_cpu_meter};
-pub(crate) use scheduler::Scheduler;
+pub(crate) use scheduler::{Scheduler, key_queue_of};
 use tokio::runtime::Handle;
 
 /// Runs `work` on a blocking thread of the current runtime, and charges its processor time to the caller's [`CpuMeter`].

@@ -1,11 +1,12 @@
-//! The adaptive choice between running a short request directly in the async task, and offloading it to a blocking
-//! thread while the disk is slow. It also limits the blocking threads that one database's writes occupy.
+//! The per-database scheduling state of async requests: whether short work may run inline, a limit on planning threads, and the
+//! queues for locked keys.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
 /// Inline work that takes longer has waited for the disk, or was preempted.
 const SLOW: Duration = Duration::from_millis(1);
@@ -16,7 +17,17 @@ const OFFLOAD_FOR: Duration = Duration::from_secs(1);
 /// The most blocking threads that plan writes of one database, so that back-pressure there cannot exhaust the pool.
 const PLANNERS_MAX: usize = 32;
 
+/// The number of queues for locked keys. Contended keys that share one delay each other.
+const KEY_QUEUES: usize = 64;
+
 const CLOSED: u64 = u64::MAX;
+
+/// Returns the index of a key's queue in [`Scheduler::key_queues`].
+pub(crate) fn key_queue_of(namespace: Option<&str>, key: &str) -> usize {
+    let hasher = BuildHasherDefault::<DefaultHasher>::new();
+    let hash = hasher.hash_one((namespace.unwrap_or_default(), key));
+    usize::from(hash.to_le_bytes()[0]) % KEY_QUEUES
+}
 
 #[derive(Debug)]
 pub(crate) struct Scheduler {
@@ -25,6 +36,8 @@ pub(crate) struct Scheduler {
     offload_until_ms: AtomicU64,
     slow_in_a_row: AtomicU32,
     planners: Arc<Semaphore>,
+    /// The FIFO queues of the key-value requests that have to wait. The head of a queue holds its mutex.
+    pub key_queues: [Mutex<()>; KEY_QUEUES],
 }
 
 /// Measures inline work until it is dropped.
@@ -37,6 +50,7 @@ impl Default for Scheduler {
             offload_until_ms: AtomicU64::new(0),
             slow_in_a_row: AtomicU32::new(0),
             planners: Arc::new(Semaphore::new(PLANNERS_MAX)),
+            key_queues: std::array::from_fn(|_| Mutex::new(())),
         }
     }
 }

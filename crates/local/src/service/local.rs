@@ -14,8 +14,10 @@ use bonsaidb_core::connection::{AsyncPages, Page, Selection, ViewQuery};
 use bonsaidb_core::request::{AsyncService, Request, Response, Service};
 use bonsaidb_core::transaction::{Command, Operation, Transaction};
 use bonsaidb_engine::limits::PageCapacity;
+use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::write::PendingWrite;
 use bonsaidb_engine::{Access, Cursor, DeletionRetries};
+use bonsaidb_store::Error::WouldBlock;
 use tokio::runtime::Handle;
 
 use super::direct::Direct;
@@ -91,17 +93,21 @@ impl LocalService {
         is_quick_to_plan(self, operations)
     }
 
-    /// Has `submit` plan a write, in the calling task if it `is_quick`, and awaits the commit.
+    /// Has `submit` plan a write, in the calling task if it `is_quick` and needs no lease, and awaits the commit.
     pub async fn commit<T: Unpin + Send + 'static>(
         &self,
         is_quick: bool,
-        submit: impl FnOnce(Access<'_>) -> Result<PendingWrite<T>, Error> + Send + 'static,
+        submit: impl Fn(Access<'_>) -> Result<PendingWrite<T>, Error> + Send + 'static,
     ) -> Result<T, Error> {
         let scheduler = &self.state.scheduler;
         let pending = if self.runtime.is_none() {
             return submit(self.access())?.wait();
-        } else if is_quick && let Some(_timer) = scheduler.try_inline() {
-            submit(self.access())?
+        } else if is_quick
+            && let Some(_timer) = scheduler.try_inline()
+            && let submitted = submit(self.access().waiting(WaitPolicy::Inline))
+            && !matches!(submitted, Err(Error::Store(WouldBlock)))
+        {
+            submitted?
         } else {
             let permit = scheduler.planner_permit().await;
             let plan = move |database: &Database| {
@@ -169,7 +175,12 @@ impl AsyncService for LocalService {
             Request::DeleteSelected(query) => return Box::pin(self.delete_selected(query)).await,
             Request::Publish(..) | Request::CountShards => return Direct(self).call(request),
             Request::Get(..) => true,
-            Request::KeyOperation(_) => !self.state.key_value.may_wait(),
+            Request::TransactionWithKeys(..)
+            | Request::KeyOperation(_)
+            | Request::KeyTransaction(_)
+            | Request::KeyExpiration(..) => {
+                return Box::pin(super::kv::execute(self, request)).await;
+            }
             _ => false,
         };
         let execute = |database: &Database| Direct(database).call(request);

@@ -12,7 +12,7 @@
 mod authorize;
 mod direct;
 #[cfg(feature = "async")]
-mod inline;
+mod kv;
 #[cfg(feature = "async")]
 mod local;
 mod read_ahead;

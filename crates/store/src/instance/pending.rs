@@ -1,12 +1,13 @@
 //! `Pending`: the future of a submitted transaction, which yields its result once the commit is durable.
 
 use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::Instant;
 
 use super::Instance;
 use crate::error::{Error, Result};
+use crate::sync::lock;
 use crate::txn::CommitQueueEntry;
 
 /// The result of a [submitted](crate::Database::submit) transaction. [Wait](Self::wait) for it, or await it.
@@ -34,7 +35,20 @@ pub(crate) struct PendingCommit {
     pub(crate) since: Option<Instant>,
     /// The waker that was registered last.
     waker: Option<Waker>,
+    completion: Option<Arc<Completion>>,
     is_finished: bool,
+}
+
+/// A callback that runs at the first wake. A concurrent wake returns only after it.
+struct Completion(Mutex<Option<Box<dyn FnOnce() + Send>>>);
+
+impl Wake for Completion {
+    fn wake(self: Arc<Self>) {
+        let mut callback = lock(&self.0);
+        if let Some(callback) = callback.take() {
+            callback();
+        }
+    }
 }
 
 impl<T, E: From<Error>> Pending<T, E> {
@@ -61,6 +75,23 @@ impl<T, E: From<Error>> Pending<T, E> {
             result: self.result.map(change),
             commit: self.commit,
         }
+    }
+
+    /// Starts the sync, and calls `complete` with whether the transaction has committed. That happens before the result is
+    /// returned, and also if this future is dropped or never polled.
+    ///
+    /// `complete` may run on the WAL writer thread, so it must not wait for a commit. In a replicated database, this call blocks
+    /// until the outcome is known.
+    pub fn on_completion(&mut self, complete: impl FnOnce(bool) + Send + 'static) {
+        let commit = &mut self.commit;
+        let (pipeline, entry) = (commit.database.pipeline.clone(), commit.entry.clone());
+        let callback = move || complete(pipeline.wait_for(&entry).is_ok());
+        if commit.database.pipeline.quorum().is_some() {
+            return callback();
+        }
+        let completion = Arc::new(Completion(Mutex::new(Some(Box::new(callback)))));
+        commit.finish_in_background(&Arc::clone(&completion).into());
+        commit.completion = Some(completion);
     }
 
     pub(crate) fn take_result(&mut self) -> Result<T, E> {
@@ -97,12 +128,16 @@ impl PendingCommit {
             changes_tables: false,
             since: None,
             waker: None,
+            completion: None,
             is_finished: false,
         }
     }
 
     pub(crate) fn wait(&mut self) -> Result<()> {
         self.is_finished = true;
+        if let Some(completion) = self.completion.take() {
+            completion.wake();
+        }
         self.database.finish(&self.entry, self.changes_tables)?;
         if let Some(since) = self.since {
             self.database.counters.add_commit(since.elapsed());

@@ -52,7 +52,7 @@ impl Instance {
         plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<(T, Option<LogIndex>), E> {
         loop {
-            let mut pending = self.submit(kind, plan)?;
+            let mut pending = self.submit(kind, true, plan)?;
             match pending.commit.wait() {
                 Err(Error::Displaced { .. }) => {}
                 Err(error) => return Err(error.into()),
@@ -65,11 +65,12 @@ impl Instance {
     pub(crate) fn submit<T, E: From<Error>>(
         self: &Arc<Self>,
         kind: Kind,
+        may_lease: bool,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
         let mut last = None;
-        let submitted = self.plan_until_admitted(kind, &mut |planned| {
-            last = None; // The result of an outdated attempt may hold locks that this one needs.
+        let submitted = self.plan_until_admitted(kind, may_lease, &mut |planned| {
+            last = None; // The outcome of an outdated attempt may hold what this one needs.
             last.insert(plan(planned)).is_ok()
         })?;
         let last = last.expect("the plan runs at least once");
@@ -80,6 +81,7 @@ impl Instance {
     fn plan_until_admitted(
         self: &Arc<Self>,
         kind: Kind,
+        may_lease: bool,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
     ) -> Result<Pending<Option<LogIndex>, Error>> {
         self.check_write()?;
@@ -91,7 +93,11 @@ impl Instance {
         let mut attempts = Attempts::new(&self.leases);
         let mut deadline = None;
         loop {
-            attempts.next();
+            if may_lease {
+                attempts.next();
+            } else if !attempts.try_next() {
+                return Err(Error::WouldBlock);
+            }
             let head = self.file.head()?;
             let draft = match self.draft(&head, kind, plan) {
                 Ok(Some(draft)) => draft,

@@ -223,7 +223,7 @@ impl Replica {
         }
         let submitted = self
             .inner
-            .submit(Kind::Foreign(entry.sequence()), &mut |plan| {
+            .submit(Kind::Foreign(entry.sequence()), true, &mut |plan| {
                 plan.follow(entry)?;
                 local_effects(plan, entry)
             });

@@ -58,6 +58,12 @@ impl<'a> Attempts<'a> {
         }
     }
 
+    /// Starts the next attempt, unless it has to take a lease or to wait for one.
+    pub(crate) fn try_next(&mut self) -> bool {
+        self.count += 1;
+        self.count <= ATTEMPTS_WITHOUT_LEASE && !self.leases.is_held()
+    }
+
     /// Waits until the next attempt may start. Early attempts run concurrently; later ones take ever longer leases.
     pub(crate) fn next(&mut self) {
         self.count += 1;
