@@ -31,6 +31,7 @@ mod offload;
 #[doc(hidden)]
 pub mod internal;
 
+mod administration;
 mod auth;
 #[cfg(feature = "backup")]
 mod backup_locks;

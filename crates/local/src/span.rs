@@ -4,9 +4,9 @@
 
 /// Enters the span of an operation until the end of the block.
 macro_rules! enter_operation {
-    ($name:expr $(, $database:expr)?) => {
+    ($name:expr, $database:expr) => {
         #[cfg(feature = "instrument")]
-        let _span = tracing::trace_span!("bonsaidb", db.operation.name = %$name $(, db.namespace = %$database.state.name)?).entered();
+        let _span = tracing::trace_span!("bonsaidb", db.operation.name = %$name, db.namespace = %$database.state.name).entered();
     };
 }
 pub(crate) use enter_operation;

@@ -15,9 +15,12 @@ use bonsaidb_core::schema::{Schema, Schematic};
 
 use tokio::runtime::Handle;
 
+#[cfg(feature = "password-hashing")]
+use crate::auth::login::password::create_first_administrator_async;
 #[cfg(feature = "backup")]
 use crate::backup::{AnyBackupLocation, RestoreOptions};
 use crate::config::StorageConfiguration;
+use crate::host::Host;
 use crate::offload::offload;
 use crate::statistics::{Health, Statistics};
 use crate::unreadable::UnreadableDocument;
@@ -113,9 +116,8 @@ impl AsyncStorage {
         username: &str,
         password: SensitiveString,
     ) -> Result<Option<u64>, crate::Error> {
-        let username = username.to_owned();
-        self.block(move |storage| storage.create_first_administrator(&username, password))
-            .await
+        let (accounts, admin) = (self.storage.accounts(), self.storage.internal_admin());
+        create_first_administrator_async(&accounts, &self.wrap(admin), username, password).await
     }
 
     /// Returns a database by its name alone, for servers: they know schemas by name and not by type.
@@ -130,23 +132,47 @@ impl AsyncStorage {
         if let Some(database) = self.storage.try_database(name) {
             return Ok(self.wrap(database));
         }
-        let (storage, name) = (self.storage.clone(), name.to_owned());
-        let database = offload(&self.runtime, move || storage.open_by_name(&name)).await?;
-        Ok(self.wrap(database))
+        self.storage.try_lease_async().await?;
+        let name = name.to_owned();
+        let database = self.block(move |storage| storage.open_with_shards(&name));
+        Ok(self.wrap(database.await?))
     }
 
-    /// Returns the blocking handle of a database, if it is open already.
+    /// Resumes a session from its proof.
+    ///
+    /// # Errors
+    ///
+    /// Those of assuming the identity, and `InvalidCredentials` if the proof is revoked.
     #[doc(hidden)] // for servers
-    pub fn database_if_open(&self, name: &str) -> Option<Database> {
-        crate::shards::unsupported::check_not_shard(name).ok()?;
-        self.storage.try_database(name)
+    pub async fn resume_session(
+        &self,
+        identity: core::connection::IdentityReference<'static>,
+        proof: crate::Proof,
+    ) -> Result<Self, core::Error> {
+        self.storage.try_lease_async().await?;
+        let session = self.block(move |storage| {
+            if !proof.is_valid(&storage.internal_admin())? {
+                return Err(core::Error::InvalidCredentials);
+            }
+            storage.accounts().assume(&identity, proof)
+        });
+        Ok(self.for_session(session.await?))
     }
 
-    /// Runs a closure with the storage on a blocking thread.
-    pub(crate) async fn block<T: Send + 'static>(
+    pub(crate) fn for_session(&self, session: crate::auth::SessionHandle) -> Self {
+        let storage = self.storage.for_session(session);
+        storage.into_async_with_runtime(self.runtime.clone())
+    }
+
+    pub(crate) fn wrap(&self, database: Database) -> AsyncDatabase {
+        database.into_async_with_runtime(self.runtime.clone())
+    }
+
+    /// Does something with the storage where it may block.
+    pub(crate) async fn block<T: Send + 'static, E: From<crate::Error> + Send + 'static>(
         &self,
-        work: impl FnOnce(&Storage) -> Result<T, crate::Error> + Send + 'static,
-    ) -> Result<T, crate::Error> {
+        work: impl FnOnce(&Storage) -> Result<T, E> + Send + 'static,
+    ) -> Result<T, E> {
         let storage = self.storage.clone();
         offload(&self.runtime, move || work(&storage)).await
     }
@@ -417,11 +443,5 @@ impl DatabaseNonBlocking for AsyncDatabase {
 impl HasSchema for AsyncDatabase {
     fn schematic(&self) -> &Schematic {
         self.database.schematic()
-    }
-}
-
-impl AsyncStorage {
-    fn wrap(&self, database: Database) -> AsyncDatabase {
-        database.into_async_with_runtime(self.runtime.clone())
     }
 }

@@ -1,8 +1,7 @@
-//! Account management: creating and deleting users, changing their groups and roles, and impersonating (*assuming*) a
-//! user or role.
+//! The permission checks of operations on accounts, and assumed identities.
 
 use bonsaidb_core as core;
-use bonsaidb_core::admin::{PermissionGroup, Role, User};
+use bonsaidb_core::admin::{Role, User};
 use bonsaidb_core::connection::{
     HasSession, Identity, IdentityReference, Session, SessionAuthentication,
 };
@@ -11,10 +10,9 @@ use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, ServerAction, role_resource_name, user_resource_name,
 };
 use bonsaidb_core::request::Needs;
-use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
+use bonsaidb_core::schema::{NamedCollection, NamedReference};
 
 use super::grants;
-use super::references::delete_with_references;
 use super::sessions::SessionHandle;
 use super::{Auth, Proof};
 use crate::host::Host;
@@ -42,43 +40,6 @@ impl<H> HasSession for Accounts<'_, H> {
 }
 
 impl<H: Host> Accounts<'_, H> {
-    pub fn create_user(&self, name: String) -> Result<u64, core::Error> {
-        let user = User::default_with_username(name);
-        Ok(user.push_into(&self.host.internal_admin())?.header.id)
-    }
-
-    /// Deletes a user and its tokens.
-    pub fn delete_user(&self, user: &Reference<'_>) -> Result<(), core::Error> {
-        let admin = self.host.internal_admin();
-        let id = self.user_id(user)?;
-        let user = User::get(&id, &admin)?.ok_or(core::Error::UserNotFound)?;
-        delete_with_references(&user, &admin)
-    }
-
-    /// Makes a user a member of a group, or ends the membership.
-    pub fn set_membership(
-        &self,
-        user: &Reference<'_>,
-        group: &Reference<'_>,
-        is_member: bool,
-    ) -> Result<(), core::Error> {
-        let id = self.user_id(user)?;
-        let group = self.existing::<PermissionGroup>(group)?;
-        self.modify_user(id, |user| set(&mut user.groups, group, is_member))
-    }
-
-    /// Grants or revokes a user's role.
-    pub fn set_role(
-        &self,
-        user: &Reference<'_>,
-        role: &Reference<'_>,
-        has_role: bool,
-    ) -> Result<(), core::Error> {
-        let id = self.user_id(user)?;
-        let role = self.existing::<Role>(role)?;
-        self.modify_user(id, |user| set(&mut user.roles, role, has_role))
-    }
-
     /// Starts a session for a user or role, which lasts as long as `proof` is valid.
     pub fn assume(
         &self,
@@ -164,49 +125,11 @@ impl<H: Host> Accounts<'_, H> {
             })
     }
 
-    /// The id of a user.
-    pub fn user_id(&self, user: &Reference<'_>) -> Result<u64, core::Error> {
-        let id = user.id::<User, _>(&self.host.internal_admin())?;
-        id.ok_or(core::Error::UserNotFound)
-    }
-
-    /// The id of a group or role that exists.
-    fn existing<C>(&self, named: &Reference<'_>) -> Result<u64, core::Error>
-    where
-        C: NamedCollection<PrimaryKey = u64> + SerializedCollection + 'static,
-    {
-        let found = C::load(named, &self.host.internal_admin())?;
-        Ok(found.ok_or(core::Error::UserNotFound)?.header.id)
-    }
-
-    /// Modifies a user, and writes it only if it has changed.
-    pub fn modify_user(
-        &self,
-        id: u64,
-        change: impl Fn(&mut User) + Send + Sync,
-    ) -> Result<(), core::Error> {
-        let admin = self.host.internal_admin();
-        let mut user = User::get(&id, &admin)?.ok_or(core::Error::UserNotFound)?;
-        match user.modify(&admin, |user| change(&mut user.contents)) {
-            Err(core::Error::DocumentNotFound(..)) => Err(core::Error::UserNotFound),
-            result => result,
-        }
-    }
-
     pub fn check<'a>(
         &self,
         resource: impl AsRef<[core::permissions::Identifier<'a>]>,
         action: ServerAction,
     ) -> Result<(), core::Error> {
         self.check_permission(resource, &BonsaiAction::Server(action))
-    }
-}
-
-/// Adds `id` to a list, or removes it.
-fn set(ids: &mut Vec<u64>, id: u64, wanted: bool) {
-    if !wanted {
-        ids.retain(|present| *present != id);
-    } else if !ids.contains(&id) {
-        ids.push(id);
     }
 }

@@ -8,6 +8,7 @@ mod proof;
 pub mod references;
 mod sessions;
 mod subscriptions;
+pub mod users;
 
 use std::sync::Mutex;
 

@@ -142,6 +142,7 @@ pub fn restore_all<T>(
                 fill(database, Some(part))
             })?;
         if !is_new {
+            storage.try_lease()?;
             let database = storage.open_with_schema(name, &selected.schema)?;
             if selected.is_encrypted && name != ADMIN_DATABASE_NAME {
                 for part in Part::all(database.shards()) {

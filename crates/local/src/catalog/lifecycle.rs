@@ -8,26 +8,24 @@ use bonsaidb_engine::update_tables;
 
 use super::rebuild::holds_documents;
 use super::staging::is_unfinished;
-use super::{Catalog, CatalogEntry, replicated};
+use super::{Catalog, CatalogEntry};
 use crate::Error;
 use crate::host::{Host, REPLICATION};
 use crate::shards::{self, Part, unsupported};
 
+/// The result of [`Catalog::create`].
+pub enum Creation {
+    /// The database was created.
+    Done,
+    /// The catalog has the name already.
+    Exists,
+    /// The cluster has placed the database. The caller has to [insert](super::replicated::insert) these entries.
+    Placed(Vec<CatalogEntry>),
+}
+
 impl<H: Host> Catalog<'_, H> {
-    /// Creates a database, with 1 shard unless `shards` is given. With `only_if_needed`, it may exist already.
-    pub fn create(
-        &self,
-        name: &str,
-        schema: &SchemaName,
-        shards: Option<u16>,
-        only_if_needed: bool,
-    ) -> Result<(), Error> {
-        if self.create_new(name, schema, shards.unwrap_or(1))? {
-            return Ok(());
-        }
-        if !only_if_needed {
-            return Err(name_taken(name));
-        }
+    /// Fails if `shards` is given, and an existing database has another number.
+    pub fn check_shards(&self, name: &str, shards: Option<u16>) -> Result<(), Error> {
         if let Some(shards) = shards
             && let stored = self.shard_count(name)?
             && stored != shards
@@ -37,8 +35,8 @@ impl<H: Host> Catalog<'_, H> {
         Ok(())
     }
 
-    /// Creates the files of all parts, and then their entries. Returns false if the database exists.
-    fn create_new(&self, name: &str, schema: &SchemaName, shards: u16) -> Result<bool, Error> {
+    /// Creates the files of all parts, and then their entries. In a cluster, it only places them.
+    pub fn create(&self, name: &str, schema: &SchemaName, shards: u16) -> Result<Creation, Error> {
         let (registry, store) = (self.registry, &self.registry.store);
         let schematic = registry.schema(schema)?;
         let is_encrypted = registry.encryption.applies_to(&schematic);
@@ -47,19 +45,19 @@ impl<H: Host> Catalog<'_, H> {
             store.database_exists(&part.name(name))?; // Fails for an invalid folder name.
         }
         if name == ADMIN_DATABASE_NAME {
-            return Ok(false);
+            return Ok(Creation::Exists);
         }
         if REPLICATION && let Some(cluster) = self.host.placement() {
             if self.contains(name)? {
-                return Ok(false);
+                return Ok(Creation::Exists);
             }
             let parts = CatalogEntry::parts(&*cluster, name, schema, shards, false, is_encrypted)?;
-            return replicated::insert(self, name, &parts);
+            return Ok(Creation::Placed(parts));
         }
         let slot = registry.slots.get(name);
         let mut state = slot.lock();
         if self.contains(name)? {
-            return Ok(false);
+            return Ok(Creation::Exists);
         }
         // A restore stages part 0 first, and releases it last.
         if state.is_staged {
@@ -77,7 +75,7 @@ impl<H: Host> Catalog<'_, H> {
             .transpose()?;
         self.insert(name, schema, shards)?;
         state.database = open;
-        Ok(true)
+        Ok(Creation::Done)
     }
 
     /// Deletes the files that an interrupted creation left under `name` and its shards. Fails if they hold documents.
@@ -104,15 +102,8 @@ impl<H: Host> Catalog<'_, H> {
             .try_for_each(|part| store.delete_database(part))?)
     }
 
-    /// Deletes a database and its shards.
-    pub fn delete(&self, name: &str) -> Result<(), Error> {
-        if name == ADMIN_DATABASE_NAME {
-            return Err(core::Error::InvalidDatabaseName(name.to_owned()).into());
-        }
-        unsupported::check_not_shard(name)?;
-        if REPLICATION && self.host.placement().is_some() {
-            return replicated::remove(self, name);
-        }
+    /// Deletes a database and its shards, outside of a cluster.
+    pub(crate) fn delete(&self, name: &str) -> Result<(), Error> {
         self.delete_files(name, true, &|| {
             let shards = Part::all(self.shard_count(name)?).skip(1);
             self.delete_shards(name, &shards.collect::<Vec<_>>())
@@ -125,7 +116,7 @@ impl<H: Host> Catalog<'_, H> {
             Some((first, rest)) => {
                 self.delete_files(&first.name(name), false, &|| self.delete_shards(name, rest))
             }
-            None => self.remove(name).map(drop),
+            None => self.remove(name),
         }
     }
 

@@ -6,7 +6,7 @@
 pub mod encryption;
 mod lifecycle;
 pub mod rebuild;
-mod replicated;
+pub mod replicated;
 mod staging;
 
 use std::collections::HashMap;
@@ -18,6 +18,7 @@ use bonsaidb_core::connection;
 use bonsaidb_core::schema::{Collection, NamedCollection, SchemaName, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_store as store;
+pub use lifecycle::Creation;
 pub use replicated::CatalogEntry;
 pub use staging::StagedDatabase;
 
@@ -189,11 +190,11 @@ impl<H: Host> Catalog<'_, H> {
         Ok(())
     }
 
-    /// Removes the entries of a database and its shards. Returns whether they existed.
-    fn remove(&self, name: &str) -> Result<bool> {
+    /// Removes the entries of a database and its shards.
+    fn remove(&self, name: &str) -> Result<()> {
         let admin = self.host.internal_admin();
         let Some(found) = admin::Database::load(name, &admin)? else {
-            return Ok(false);
+            return Ok(());
         };
         let list = admin::Database::collection_name();
         let mut transaction = Transaction::delete(list.clone(), found.header.try_into()?);
@@ -201,7 +202,7 @@ impl<H: Host> Catalog<'_, H> {
             transaction.push(Operation::delete(list.clone(), header));
         }
         transaction.apply(&admin)?;
-        Ok(true)
+        Ok(())
     }
 }
 

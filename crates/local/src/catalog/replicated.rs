@@ -6,18 +6,20 @@ use std::collections::HashSet;
 use bonsaidb_core as core;
 use bonsaidb_core::admin;
 use bonsaidb_core::arc_bytes::serde::Bytes;
+#[cfg(feature = "async")]
+use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::connection::Connection;
-use bonsaidb_core::schema::{Collection, SchemaName};
+use bonsaidb_core::schema::{Collection, SchemaName, SerializedCollection};
 use bonsaidb_core::serialization;
 use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use super::Catalog;
 use super::lifecycle::name_taken;
+use crate::Result;
 use crate::database_name::is_database_name;
-use crate::host::{Host, Placement};
+use crate::host::Placement;
 use crate::shards::{self, Part};
-use crate::{Error, Result};
 
 /// A catalog entry in a cluster: an [`admin::Database`] with its origin.
 #[derive(Debug, Serialize, Deserialize)]
@@ -30,11 +32,11 @@ pub struct CatalogEntry {
     pub origin: Bytes,
 }
 
+#[twin(methods, optional)]
 impl CatalogEntry {
     /// Returns the entries in this node's replica, in the order of their ids. No id is used twice.
-    pub(crate) fn all(catalog: &Catalog<'_, impl Host>) -> Result<Vec<(u64, CatalogEntry)>> {
-        let admin = catalog.host.internal_admin();
-        let documents = admin.collection::<admin::Database>().all().query()?;
+    pub(crate) async fn all_async(admin: &impl AsyncConnection) -> Result<Vec<(u64, Self)>> {
+        let documents = admin.collection::<admin::Database>().all().query().await?;
         let entries = documents.iter().map(|document| {
             let id = document.header.id.deserialize()?;
             Ok((id, serialization::from_slice(&document.contents)?))
@@ -75,20 +77,19 @@ impl CatalogEntry {
 }
 
 /// Inserts the entries of a database. Returns false if it exists.
-pub fn insert(
-    catalog: &Catalog<'_, impl Host>,
+#[twin(optional)]
+pub async fn insert_async(
+    admin: &impl AsyncConnection,
     name: &str,
     parts: &[CatalogEntry],
 ) -> Result<bool> {
-    let is_first = || {
-        let mut names = CatalogEntry::all(catalog)?
-            .into_iter()
-            .map(|(_, entry)| entry.name);
-        let first = names.find(|other| other.eq_ignore_ascii_case(name));
-        Ok::<_, Error>(first.map(|first| first == name))
+    let has_other_case = |entries: Vec<(u64, CatalogEntry)>| {
+        let mut names = entries.into_iter().map(|(_, entry)| entry.name);
+        names.any(|other| other != name && other.eq_ignore_ascii_case(name))
     };
-
-    if is_first()? == Some(false) || name.eq_ignore_ascii_case(admin::ADMIN_DATABASE_NAME) {
+    if has_other_case(CatalogEntry::all_async(admin).await?)
+        || name.eq_ignore_ascii_case(admin::ADMIN_DATABASE_NAME)
+    {
         return Err(name_taken(name));
     }
     let mut transaction = Transaction::new();
@@ -99,24 +100,32 @@ pub fn insert(
             serialization::to_vec(part)?,
         ));
     }
-    match transaction.apply(&catalog.host.internal_admin()) {
+    match transaction.apply_async(admin).await {
         Err(core::Error::UniqueKeyViolation { .. }) => return Ok(false),
         pushed => drop(pushed?),
     }
-    if is_first()? == Some(false) {
+    if has_other_case(CatalogEntry::all_async(admin).await?) {
         // Another node has concurrently created the name in another case.
-        remove(catalog, name)?;
+        remove_async(admin, name).await?;
         return Err(name_taken(name));
     }
     Ok(true)
 }
 
 /// Removes the entries of a database.
-pub fn remove(catalog: &Catalog<'_, impl Host>, name: &str) -> Result<()> {
-    match catalog.remove(name) {
-        Ok(false) | Err(Error::Core(core::Error::DocumentNotFound(..))) => {
+#[twin(optional)]
+pub async fn remove_async(admin: &impl AsyncConnection, name: &str) -> Result<()> {
+    let mut transaction = Transaction::new();
+    for entry in admin::Database::all_async(admin).query().await? {
+        if shards::name::plain(&entry.contents.name) == name {
+            entry.delete_in_transaction(&mut transaction)?;
+        }
+    }
+    match transaction.apply_async(admin).await {
+        Ok(deleted) if !deleted.is_empty() => Ok(()),
+        Ok(_) | Err(core::Error::DocumentNotFound(..)) => {
             Err(core::Error::DatabaseNotFound(name.to_owned()).into())
         }
-        deleted => deleted.map(drop),
+        Err(error) => Err(error.into()),
     }
 }

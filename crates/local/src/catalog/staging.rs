@@ -83,7 +83,7 @@ impl<'a, H: Host> StagedDatabase<'a, H> {
         // The insertion may commit even if it reports a failure. The node then adopts the files, or quarantines them.
         self.is_published = true;
         drop(state);
-        let is_new = replicated::insert(&self.catalog, name, &entries)?;
+        let is_new = replicated::insert(&self.catalog.host.internal_admin(), name, &entries)?;
         is_new.then_some(()).ok_or_else(|| name_taken(name))
     }
 }

@@ -30,7 +30,7 @@ impl Storage {
     /// Those of reading.
     #[doc(hidden)]
     pub fn catalog_entries(&self) -> Result<Vec<(u64, CatalogEntry)>> {
-        CatalogEntry::all(&self.catalog())
+        CatalogEntry::all(&crate::host::Host::internal_admin(self))
     }
 
     /// The databases without a replica on this node. Its backups and verifications skip them.
@@ -40,7 +40,8 @@ impl Storage {
     /// Those of listing databases.
     pub fn databases_elsewhere(&self) -> Result<std::collections::BTreeSet<String>> {
         bonsaidb_core::connection::StorageConnection::list_databases(self)?; // Checks the permission.
-        let names = CatalogEntry::all(&self.catalog())?
+        let names = self
+            .catalog_entries()?
             .into_iter()
             .map(|(_, entry)| entry.name);
         Ok(names

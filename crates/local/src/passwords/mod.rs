@@ -44,8 +44,6 @@ pub struct Passwords {
     /// The calibrated parameters.
     calibrated: OnceLock<Params>,
     pub attempts: LoginLimiter,
-    /// Held by the thread that creates the first administrator.
-    pub creating: Mutex<()>,
 }
 
 /// The result of verifying a password.
@@ -65,7 +63,6 @@ impl Passwords {
             configuration,
             calibrated: OnceLock::new(),
             attempts: LoginLimiter::default(),
-            creating: Mutex::default(),
         }
     }
 

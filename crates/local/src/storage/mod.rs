@@ -1,7 +1,7 @@
 //! [`Storage`]: the entry point of the embedded database. It opens and closes a data directory, and manages the
 //! databases and user accounts in it.
 
-mod connection;
+mod databases;
 mod session;
 mod state;
 

@@ -2,17 +2,15 @@
 
 use std::sync::Arc;
 
-use bonsaidb_core as core;
-use bonsaidb_core::connection::{IdentityReference, Session, SessionAuthentication};
+use bonsaidb_core::connection::{Session, SessionAuthentication};
 use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
 
 use crate::Storage;
 use crate::auth::{Accounts, Principal, Proof, SessionHandle};
-use crate::host::Host;
 use crate::registry::OpenDatabase;
-#[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-use crate::{Error, auth::login};
+#[cfg(feature = "password-hashing")]
+use crate::{Error, auth::login, host::Host};
 
 impl Storage {
     pub(crate) fn accounts(&self) -> Accounts<'_, Self> {
@@ -40,24 +38,6 @@ impl Storage {
         self.session
             .as_ref()
             .is_some_and(|session| session.principal().is_revoked())
-    }
-
-    /// Resumes a session from its proof.
-    ///
-    /// # Errors
-    ///
-    /// Those of assuming the identity, and `InvalidCredentials` if the proof is revoked.
-    #[doc(hidden)] // likewise
-    pub fn resume_session(
-        &self,
-        identity: &IdentityReference<'_>,
-        proof: Proof,
-    ) -> Result<Self, core::Error> {
-        self.try_lease()?;
-        if !proof.is_valid(&self.internal_admin())? {
-            return Err(core::Error::InvalidCredentials);
-        }
-        Ok(self.for_session(self.accounts().assume(identity, proof)?))
     }
 
     /// The longest password, in bytes.
@@ -111,9 +91,10 @@ impl Storage {
     pub fn create_first_administrator(
         &self,
         username: &str,
-        password: core::connection::SensitiveString,
+        password: bonsaidb_core::connection::SensitiveString,
     ) -> Result<Option<u64>, Error> {
-        login::password::create_first_administrator(&self.accounts(), username, password)
+        let (accounts, admin) = (self.accounts(), self.internal_admin());
+        login::password::create_first_administrator(&accounts, &admin, username, password)
     }
 
     /// Returns a handle limited to `effective_permissions`, or `None` if this one already acts
@@ -130,7 +111,7 @@ impl Storage {
         })))
     }
 
-    pub(super) fn for_session(&self, session: SessionHandle) -> Self {
+    pub(crate) fn for_session(&self, session: SessionHandle) -> Self {
         Self {
             state: self.state.clone(),
             session: Some(Opaque::new(session)),
@@ -148,24 +129,5 @@ impl Storage {
         let session = self.session.as_ref()?;
         session.add_subscriber(&self.state.auth.sessions, open, subscriber);
         Some(Arc::clone(session.principal()))
-    }
-
-    #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-    pub(crate) fn begin_login(
-        &self,
-        authentication: core::connection::Authentication,
-    ) -> Result<login::Login, Error> {
-        self.await_lease(None)?;
-        login::Login::begin(&self.accounts(), authentication)
-    }
-
-    /// Counts the result of a login, and returns the handle of its session.
-    #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-    pub(crate) fn end_login(
-        &self,
-        result: Result<SessionHandle, core::Error>,
-    ) -> Result<Self, core::Error> {
-        login::count(&self.state.auth, &result);
-        Ok(self.for_session(result?))
     }
 }

@@ -21,7 +21,7 @@ use bonsaidb_core::connection::{
 };
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
 use bonsaidb_core::{Error, Result, boxed};
-use bonsaidb_local::{AsyncDatabase, AsyncStorage, Proof, run_blocking};
+use bonsaidb_local::{AsyncDatabase, AsyncStorage, Proof};
 use bonsaidb_wire::Secret;
 
 pub(crate) use self::records::{StoredSession, WebSession};
@@ -103,17 +103,6 @@ impl SessionStore {
         })
     }
 
-    /// Returns a handle for a stored session, or `InvalidCredentials` if it is revoked.
-    async fn restore(
-        &self,
-        identity: IdentityReference<'static>,
-        proof: Proof,
-    ) -> Result<AsyncStorage> {
-        let storage = self.storage.to_blocking();
-        let restored = run_blocking(move || storage.resume_session(&identity, proof));
-        Ok(restored.await?.into_async())
-    }
-
     /// Makes the session of `storage` resumable. Returns its secret, or zeros if it is anonymous or a limit is reached.
     #[boxed]
     pub(crate) async fn attach(
@@ -176,7 +165,10 @@ impl SessionStore {
             }
             _ => return Err(Error::InvalidCredentials),
         };
-        let restored = self.restore(record.identity, record.proof).await;
+        let restored = self
+            .storage
+            .resume_session(record.identity, record.proof)
+            .await;
         // The connection does not get the session, so it would never detach it.
         match restored.inspect_err(|_| self.detach(connection, secret)) {
             Err(error) if !error.is_unavailable() => Err(Error::InvalidCredentials),
@@ -331,7 +323,7 @@ impl SessionStore {
             let found = found.ok_or(Error::InvalidCredentials)?.contents;
             self.await_accounts().await?;
             let user = IdentityReference::user(found.user)?;
-            self.restore(user, found.proof()).await?
+            self.storage.resume_session(user, found.proof()).await?
         } else {
             let token = AuthenticationToken::from_text(secret);
             let (id, token) = token.ok_or(Error::InvalidCredentials)?;

@@ -8,18 +8,27 @@ pub mod password;
 pub mod token;
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::Authentication;
+use bonsaidb_core::admin::User;
+use bonsaidb_core::connection::{Authentication, SessionAuthentication};
+use bonsaidb_core::document::CollectionDocument;
 
-use super::{Accounts, Auth, SessionHandle};
+use super::{Accounts, Auth, Proof, SessionHandle};
 use crate::Result;
 use crate::host::Host;
 use crate::sync::lock;
+
+/// The identity and the proof of a valid login, and its user if the password has a new hash to store.
+pub type Verified = (
+    SessionAuthentication,
+    Proof,
+    Option<CollectionDocument<User>>,
+);
 
 /// A login between its two steps.
 pub enum Login {
     /// A step of the token protocol, which needs no hashing.
     #[cfg(feature = "token-authentication")]
-    Token(core::connection::SessionAuthentication, super::Proof),
+    Token(SessionAuthentication, Proof),
     #[cfg(feature = "password-hashing")]
     Password(password::PasswordLogin),
 }
@@ -43,7 +52,7 @@ impl Login {
                 algorithm,
             } => {
                 let challenge = token::challenge(accounts, id, now, &now_hash, algorithm)?;
-                Ok(Self::Token(challenge, super::Proof::default()))
+                Ok(Self::Token(challenge, Proof::default()))
             }
             #[cfg(feature = "token-authentication")]
             Authentication::TokenChallengeResponse(response) => {
@@ -55,27 +64,27 @@ impl Login {
         }
     }
 
-    /// Awaits the password hash, so that [`finish`](Self::finish) need not block for it.
+    /// Awaits the password hash, so that [`verify`](Self::verify) need not block for it.
     #[cfg(feature = "async")]
     #[allow(clippy::unused_async)] // without passwords
-    pub async fn hashed(&mut self) {
-        match self {
+    pub async fn hashed(mut self) -> Self {
+        match &mut self {
             #[cfg(feature = "token-authentication")]
             Self::Token(..) => {}
             #[cfg(feature = "password-hashing")]
             Self::Password(login) => login.result = login.checked.recv_async().await.ok(),
         }
+        self
     }
 
-    /// Starts the session if the credentials are valid.
-    pub fn finish(self, accounts: &Accounts<'_, impl Host>) -> Result<SessionHandle> {
+    /// Fails unless the credentials are valid.
+    #[allow(unused_variables, clippy::unnecessary_wraps)] // without passwords
+    pub fn verify(self, accounts: &Accounts<'_, impl Host>) -> Result<Verified> {
         match self {
             #[cfg(feature = "token-authentication")]
-            Self::Token(authentication, proof) => {
-                accounts.auth.sessions.begin(authentication, proof)
-            }
+            Self::Token(authentication, proof) => Ok((authentication, proof, None)),
             #[cfg(feature = "password-hashing")]
-            Self::Password(login) => password::finish(accounts, login),
+            Self::Password(login) => password::verify(accounts, login),
         }
     }
 }

@@ -1,18 +1,21 @@
 //! Password logins, password changes, and the first administrator.
 
-use super::Login;
-use crate::auth::Accounts;
-use crate::auth::{Proof, SessionHandle};
+use super::{Login, Verified};
+use crate::auth::{Accounts, Proof, users};
 use crate::host::Host;
-use crate::sync::lock;
 use crate::{Error, Result};
 use bonsaidb_core as core;
+use bonsaidb_core::Error::{DocumentConflict, UniqueKeyViolation};
+#[cfg(feature = "async")]
+use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::connection::{
-    AuthenticationMethod, HasSession, Identity, SessionAuthentication,
+    AuthenticationMethod, Connection, HasSession, Identity, SessionAuthentication,
 };
 use bonsaidb_core::permissions::bonsai::ServerAction;
 use bonsaidb_core::permissions::bonsai::user_resource_name;
 use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::transaction::{OperationResult, Transaction};
+use bonsaidb_macros::twin;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::LazyLock;
@@ -111,10 +114,7 @@ pub fn begin(
     }))
 }
 
-pub fn finish(
-    accounts: &Accounts<'_, impl Host>,
-    mut login: PasswordLogin,
-) -> Result<SessionHandle> {
+pub fn verify(accounts: &Accounts<'_, impl Host>, mut login: PasswordLogin) -> Result<Verified> {
     let checked = login.result.take().or_else(|| login.checked.recv().ok());
     let checked = checked.ok_or(Error::TooManyLogins)??;
     let denied = || core::Error::InvalidCredentials;
@@ -135,22 +135,19 @@ pub fn finish(
     };
     let renewed = checked.renewed.as_ref().map(|hash| &hash.0[..]);
     let proof = Proof::of_password(user.header.id, &user.contents, renewed);
-    if let Some(hash) = checked.renewed {
+    let rehashed = checked.renewed.map(|hash| {
         user.contents.argon_hash = Some(hash);
-        // After a conflict, the next login tries again.
-        if let Err(error) = user.update(&accounts.host.internal_admin()) {
-            tracing::debug!(%error, "failed to rehash a password");
-        }
-    }
-    accounts
-        .auth
-        .sessions
-        .begin(SessionAuthentication::Identity(Arc::new(identity)), proof)
+        user
+    });
+    let identity = SessionAuthentication::Identity(Arc::new(identity));
+    Ok((identity, proof, rehashed))
 }
 
 /// Creates a user with all permissions, unless any user exists.
-pub fn create_first_administrator(
+#[twin(optional)]
+pub async fn create_first_administrator_async(
     accounts: &Accounts<'_, impl Host>,
+    admin: &impl AsyncConnection,
     username: &str,
     password: SensitiveString,
 ) -> Result<Option<u64>> {
@@ -158,46 +155,58 @@ pub fn create_first_administrator(
         let create = BonsaiAction::Server(ServerAction::CreateUser);
         Permissions::default().check(bonsaidb_resource_name(), &create)?;
     }
-    let admin = accounts.host.internal_admin();
-    if User::all(&admin).limit(1).count()? > 0 {
+    let count_users = || User::all_async(admin).limit(1).count();
+    if count_users().await? > 0 {
         return Ok(None);
     }
-    let hash = accounts.auth.passwords.hash(password)?.recv();
-    let hash = hash.map_err(|_| Error::TooManyLogins)??;
-    // A mutex suffices, because only one process has the storage open.
-    let _creating = lock(&accounts.auth.passwords.creating);
-    if User::all(&admin).limit(1).count()? > 0 {
-        return Ok(None);
+    let hash = accounts.auth.passwords.hash(password)?.recv_async().await;
+    let mut user = User::default_with_username(username);
+    user.argon_hash = Some(hash.map_err(|_| Error::TooManyLogins)??);
+    loop {
+        // The user commits with a change of the group, so the revision that is read here lets only one caller succeed.
+        let group = PermissionGroup::load_async(ADMINISTRATORS, admin).await?;
+        if count_users().await? > 0 {
+            return Ok(None);
+        }
+        let mut transaction = Transaction::new();
+        if let Some(mut group) = group {
+            let everything = Statement::allow_all_for_any_resource();
+            group.contents.statements.push(everything);
+            group.update_in_transaction(&mut transaction)?;
+            user.groups = vec![group.header.id];
+            user.push_in_transaction(&mut transaction)?;
+        } else {
+            PermissionGroup::named(ADMINISTRATORS).push_in_transaction(&mut transaction)?;
+        }
+        match transaction.apply_async(admin).await.as_deref() {
+            Ok([_, OperationResult::DocumentUpdated { header, .. }]) => {
+                return Ok(Some(header.id.deserialize()?));
+            }
+            Ok(_) | Err(DocumentConflict(..) | UniqueKeyViolation { .. }) => {}
+            Err(error) => return Err(error.clone().into()),
+        }
     }
-    let everything = Statement::allow_all_for_any_resource;
-    let group = PermissionGroup::entry(ADMINISTRATORS, &admin)
-        .update_with(|group: &mut PermissionGroup| group.statements.push(everything()))
-        .or_insert_with(|| PermissionGroup::named(ADMINISTRATORS).with_group_ids([everything()]));
-    let group = group.execute()?.ok_or(Error::InternalCommunication)?;
-    let user = User {
-        groups: vec![group.header.id],
-        argon_hash: Some(hash),
-        ..User::default_with_username(username)
-    };
-    Ok(Some(user.push_into(&admin)?.header.id))
 }
 
 /// Sets the password of a user. This revokes all sessions of the old password, except the caller's.
-pub fn set_password(
+#[twin(optional)]
+pub async fn set_password_async(
     accounts: &Accounts<'_, impl Host>,
-    user: &NamedReference<'_, u64>,
+    admin: &impl AsyncConnection,
+    user: NamedReference<'static, u64>,
     password: SensitiveString,
 ) -> Result<()> {
-    let id = accounts.user_id(user)?;
-    let hash = accounts.auth.passwords.hash(password)?.recv();
+    let id = users::load_async::<User>(admin, user).await?.header.id;
+    let hash = accounts.auth.passwords.hash(password)?.recv_async().await;
     let hash = hash.map_err(|_| Error::TooManyLogins)??;
     if let Some(session) = &accounts.session
         && session.proof().is_password_of(id)
-        && let Some(user) = User::get(&id, &accounts.host.internal_admin())?
+        && let Some(user) = User::get_async(&id, admin).await?
     {
         session.set_proof(Proof::of_password(id, &user.contents, Some(hash.as_str())));
     }
-    accounts.modify_user(id, |user| user.argon_hash = Some(hash.clone()))?;
+    let change = |user: &mut User| user.argon_hash = Some(hash.clone());
+    users::modify_async(admin, NamedReference::Key(id), change).await?;
     accounts.auth.passwords.attempts.forget(Account::User(id));
     Ok(())
 }

@@ -1,0 +1,84 @@
+//! The opening of database handles, and the wait for the cluster's catalog that precedes it.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::schema::SchemaName;
+use bonsaidb_macros::twin;
+
+use crate::shards::unsupported;
+use crate::{Database, Storage};
+
+#[twin(methods, optional)]
+impl Storage {
+    /// Waits until this node has the users and the catalog of its cluster, if there is one.
+    pub(crate) async fn await_lease_async(&self, level: Option<ReadLevel>) -> Result<(), Error> {
+        match self.cluster() {
+            Some(cluster) => cluster.await_lease_async(level).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Like `await_lease`, but a node that reaches no leader continues with its own state.
+    pub(crate) async fn try_lease_async(&self) -> Result<(), Error> {
+        self.await_lease_async(Some(ReadLevel::OwnWrites)).await
+    }
+
+    /// Opens the database `name`, which must have the schema `wanted`. The caller has waited for the lease.
+    pub(crate) fn open_with_schema(
+        &self,
+        name: &str,
+        wanted: &SchemaName,
+    ) -> Result<Database, Error> {
+        unsupported::check_not_shard(name)?;
+        let database = Database::new(self.catalog().open(name, Some(wanted))?, self.clone());
+        if self.is_read_only() {
+            self.registry().schema(wanted)?; // It may be open with a schema derived from its descriptions.
+        }
+        for part in database.each_shard().flatten().chain([database.clone()]) {
+            if self.state.configuration.views.check_integrity_on_open {
+                part.state.housekeeper.catch_up_indexes();
+            }
+        }
+        Ok(database)
+    }
+
+    /// Returns a database of any schema, if it is open already.
+    #[cfg(feature = "async")]
+    pub(crate) fn try_database(&self, name: &str) -> Option<Database> {
+        let open = self.registry().slots.try_database(name)?;
+        Some(Database::new(open, self.clone()))
+    }
+
+    /// Opens a database of any schema, with its shards.
+    pub(crate) fn open_by_name(&self, name: &str) -> Result<Database, crate::Error> {
+        self.try_lease()?;
+        self.open_with_shards(name)
+    }
+
+    /// Like `open_by_name`, without waiting for the lease.
+    pub(crate) fn open_with_shards(&self, name: &str) -> Result<Database, crate::Error> {
+        self.open_local(name)
+            .inspect(|database| database.each_shard().for_each(drop))
+    }
+
+    /// Opens a database by this node's catalog, without waiting for the lease.
+    pub(crate) fn open_local(&self, name: &str) -> Result<Database, crate::Error> {
+        Ok(Database::new(
+            self.catalog().open(name, None)?,
+            self.clone(),
+        ))
+    }
+
+    /// Opens up to `open_databases_max` databases, so that their indexes are built before the first request.
+    #[doc(hidden)] // for servers
+    pub fn open_databases(&self, is_stopping: impl Fn() -> bool) {
+        let count_max = self.state.configuration.open_databases_max;
+        for entry in self.catalog().entries().iter().flatten().take(count_max) {
+            // The first request reports a failure.
+            drop(self.open_by_name(&entry.name));
+            if is_stopping() {
+                return;
+            }
+        }
+    }
+}
