@@ -22,6 +22,7 @@ pub mod encryption;
 mod error;
 mod fold;
 mod housekeeping;
+pub mod idempotency;
 pub mod index;
 pub mod jobs;
 pub mod json;

@@ -26,13 +26,13 @@ mod connection;
 #[cfg(all(feature = "cli", unix))]
 mod control;
 mod database;
+mod detached;
 mod error;
 mod format;
 mod gateway;
 #[doc(hidden)]
 mod handle;
 mod hosted;
-mod idempotency;
 mod listen;
 mod login_limiter;
 #[doc(hidden)]

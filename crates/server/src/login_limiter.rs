@@ -9,7 +9,7 @@ use bonsaidb_core::{Error, Result};
 use bonsaidb_local::{AsyncStorage, Storage};
 use tokio::sync::Semaphore;
 
-use crate::idempotency::run_to_completion;
+use crate::detached::run_to_completion;
 use crate::sync::lock;
 
 /// The maximum number of concurrent logins per address.

@@ -14,8 +14,8 @@ use crate::acme::{Acme, AcmeConfiguration};
 use crate::certificates::Certificates;
 #[cfg(feature = "cluster")]
 use crate::cluster::{Cluster, Selector};
+use crate::detached::VolatileResults;
 use crate::hosted::{HOSTED, Hosted};
-use crate::idempotency::IdempotencyCache;
 use crate::login_limiter::LoginLimiter;
 use crate::metrics::Metrics;
 use crate::quota::Quotas;
@@ -62,7 +62,7 @@ pub struct ServerState {
     pub unproven: UnprovenConnections,
     pub sessions: SessionStore,
     pub login_limiter: LoginLimiter,
-    pub(crate) idempotency: IdempotencyCache,
+    pub(crate) idempotency: VolatileResults,
     pub quotas: Quotas,
     pub metrics: Arc<Metrics>,
     pub write_alarm: WriteAlarm,
@@ -136,7 +136,7 @@ impl ServerState {
             unproven: UnprovenConnections::default(),
             sessions,
             login_limiter: LoginLimiter::default(),
-            idempotency: IdempotencyCache::default(),
+            idempotency: VolatileResults::default(),
             quotas: Quotas::new(options.request_workers.max(1), cores),
             metrics: Arc::default(),
             write_alarm: WriteAlarm::default(),

@@ -18,6 +18,7 @@ use super::table_setup::{plan_replicated_tables, update_local_tables, update_tab
 use crate::context::Context;
 use crate::documents::{self, Collection};
 use crate::housekeeping::Housekeeper;
+use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::index::Indexes;
 use crate::kv::KeyValueStore;
 use crate::options::EngineOptions;
@@ -27,7 +28,6 @@ use crate::sync::lock;
 use crate::tables::{ABSENT, META_TABLE};
 use crate::transactions::{TRANSACTIONS_TABLE, TransactionLog, epoch, history};
 use crate::views::ViewIndex;
-use crate::write::idempotency::IDEMPOTENCY_TABLE;
 use crate::write::{PendingWrite, Writer};
 use crate::{Error, Result, description, encryption};
 

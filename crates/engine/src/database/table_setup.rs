@@ -5,10 +5,10 @@ use bonsaidb_core::schema::Schematic;
 use bonsaidb_store::{self as store, Scope};
 
 use super::{kinds, schema};
+use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::kv::{EXPIRATIONS_TABLE, KEYS_TABLE};
 use crate::tables::META_TABLE;
 use crate::transactions::{TRANSACTIONS_TABLE, epoch};
-use crate::write::idempotency::IDEMPOTENCY_TABLE;
 use crate::{Result, description, documents};
 
 /// Creates and drops tables to match a schema: first the replicated ones, then the node-local ones. Writes nothing if

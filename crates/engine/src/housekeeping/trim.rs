@@ -8,11 +8,11 @@ use bonsaidb_store::{Direction, Plan, Read, Scope, TableId};
 
 use crate::context::Context;
 use crate::documents::changes::ChangePosition;
+use crate::idempotency;
 use crate::index::Indexes;
 use crate::sync::lock;
 use crate::tables::continue_if;
 use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
-use crate::write::idempotency;
 use crate::{Error, Result};
 
 /// The most rows that one transaction deletes. Small batches cause many checkpoints; large ones delay the syncs of

@@ -3,9 +3,7 @@
 //! A write is planned in the caller's thread with optimistic concurrency, and the store plans it again after a conflict. A write with a
 //! token is idempotent: a retry gets the recorded result of the first attempt.
 
-mod checksum;
 mod collection;
-pub mod idempotency;
 mod pending;
 mod restored;
 #[cfg(test)]
@@ -21,12 +19,12 @@ use bonsaidb_core::keyvalue::{AppliedWithKeys, Command::Get, KeyTransaction};
 use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_core::transaction::{Command, Operation, WriteToken};
 use bonsaidb_store::{Error::WouldBlock, Pending, Snapshot};
-use idempotency::IdempotentWrite;
 pub use pending::PendingWrite;
 pub use restored::{IdCounters, Restored};
 use transaction::TransactionPlanner;
 
 use crate::context::Context;
+use crate::idempotency::IdempotentWrite;
 use crate::kv::KeyValueStore;
 use crate::sync::WaitPolicy;
 use crate::views::ViewIndex;

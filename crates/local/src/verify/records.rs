@@ -8,7 +8,7 @@ use crate::documents::changes::{self, ChangePosition};
 use crate::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use crate::transactions::{self, TRANSACTIONS_TABLE};
 use crate::{Error, Result};
-use bonsaidb_engine::write::idempotency::{self, IDEMPOTENCY_TABLE};
+use bonsaidb_engine::idempotency::{self, IDEMPOTENCY_TABLE};
 
 type Verify = fn(&Snapshot, TableId) -> Result<()>;
 

@@ -15,6 +15,7 @@ use std::ops::{Bound, ControlFlow};
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_engine::documents::{Packing, overflow, packed};
+use bonsaidb_engine::idempotency::IDEMPOTENCY_TABLE;
 use bonsaidb_engine::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use bonsaidb_engine::tables::{
     META_TABLE, changes_name, collection_of, contents_name, greatest_id_key, table_name,
@@ -22,7 +23,6 @@ use bonsaidb_engine::tables::{
 use bonsaidb_engine::transactions::history::HISTORY_TABLE;
 use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE};
 use bonsaidb_engine::views::stored_views;
-use bonsaidb_engine::write::idempotency::IDEMPOTENCY_TABLE;
 use bonsaidb_local::internal::greater_id;
 use bonsaidb_local::{Error, Result};
 use bonsaidb_store::{Database, Direction, Read, Salvaged, Scope, Snapshot, TableId, TableKey};

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::quota::ConnectionQuota;
 use crate::client::Client;
-use crate::idempotency::Outcome;
+use crate::detached::Outcome;
 use crate::quota::{self, MemoryPermit, paced};
 use crate::sync::lock;
 

@@ -18,8 +18,8 @@ pub(super) struct Incoming {
     pub storage: AsyncStorage,
     /// It has a token if the storage deduplicates the write.
     pub context: RequestContext,
-    /// Set if the server has to deduplicate it instead.
-    pub cached_write: Option<WriteNumber>,
+    /// The token, if the result goes to the volatile tier instead.
+    pub cached_write: Option<WriteToken>,
 }
 
 pub(super) enum Operation {
@@ -60,7 +60,8 @@ impl Connection {
         let context = self.context_of(&envelope, effect)?;
         let cached_write = envelope
             .write
-            .filter(|_| effect != Effect::Read && context.token.is_none());
+            .filter(|_| effect != Effect::Read && context.token.is_none())
+            .map(|write| self.token_of(write));
         Ok(Incoming {
             operation,
             storage,
@@ -78,11 +79,7 @@ impl Connection {
         let in_cluster = state.node_id().is_some();
         let write = envelope.write.filter(|_| effect.takes_token(in_cluster));
         let mut context = RequestContext {
-            token: write.map(|WriteNumber { slot, number }| WriteToken {
-                client: self.identity.get().copied().unwrap_or_default(),
-                slot,
-                number,
-            }),
+            token: write.map(|write| self.token_of(write)),
             is_retry: true, // Only the cluster options say otherwise.
             ..RequestContext::default()
         };
@@ -105,6 +102,14 @@ impl Connection {
             return Err(Error::Networking(networking::Error::Disconnected));
         }
         Ok(context)
+    }
+
+    fn token_of(&self, WriteNumber { slot, number }: WriteNumber) -> WriteToken {
+        WriteToken {
+            client: self.identity.get().copied().unwrap_or_default(),
+            slot,
+            number,
+        }
     }
 
     pub(super) fn bookmark(&self, database: Option<&str>) -> Bookmark {

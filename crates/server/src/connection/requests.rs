@@ -26,7 +26,7 @@ impl Connection {
     /// Executes a request and sends its response. A panic fails this request alone.
     pub(super) async fn serve(self: &Arc<Self>, id: u32, body: Vec<u8>) {
         let reply = AssertUnwindSafe(self.reply(id, body)).catch_unwind().await;
-        let reply = reply.unwrap_or_else(|_| Err(crate::idempotency::panicked()));
+        let reply = reply.unwrap_or_else(|_| Err(crate::detached::panicked()));
         self.channel.respond(id, reply).await;
     }
 
@@ -61,8 +61,7 @@ impl Connection {
                 Reply::Messages(_) => Err(Error::internal("a write has begun a stream").into()),
             }
         });
-        let client = self.identity.get().copied().unwrap_or_default();
-        let result = state.idempotency.once(client, is_logged_in, write, work);
+        let result = crate::detached::run_once(&state.idempotency, write, is_logged_in, work);
         result.await.map(Reply::Whole)
     }
 

@@ -1,6 +1,4 @@
-//! Idempotency records: the stored results of each client's latest writes, so that a retry is applied exactly once.
-//!
-//! A client has one *slot* for each concurrent write, and each slot records its last write:
+//! The durable tier of idempotent results: a replicated table, whose rows commit with their transactions.
 //!
 //! Client, 16 bytes ‖ slot, 2 bytes big-endian -> write number, varint ‖ planning time in Unix milliseconds, varint ‖
 //! CRC-32 of the transaction, 4 bytes little-endian ‖ outcome length, varint ‖ outcome. A long outcome uses [overflow
@@ -14,7 +12,6 @@
 //! 1. The record commits atomically with its transaction.
 //! 2. The record is in the read set. Of two concurrent attempts, one retries and finds the other's result.
 
-use std::cmp::Ordering;
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::document::{Header, Revision};
@@ -24,6 +21,7 @@ use bonsaidb_core::transaction::{Command, Operation, OperationResult, WriteToken
 use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId};
 
 use super::checksum::checksum;
+use super::{Record, SlotKey, slot_key};
 use crate::documents::overflow;
 use crate::documents::packing::PLAIN;
 use crate::tables::{continue_if, scan};
@@ -33,17 +31,14 @@ use crate::{Error, Result, varint};
 /// The table of idempotency records.
 pub const IDEMPOTENCY_TABLE: &str = "outcomes";
 
-/// The length of a client and a slot.
-const KEY_BYTES: usize = 16 + 2;
-
 /// The stored outcome of a write whose key-value condition failed. The file format fixes these bytes, which are also a valid error in Pot.
 const CONDITION_FAILED: &[u8] =
     b"Pot\x01\x14\0\xcaOther\xa2\xccorigin\xe9key-value\xcaerror\xf9\x01a condition does not hold";
 
 /// A transaction with an idempotency token.
-pub(super) struct IdempotentWrite<'t> {
-    idempotency_table: TableId,
-    key: [u8; KEY_BYTES],
+pub(crate) struct IdempotentWrite<'t> {
+    table: TableId,
+    key: SlotKey,
     token: &'t WriteToken,
     operations: &'t [Operation],
     keys: Option<&'t KeyTransaction>,
@@ -54,17 +49,14 @@ pub(super) struct IdempotentWrite<'t> {
 
 impl<'t> IdempotentWrite<'t> {
     pub fn new(
-        idempotency_table: TableId,
+        table: TableId,
         token: &'t WriteToken,
         operations: &'t [Operation],
         keys: Option<&'t KeyTransaction>,
     ) -> Self {
-        let mut key = [0; KEY_BYTES];
-        key[..16].copy_from_slice(&token.client);
-        key[16..].copy_from_slice(&token.slot.to_be_bytes());
         Self {
-            idempotency_table,
-            key,
+            table,
+            key: slot_key(token),
             token,
             operations,
             keys,
@@ -77,30 +69,23 @@ impl<'t> IdempotentWrite<'t> {
     pub fn find(&mut self, plan: &mut Plan<'_>) -> Result<Option<AppliedWithKeys>> {
         let WriteToken { slot, number, .. } = *self.token;
         self.previous_overflow = 0;
-        let Some(row) = plan.get_guarded(self.idempotency_table, &self.key)? else {
+        let Some(row) = plan.get_guarded(self.table, &self.key)? else {
             return Ok(None);
         };
-        let last = SlotRecord::decode(&row)?;
-        self.previous_overflow = last.overflow_length();
-        match number.cmp(&last.number) {
-            Ordering::Greater => return Ok(None),
-            Ordering::Less => {
-                let last = last.number;
-                return Err(Error::OutdatedWrite { slot, number, last });
-            }
-            Ordering::Equal if ![self.checksum, !self.checksum].contains(&last.checksum) => {
-                return Err(Error::ReusedWriteToken { slot, number });
-            }
-            Ordering::Equal => {}
+        let last = decode_row(&row)?;
+        self.previous_overflow = last.outcome.overflow;
+        let Some(last) = last.lookup(self.token)? else {
+            return Ok(None);
+        };
+        if ![self.checksum, !self.checksum].contains(&last.checksum) {
+            return Err(Error::ReusedWriteToken { slot, number });
         }
         let outcome = match self.previous_overflow {
             0 => last.inline.to_vec(),
-            length => {
-                match overflow::read(plan, self.idempotency_table, &self.key, PLAIN, length) {
-                    Err(Error::Damaged { .. }) => return Err(damaged()),
-                    outcome => outcome?,
-                }
-            }
+            length => match overflow::read(plan, self.table, &self.key, PLAIN, length) {
+                Err(Error::Damaged { .. }) => return Err(damaged()),
+                outcome => outcome?,
+            },
         };
         if last.checksum != self.checksum {
             if *outcome == *CONDITION_FAILED {
@@ -153,94 +138,58 @@ impl<'t> IdempotentWrite<'t> {
         } else {
             (outcome, &[][..])
         };
-        let last = SlotRecord {
-            number: self.token.number,
-            planned_at_ms: retention::now_ms(),
-            checksum,
-            length: outcome.len(),
-            inline,
-        };
-        plan.put(self.idempotency_table, self.key.to_vec(), last.encode());
+        let mut row = Vec::with_capacity(24 + inline.len());
+        varint::push(self.token.number, &mut row);
+        varint::push(retention::now_ms(), &mut row);
+        row.extend_from_slice(&checksum.to_le_bytes());
+        varint::push(outcome.len() as u64, &mut row);
+        row.extend_from_slice(inline);
+        plan.put(self.table, self.key.to_vec(), row);
         let pieces = overflow::split(overflow);
-        overflow::replace(
-            plan,
-            self.idempotency_table,
-            &self.key,
-            self.previous_overflow,
-            pieces,
-        );
+        overflow::replace(plan, self.table, &self.key, self.previous_overflow, pieces);
     }
 }
 
-/// The last write of a slot.
-struct SlotRecord<'r> {
-    number: u64,
-    planned_at_ms: u64,
+/// The outcome in a row.
+struct StoredOutcome<'r> {
     checksum: u32,
-    /// The length of the outcome.
-    length: usize,
+    /// The length of an outcome in overflow rows, or 0.
+    overflow: usize,
     /// The outcome, unless it is in overflow rows.
     inline: &'r [u8],
 }
 
-impl<'r> SlotRecord<'r> {
-    fn encode(&self) -> Vec<u8> {
-        let mut row = Vec::with_capacity(24 + self.inline.len());
-        varint::push(self.number, &mut row);
-        varint::push(self.planned_at_ms, &mut row);
-        row.extend_from_slice(&self.checksum.to_le_bytes());
-        varint::push(self.length as u64, &mut row);
-        row.extend_from_slice(self.inline);
-        row
-    }
-
-    fn decode(row: &'r [u8]) -> Result<Self> {
-        Self::split(row).ok_or_else(damaged)
-    }
-
-    fn split(mut row: &'r [u8]) -> Option<Self> {
-        let number = varint::split(&mut row)?;
-        let planned_at_ms = varint::split(&mut row)?;
-        let (checksum, mut row) = row.split_first_chunk()?;
-        let length = varint::split_length(&mut row)?;
-        Some(Self {
-            number,
-            planned_at_ms,
+fn decode_row(mut row: &[u8]) -> Result<Record<StoredOutcome<'_>>> {
+    let number = varint::split(&mut row).ok_or_else(damaged)?;
+    let recorded_at_ms = varint::split(&mut row).ok_or_else(damaged)?;
+    let (checksum, mut inline) = row.split_first_chunk().ok_or_else(damaged)?;
+    let length = varint::split_length(&mut inline).ok_or_else(damaged)?;
+    let is_long = length > overflow::INLINE_BYTES_MAX;
+    Ok(Record {
+        number,
+        recorded_at_ms,
+        outcome: StoredOutcome {
             checksum: u32::from_le_bytes(*checksum),
-            length,
-            inline: row,
-        })
-    }
-
-    fn overflow_length(&self) -> usize {
-        if self.length > overflow::INLINE_BYTES_MAX {
-            self.length
-        } else {
-            0
-        }
-    }
-
-    /// Whether the retry window has passed. Setting the clock back expires nothing.
-    fn is_expired(&self, now_ms: u64) -> bool {
-        let age_ms = now_ms.saturating_sub(self.planned_at_ms);
-        u128::from(age_ms) >= WriteToken::RETENTION.as_millis()
-    }
+            overflow: if is_long { length } else { 0 },
+            inline,
+        },
+    })
 }
 
 /// Returns the keys of up to `count` expired records after `after`.
 pub fn expired(
     snapshot: &Snapshot,
-    idempotency_table: TableId,
+    table: TableId,
     after: &[u8],
     now_ms: u64,
     count: usize,
 ) -> Result<Vec<Vec<u8>>> {
     let range = (Bound::Excluded(after), Bound::Unbounded);
     let mut keys = Vec::new();
-    let mut rows = snapshot.range(idempotency_table, range, Direction::Ascending)?;
+    let mut rows = snapshot.range(table, range, Direction::Ascending)?;
     rows.visit(|key, row| {
         // Longer keys are overflow rows.
-        if key.len() == KEY_BYTES && SlotRecord::decode(row)?.is_expired(now_ms) {
+        if key.len() == size_of::<SlotKey>() && decode_row(row)?.is_expired(now_ms) {
             keys.push(key.to_vec());
         }
         Ok::<_, Error>(continue_if(keys.len() < count))
@@ -249,38 +198,27 @@ pub fn expired(
 }
 
 /// Removes the last write of a slot, unless the client has used the slot again.
-pub fn remove_expired(
-    plan: &mut Plan<'_>,
-    idempotency_table: TableId,
-    key: &[u8],
-    now_ms: u64,
-) -> Result<()> {
-    let Some(row) = plan.get_guarded(idempotency_table, key)? else {
+pub fn remove_expired(plan: &mut Plan<'_>, table: TableId, key: &[u8], now_ms: u64) -> Result<()> {
+    let Some(row) = plan.get_guarded(table, key)? else {
         return Ok(());
     };
-    let last = SlotRecord::decode(&row)?;
+    let last = decode_row(&row)?;
     if last.is_expired(now_ms) {
-        plan.delete(idempotency_table, key.to_vec());
-        overflow::replace(
-            plan,
-            idempotency_table,
-            key,
-            last.overflow_length(),
-            Vec::new(),
-        );
+        plan.delete(table, key.to_vec());
+        overflow::replace(plan, table, key, last.outcome.overflow, Vec::new());
     }
     Ok(())
 }
 
 /// Fails if a record is damaged or incomplete.
-pub fn verify(snapshot: &Snapshot, idempotency_table: TableId) -> Result<()> {
-    let mut rows = scan(snapshot, idempotency_table)?;
+pub fn verify(snapshot: &Snapshot, table: TableId) -> Result<()> {
+    let mut rows = scan(snapshot, table)?;
     rows.visit_all(|key, row| {
-        if key.len() == KEY_BYTES
+        if key.len() == size_of::<SlotKey>()
             && let Ok(row) = row
         {
-            let length = SlotRecord::decode(row)?.overflow_length();
-            if length > 0 && !overflow::is_intact(snapshot, idempotency_table, key, length)? {
+            let length = decode_row(row)?.outcome.overflow;
+            if length > 0 && !overflow::is_intact(snapshot, table, key, length)? {
                 return Err(damaged());
             }
         }
