@@ -93,6 +93,7 @@ pub(crate) async fn run_to_completion<T: Send + 'static>(
 mod tests {
     use std::sync::atomic::AtomicUsize;
     use std::sync::atomic::Ordering::Relaxed;
+    use std::time::Duration;
 
     use super::*;
 
@@ -117,7 +118,7 @@ mod tests {
                 Ok(vec![u8::try_from(done.fetch_add(1, Relaxed)).unwrap()])
             }
         };
-        // The second one comes while the first is under way.
+        // The retry arrives while the first attempt is running.
         let both = tokio::join!(
             run_once(&idempotency, token(CLIENT, 0, 1), false, work()),
             run_once(&idempotency, token(CLIENT, 0, 1), false, work())

@@ -20,7 +20,7 @@ pub const HISTORY_TABLE: &str = "history";
 /// The key prefix that marks an unreadable before-image.
 const DAMAGED: &str = "~damaged";
 
-/// Creates the table if history is to be kept, and drops it if not.
+/// Creates the table if history is enabled, and otherwise drops it.
 pub fn update(plan: &mut Plan<'_>, is_kept: bool) -> Result<()> {
     if plan.find_table(HISTORY_TABLE, Scope::Replicated).is_some() == is_kept {
         return Ok(());

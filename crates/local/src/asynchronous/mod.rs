@@ -168,7 +168,7 @@ impl AsyncStorage {
         database.into_async_with_runtime(self.runtime.clone())
     }
 
-    /// Does something with the storage where it may block.
+    /// Runs a closure with the storage on a blocking thread.
     pub(crate) async fn block<T: Send + 'static, E: From<crate::Error> + Send + 'static>(
         &self,
         work: impl FnOnce(&Storage) -> Result<T, E> + Send + 'static,

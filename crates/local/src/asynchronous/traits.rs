@@ -1,5 +1,4 @@
-//! The request execution of the async database handle: the trait implementations behind its public
-//! connection API.
+//! The implementations of the connection traits for `AsyncDatabase`, the embedded async handle.
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;

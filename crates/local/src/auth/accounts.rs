@@ -1,4 +1,4 @@
-//! The permission checks of operations on accounts, and assumed identities.
+//! The permission checks of operations on accounts, and the impersonation (*assuming*) of a user or role.
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{Role, User};

@@ -72,7 +72,7 @@ pub(crate) fn metered_task<F: Future>(future: F) -> impl Future<Output = F::Outp
     })
 }
 
-/// Returns the processor time of this thread. It is zero on systems that do not tell.
+/// Returns the processor time of this thread. It is zero on systems that do not report it.
 fn thread_cpu_time() -> Duration {
     #[cfg(any(target_os = "linux", target_os = "macos"))]
     return rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime)

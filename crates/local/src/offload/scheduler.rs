@@ -1,5 +1,5 @@
-//! The per-database scheduling state of async requests: whether short work may run inline, a limit on planning threads, and the
-//! queues for locked keys.
+//! The adaptive choice between running a short request directly in the async task, and offloading it to a blocking
+//! thread while the disk is slow. It also limits the threads that one database's writes occupy, and queues requests for locked keys.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;

@@ -21,7 +21,7 @@ use bonsaidb_core::connection::{
 };
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
 use bonsaidb_core::{Error, Result, boxed};
-use bonsaidb_local::{AsyncDatabase, AsyncStorage, Proof};
+use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::Secret;
 
 pub(crate) use self::records::{StoredSession, WebSession};

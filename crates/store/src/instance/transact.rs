@@ -70,7 +70,7 @@ impl Instance {
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
         let mut last = None;
         let submitted = self.plan_until_admitted(kind, may_lease, &mut |planned| {
-            last = None; // The outcome of an outdated attempt may hold what this one needs.
+            last = None; // The result of an outdated attempt may hold locks that this one needs.
             last.insert(plan(planned)).is_ok()
         })?;
         let last = last.expect("the plan runs at least once");
