@@ -251,7 +251,7 @@ impl Status {
         Some(at_most.min(*leader.lag.get(&node).unwrap_or(&at_most)))
     }
 
-    /// The role of a node: `leads`, `votes`, `follows`, `is leaving` or `is missing`, with `, this one` for the
+    /// The role of a node: `leader`, `voter`, `learner` (non-voting), `leaving` or `missing`, with `, this node` for the
     /// reporting node.
     pub fn state(&self, node: NodeId) -> String {
         let role = match self.nodes.get(&node) {

@@ -387,7 +387,9 @@ fn make(mut take: impl FnMut(&str, &Path)) {
     let storage = Storage::open(small).unwrap();
     fill(&storage);
     // A copy of the open storage simulates a crash.
-    take("crashed", folder.path());
+    let copy = tempfile::tempdir().unwrap();
+    bonsaidb_testkit::disk::copy_folder(folder.path(), copy.path()).unwrap();
+    take("crashed", copy.path());
 }
 
 #[test]

@@ -78,10 +78,10 @@ impl KeyValueStore {
         if self.cache.lock().is_stored() {
             return Ok(());
         }
-        let (sender, flushed) = bonsaidb_core::circulate::flume::bounded(1);
+        let (sender, result) = bonsaidb_core::circulate::flume::bounded(1);
         let (this, flusher) = (Arc::clone(self), &self.context.options.kv_flusher);
         flusher.spawn(move || drop(sender.send(this.flush())));
-        flushed.recv_async().await.or(Err(store::Error::Closed))?
+        result.recv_async().await.or(Err(store::Error::Closed))?
     }
 
     /// Refuses further operations, and flushes.

@@ -138,6 +138,13 @@ impl AsyncStorage {
         Ok(self.wrap(database.await?))
     }
 
+    /// Returns the blocking handle of a database, if it is open already.
+    #[doc(hidden)] // for servers
+    pub fn database_if_open(&self, name: &str) -> Option<Database> {
+        crate::shards::unsupported::check_not_shard(name).ok()?;
+        self.storage.try_database(name)
+    }
+
     /// Resumes a session from its proof.
     ///
     /// # Errors

@@ -8,7 +8,7 @@ use bonsaidb_core::request::{AsyncService, Request, Response};
 
 use super::{AsyncDatabase, AsyncStorage};
 use crate::Subscriber;
-use crate::service::{LocalService, Stack};
+use crate::service::{Inline, LocalService, Stack};
 
 impl AsyncDatabase {
     fn service(&self) -> LocalService {

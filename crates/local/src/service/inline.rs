@@ -6,7 +6,9 @@ use std::sync::OnceLock;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Pages, Selection};
 use bonsaidb_core::request::{Request, Response, Service};
+use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::write::PendingWrite;
+use bonsaidb_store::Error::WouldBlock;
 
 use super::direct::Direct;
 use super::local::is_quick_to_plan;
@@ -44,25 +46,33 @@ impl Database {
         crate::span::enter_operation!(request.name(), self);
         let deferred = Deferred(self, OnceLock::new());
         let result = self.call_authorized(&deferred, request);
-        Inline::Executed(result, deferred.1.into_inner())
+        match deferred.1.into_inner().transpose() {
+            Ok(commit) => Inline::Executed(result, commit),
+            Err(request) => Inline::Declined(*request),
+        }
     }
 }
 
-/// The bottom layer for one request. It keeps the commit of a transaction for its owner to await.
-struct Deferred<'a>(&'a Database, OnceLock<Commit>);
+/// The bottom layer for one request. It keeps the commit of a transaction for its owner to await, or the request if it needs a lease.
+struct Deferred<'a>(&'a Database, OnceLock<Result<Commit, Box<Request>>>);
 
 impl Service for Deferred<'_> {
     fn call(&self, request: Request) -> Result<Response, Error> {
         let Request::Transaction(transaction) = &request else {
             return Direct(self.0).call(request);
         };
-        let pending = self.0.access().submit(transaction);
+        let access = self.0.access().waiting(WaitPolicy::Inline);
+        let pending = access.submit(transaction);
+        if let Err(error @ crate::Error::Store(WouldBlock)) = pending {
+            let _ = self.1.set(Err(Box::new(request)));
+            return Err(error.into());
+        }
         if self.0.is_distributed() {
             // The storage has become a cluster node during this call, so the write may have to be routed.
             return Direct(self.0).wait(pending, request);
         }
         let (result, commit) = pending?.split();
-        let _ = self.1.set(commit);
+        let _ = self.1.set(Ok(commit));
         Ok(result?.into())
     }
 

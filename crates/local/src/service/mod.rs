@@ -12,6 +12,8 @@
 mod authorize;
 mod direct;
 #[cfg(feature = "async")]
+mod inline;
+#[cfg(feature = "async")]
 mod kv;
 #[cfg(feature = "async")]
 mod local;

@@ -82,7 +82,7 @@ impl Connection {
                     .map_err(Fault::from),
                 commit,
             ),
-            Err(_) => (Err(crate::idempotency::panicked()), None),
+            Err(_) => (Err(crate::detached::panicked()), None),
         };
         let timer = self
             .server
