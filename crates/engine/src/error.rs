@@ -177,11 +177,17 @@ pub enum Error {
         /// The database.
         database: String,
     },
-    /// The `storage-id` file does not hold a valid id.
-    #[error("{} does not hold the id of a storage: restore it from a copy of the file, or restore a backup into a new folder", path.display())]
+    /// The file with the storage's id is damaged, or is missing from a folder that has data.
+    #[error(
+        "{} is missing or damaged: make sure that no process has the storage open, then restore the file from a copy, or write the storage's id into it: {}",
+        path.display(),
+        id.map_or("in decimal, the hexadecimal name of its vault key, or any number if it has no vault key".to_owned(), |id| id.to_string())
+    )]
     InvalidStorageId {
         /// The file.
         path: PathBuf,
+        /// The id, if a vault key in the folder reveals it.
+        id: Option<u64>,
     },
     /// The catalog lists a database whose files are missing.
     #[error("the database in {} is missing: put its file back, or delete the database and then restore it from a backup", path.display())]

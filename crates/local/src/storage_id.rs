@@ -7,8 +7,6 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::{Error, Result};
-
 /// The id of a storage.
 #[derive(Clone, Copy, Eq, PartialEq, Hash)]
 pub struct StorageId(u64);
@@ -40,37 +38,26 @@ impl StorageId {
         }
     }
 
-    /// Reads the id from `file`, which is locked; writes a new one if there is none.
-    pub(crate) fn read_or_create(file: &Path, given: Option<u64>, read_only: bool) -> Result<Self> {
-        let at = |error: io::Error| Error::io_at(file, &error);
-        let text = match fs::read_to_string(file) {
-            Ok(text) => text,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
-            Err(error) if error.kind() == io::ErrorKind::InvalidData => return Err(invalid(file)),
-            Err(error) => return Err(at(error)),
-        };
-        if text.is_empty() {
-            let id = given.unwrap_or_else(|| Self::random().0);
-            if !read_only {
-                write(file, id).map_err(at)?;
+    /// Reads the id from `file`. Returns `None` if the file is missing or empty.
+    pub(crate) fn read(file: &Path) -> io::Result<Option<Self>> {
+        match fs::read_to_string(file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Ok(text) if text.is_empty() => Ok(None),
+            text => {
+                let id = text?
+                    .trim()
+                    .parse()
+                    .map_err(|_| io::ErrorKind::InvalidData)?;
+                Ok(Some(Self(id)))
             }
-            return Ok(Self(id));
         }
-        let stored = text.trim().parse().map_err(|_| invalid(file))?;
-        Ok(Self(given.unwrap_or(stored)))
     }
-}
 
-/// Writes the id in place, because replacing the file would lose its lock.
-fn write(file: &Path, id: u64) -> io::Result<()> {
-    let mut file = fs::File::create(file)?;
-    file.write_all(id.to_string().as_bytes())?;
-    file.sync_all()
-}
-
-fn invalid(file: &Path) -> Error {
-    Error::InvalidStorageId {
-        path: file.to_owned(),
+    /// Writes the id in place, because replacing the file would lose its lock.
+    pub(crate) fn write(self, file: &Path) -> io::Result<()> {
+        let mut file = fs::File::create(file)?;
+        file.write_all(self.0.to_string().as_bytes())?;
+        file.sync_all()
     }
 }
 

@@ -265,3 +265,34 @@ fn deleting_a_rejected_database_frees_the_wal() {
     storage.close().unwrap();
     assert!(log_bytes(folder.path()) < 200, "more than a header");
 }
+
+/// A new id replaced the lost one, and the error then blamed the vault.
+#[test]
+fn a_lost_storage_id_is_reported_and_not_replaced() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(folder.path()).unwrap();
+    let db = storage.create_database::<Note>("notes", false).unwrap();
+    Note.push_into(&db).unwrap();
+    #[cfg(feature = "encryption")]
+    storage.change_vault_key().unwrap(); // The retired key is stored under another id.
+    let id = storage.unique_id().as_u64().to_string();
+    storage.close().unwrap();
+
+    let file = folder.path().join("storage-id");
+    fs::remove_file(&file).unwrap();
+    let writable = StorageConfiguration::new(folder.path());
+    for configuration in [writable.clone().read_only(), writable.clone(), writable] {
+        let error = Storage::open(configuration).unwrap_err().to_string();
+        assert!(error.contains("storage-id is missing"), "{error}");
+        assert_eq!(error.contains(&id), cfg!(feature = "encryption"), "{error}");
+        assert_eq!(fs::read(&file).unwrap_or_default(), b"");
+    }
+    // A guess is not stored either.
+    drop(Storage::open(
+        StorageConfiguration::new(folder.path()).unique_id(7),
+    ));
+    assert_eq!(fs::read(&file).unwrap(), b"");
+
+    fs::write(&file, id + "\n").unwrap();
+    assert_eq!(count(&open(folder.path()).unwrap(), "notes"), 1);
+}

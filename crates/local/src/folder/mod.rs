@@ -4,9 +4,9 @@
 #[cfg(feature = "async")]
 pub mod closing;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fs, io};
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 #[cfg(feature = "encryption")]
@@ -119,8 +119,17 @@ fn headroom(memory_bytes: usize) -> usize {
 /// Creates the folder unless it is only read, locks it, and returns the id of its storage.
 fn lock_folder(path: &Path, configuration: &StorageConfiguration) -> Result<(Lock, StorageId)> {
     let (id_file, read_only) = (StorageId::file(path), configuration.read_only);
+    let at = |error: io::Error| Error::io_at(&id_file, &error);
+    let has_data = || path.join(ADMIN_DATABASE_NAME).exists() || path.join("master-keys").exists();
+    let lost = || Error::InvalidStorageId {
+        path: id_file.clone(),
+        #[cfg(feature = "encryption")]
+        id: crate::vault::find_storage_id(path).map(StorageId::as_u64),
+        #[cfg(not(feature = "encryption"))]
+        id: None,
+    };
     if read_only {
-        fs::metadata(&id_file).map_err(|error| Error::io_at(&id_file, &error))?;
+        fs::metadata(&id_file).map_err(|error| if has_data() { lost() } else { at(error) })?;
     } else {
         DiskFolder::new(path)
             .create_folder("")
@@ -129,10 +138,22 @@ fn lock_folder(path: &Path, configuration: &StorageConfiguration) -> Result<(Loc
     #[cfg(feature = "async")]
     closing::wait_until_closed(path);
     let lock = Lock::acquire(&id_file, configuration.lock_wait, read_only)?;
-    Ok((
-        lock,
-        StorageId::read_or_create(&id_file, configuration.unique_id, read_only)?,
-    ))
+    let given = configuration.unique_id.map(StorageId::from);
+    let id = match StorageId::read(&id_file) {
+        Ok(Some(stored)) => given.unwrap_or(stored),
+        // Only the operator restores a lost id, even a known one: the file was the lock, so another process may still have the storage open.
+        Ok(None) if has_data() => given.ok_or_else(lost)?,
+        Ok(None) => {
+            let id = given.unwrap_or_else(StorageId::random);
+            if !read_only {
+                id.write(&id_file).map_err(at)?;
+            }
+            id
+        }
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => return Err(lost()),
+        Err(error) => return Err(at(error)),
+    };
+    Ok((lock, id))
 }
 
 /// Returns the encryption policy.

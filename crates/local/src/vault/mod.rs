@@ -53,6 +53,23 @@ use crate::sync::lock;
 /// The default folder of the vault key, within the storage's folder.
 const VAULT_KEYS: &str = "vault-keys";
 
+/// Recovers the id of the storage in `path` from the name of the one local vault key that decrypts its master keys.
+pub(crate) fn find_storage_id(path: &Path) -> Option<StorageId> {
+    let folder = bonsaidb_store::DiskFolder::new(path);
+    let sealed = master_keys::read(&folder).ok()??;
+    let mut ids = folder
+        .list(VAULT_KEYS)
+        .ok()?
+        .into_iter()
+        .filter_map(|name| {
+            let key =
+                zeroize::Zeroizing::new(std::fs::read(path.join(VAULT_KEYS).join(&name)).ok()?);
+            sealed.decrypt(&KeyPair::from_bytes(&key).ok()?).ok()?;
+            u64::from_str_radix(&name, 16).ok().map(StorageId::from)
+        });
+    ids.next().filter(|_| ids.next().is_none())
+}
+
 fn missing_master_keys(files: &dyn Folder, encrypted: &Path) -> Error {
     Error::Initializing(format!(
         "{} is missing, which has the keys for {}: restore it from a copy of the file, or restore a backup into a new folder",
