@@ -8,9 +8,12 @@ use std::sync::{Arc, Mutex};
 
 use bonsaidb::AnyServerConnection;
 use bonsaidb::cli::CommandLine;
+use bonsaidb::core::admin::AuthenticationToken;
 use bonsaidb::core::api::Api;
 use bonsaidb::core::async_trait::async_trait;
-use bonsaidb::core::connection::{AsyncStorageConnection, HasSession, StorageConnection};
+use bonsaidb::core::connection::{
+    AsyncStorageConnection, Connection, HasSession, StorageConnection,
+};
 use bonsaidb::core::permissions::Permissions;
 use bonsaidb::http::HttpExt;
 use bonsaidb::local::Storage;
@@ -82,10 +85,7 @@ fn users_are_managed_and_backed_up() {
         "error: password: no password was entered"
     );
     let add = ["admin", "user", "add-role", "ada", "unknown"];
-    assert_eq!(
-        error(folder, &add, ""),
-        "error: there is no such user, group or role"
-    );
+    assert_eq!(error(folder, &add, ""), "error: there is no role `unknown`");
 
     let backup = folder.join("backup");
     let backup = backup.to_str().unwrap();
@@ -167,8 +167,8 @@ fn not_found_and_conflict_have_distinct_exit_codes() {
         assert!(error.contains(expected), "{words}: {error}");
     };
     fails("admin token create ada", 3, "no user `ada`");
-    fails("admin can ada Database *", 3, "no such user");
-    fails("admin user delete ada", 3, "no such user");
+    fails("admin can ada Database *", 3, "no user `ada`");
+    fails("admin user delete ada", 3, "no user `ada`");
     fails("admin group delete readers", 3, "no group `readers`");
     fails("admin role add-group robots readers", 3, "no role `robots`");
     for kind in ["user", "group", "role"] {
@@ -499,4 +499,57 @@ async fn serve_metrics_on_a_taken_port() {
     let error = serve.execute_with(&server, ()).await.unwrap_err();
     assert!(error.to_string().contains(&taken), "{error}");
     server.close().await.unwrap();
+}
+
+#[test]
+fn an_unknown_user_or_group_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    lines(folder.path(), &["admin", "user", "create", "ada"], "");
+    for (user, missing) in [("ada", "no group `raeders`"), ("ben", "no user `ben`")] {
+        let add = ["admin", "user", "add-group", user, "raeders"];
+        let error = error(folder.path(), &add, "");
+        assert!(error.contains(missing), "{error}");
+    }
+}
+
+#[test]
+fn errors_recommend_commands_instead_of_rust_functions() {
+    let folder = tempfile::tempdir().unwrap();
+    lines(folder.path(), &["admin", "user", "create", "ada"], "");
+    assert_eq!(
+        error(folder.path(), &["list", "notes", "-d", "ntoes"], ""),
+        "error: there is no database `ntoes`: `create-database` makes one"
+    );
+}
+
+/// Every `Error::Other` of a login counted as a failure to connect, and none of an `admin` command did.
+#[cfg(unix)]
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_server_without_a_connection_is_unreachable() {
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = ServerConfiguration::new(folder.path().join("db"));
+    let configuration = configuration.default_permissions(Permissions::allow_all());
+    let server = Server::open(configuration).await.unwrap();
+    let admin = server.as_blocking().admin();
+    let tokens = admin.collection::<AuthenticationToken>();
+    tokens.insert_bytes(&1, b"no token".to_vec()).unwrap();
+    let socket = folder.path().join("socket");
+    let url = format!("bonsaidb+unix://{}", socket.display());
+    let path = socket.clone();
+    tokio::spawn(async move { server.listen_on_socket(path, 0o600).await });
+    while !socket.exists() {
+        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+    }
+
+    let output = Command::new(env!("CARGO_BIN_EXE_bonsaidb"))
+        .args([&url, "--token", "1", "info"])
+        .env("BONSAIDB_TOKEN_SECRET", "secret")
+        .output()
+        .unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(errors.contains("cannot be deserialized"), "{errors}");
+    assert_eq!(output.status.code(), Some(1), "{errors}");
+
+    let list = ["ws://localhost:1", "admin", "user", "list"];
+    assert_eq!(run(folder.path(), &list, "").status.code(), Some(6));
 }

@@ -4,7 +4,7 @@
 use anyhow::Result;
 use bonsaidb_http::gateway::{Method, Request};
 use bonsaidb_local::cli::{Location, StorageCommand};
-use bonsaidb_local::{DynLocation, run_blocking};
+use bonsaidb_local::{DynLocation, Error, run_blocking};
 use bonsaidb_server::cli::certificate;
 use clap::Subcommand;
 
@@ -81,6 +81,15 @@ async fn execute_storage_command(command: StorageCommand, target: &Target) -> Re
         let body = serde_json::json!({ "path": serde_json::to_value(path)? }).to_string();
         anyhow::Ok(Request::new(Method::Post, [name]).with_body(body))
     };
+    let classify = |error| match (error, target) {
+        (
+            Error::Core(error),
+            Target::Remote {
+                client, address, ..
+            },
+        ) => address.classify(client, error),
+        (error, _) => anyhow::Error::from(error),
+    };
     match (command, target) {
         (StorageCommand::Backup(location), _) => {
             target.request(request("backup", location)?).await?;
@@ -91,10 +100,10 @@ async fn execute_storage_command(command: StorageCommand, target: &Target) -> Re
         }
         (command, Target::Local(storage)) => command.execute_on_async(storage).await?,
         (StorageCommand::Admin(command), Target::Remote { client, .. }) => {
-            command.execute_async(client).await?;
+            command.execute_async(client).await.map_err(classify)?;
         }
         (StorageCommand::Schema(command), Target::Remote { client, .. }) => {
-            command.execute_async(client).await?;
+            command.execute_async(client).await.map_err(classify)?;
         }
     }
     Ok(())

@@ -44,33 +44,46 @@ const fn of_status(status: u16) -> u8 {
     }
 }
 
-/// Formats an error and its causes, without repetitions.
+/// Rust APIs that error messages recommend, and their equivalents on the command line.
+///
+/// This changes only wording. It works on text because the errors of a remote server arrive as text.
+const EQUIVALENTS: &[(&str, &str)] = &[
+    ("`create_database`", "`create-database`"),
+    ("`delete_database`", "`delete-database`"),
+    ("`skip_unreadable`", "`--skip-unreadable`"),
+    ("`with_certificate`", "`--pinned-certificate`"),
+    (
+        "`install_self_signed_certificate`",
+        "`certificate install-self-signed`",
+    ),
+    ("`set_numeric_key`", "`kv set`"),
+    ("`Storage::verify`", "`verify`"),
+    ("`Storage::restore`", "`restore`"),
+    ("`Storage::restore_with`", "`backups restore --only --as`"),
+    ("`RestoreOptions::only`", "`backups restore --only`"),
+    ("`IncrementalBackups::restore`, or the command ", ""),
+    (
+        "`AccessPolicy::NoUpdate` (in commands and by HTTP: `stale`)",
+        "`--stale`",
+    ),
+    (
+        ": pass it to `with_schema` of the storage's configuration",
+        " in this program: use the one that has its types, with the same commands",
+    ),
+];
+
+/// Formats an error and its causes for a user of the command line, without repetitions.
 pub(crate) fn format_error(error: &anyhow::Error) -> String {
-    if let Some(missing) = error.chain().find(|cause| is_missing_schema(*cause)) {
-        let text = missing.to_string();
-        let (missing, _) = text.split_once(':').unwrap_or((&text, ""));
-        return format!(
-            "{missing} in this program: use the one that has its types, with the same commands"
-        );
-    }
     let mut message = error.to_string();
     for cause in error.chain().skip(1).map(ToString::to_string) {
         if !message.contains(&cause) {
             message = format!("{message}: {cause}");
         }
     }
-    message
-}
-
-/// Whether the error is a missing schema, whose usual advice addresses programmers.
-fn is_missing_schema(error: &(dyn std::error::Error + 'static)) -> bool {
-    match error.downcast_ref() {
-        Some(core::Error::SchemaNotRegistered(_)) => true,
-        Some(_) => false,
-        None => error
-            .downcast_ref()
-            .is_some_and(|Refused(problem)| problem.kind == "urn:bonsaidb:schema-not-registered"),
+    for (api, command) in EQUIVALENTS {
+        message = message.replace(api, command);
     }
+    message
 }
 
 /// Returns the exit status for an error: 2 usage, 3 not found, 4 conflict, 5 permission denied, 6 unreachable server or
@@ -111,5 +124,31 @@ pub fn unwrap_backend<E: std::error::Error + Send + Sync + 'static>(
             error => error.into(),
         },
         BackendError::Server(error) => error.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advice_names_no_rust_api_that_has_a_command() {
+        let name = || "notes".to_owned();
+        for error in [
+            core::Error::DatabaseNotFound(name()).into(),
+            core::Error::SchemaNotRegistered("private.notes".parse().unwrap()).into(),
+            local::Error::IsIncrementalBackup,
+            local::Error::RestoreTooLarge { database: name() },
+            local::Error::IncompleteBackup {
+                count: 1,
+                first: name(),
+            },
+        ] {
+            let message = format_error(&error.into());
+            assert!(
+                !message.contains("::") && !message.contains('_'),
+                "{message}"
+            );
+        }
     }
 }

@@ -11,7 +11,7 @@ use bonsaidb_client::{AsyncClient, GatewayBody};
 use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
-use bonsaidb_core::{Error, boxed, networking};
+use bonsaidb_core::{Error, boxed};
 use bonsaidb_http::gateway::{
     Access, Body, BodyStream, Method, Problem, Request, Response, respond,
 };
@@ -133,11 +133,25 @@ impl Address {
         if let Some(certificate) = &self.certificate {
             client = client.with_certificate(certificate.clone());
         }
-        let client = login.apply(client.build()?).await;
-        client.map_err(|error| match error.downcast() {
-            Ok(error) => unreachable(error, &self.url),
+        let client = client.build()?;
+        let logged_in = login.apply(client.clone()).await;
+        logged_in.map_err(|error| match error.downcast::<Error>() {
+            Ok(error) => self.classify(&client, error),
             Err(error) => error,
         })
+    }
+
+    /// Reports a failed request as an unreachable server if the client is left without a connection.
+    ///
+    /// The error itself does not tell: 0.5's API returns failures of QUIC and WebSockets as [`Error::Other`], which servers send as well.
+    pub fn classify(&self, client: &AsyncClient, error: Error) -> anyhow::Error {
+        if client.is_connected() {
+            return error.into();
+        }
+        failure(
+            UNREACHABLE,
+            format!("no server answers at {}: {error}", self.url),
+        )
     }
 }
 
@@ -177,7 +191,7 @@ impl Target {
                 client, address, ..
             } => {
                 let result = send_remote(client, request).await;
-                result.map_err(|error| unreachable(error, &address.url))?
+                result.map_err(|error| address.classify(client, error))?
             }
         };
         if response.status < 400 {
@@ -235,19 +249,6 @@ async fn send_remote(client: &AsyncClient, request: Request) -> Result<Response,
         headers: response.headers,
         body: Body::Whole(response.body.into_vec()),
     })
-}
-
-/// Maps a transport error to the exit status for an unreachable server.
-fn unreachable(error: Error, url: &Url) -> anyhow::Error {
-    use networking::Error::{Connect, ConnectTimeout};
-    // The API of 0.5 reports QUIC and WebSocket failures as `Other`. A server refuses logins and gateway requests with typed errors.
-    if matches!(
-        error,
-        Error::Other { .. } | Error::Networking(Connect(_) | ConnectTimeout)
-    ) {
-        return failure(UNREACHABLE, format!("no server responds at {url}: {error}"));
-    }
-    error.into()
 }
 
 struct RemoteBody(GatewayBody);

@@ -74,7 +74,7 @@ pub(super) async fn reindex(target: &Target, database: &str, output: &Output) ->
         };
         if let Err(error) = outcome {
             if let Some(earlier) = failure.replace(error) {
-                eprintln!("error: {earlier}");
+                eprintln!("error: {}", crate::failure::format_error(&earlier));
             }
             continue;
         }

@@ -76,6 +76,11 @@ impl AsyncClient {
         self.timeout = timeout.into();
     }
 
+    /// Returns whether the client has an open connection. It connects when a request needs one.
+    pub fn is_connected(&self) -> bool {
+        self.link.is_connected()
+    }
+
     /// Returns the permissions that the session had at its login, or `None` without a session.
     #[must_use]
     pub fn effective_permissions(&self) -> Option<Permissions> {

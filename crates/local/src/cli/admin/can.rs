@@ -1,11 +1,9 @@
 //! The `admin can` command: checks a user's permission, and lists the statements that grant it.
 
-use bonsaidb_core as core;
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, StorageConnection};
 use bonsaidb_core::permissions::bonsai::{parse_action_name, parse_resource_name};
 use bonsaidb_core::permissions::{ActionName, ResourceName};
-use bonsaidb_core::schema::NamedCollection;
 use bonsaidb_macros::twin;
 use clap::Args;
 
@@ -37,8 +35,8 @@ impl Can {
             &self.resource.with_typed_id_async(storage).await,
         );
         let admin = storage.admin().await;
-        let user = User::load_async(&self.username, &admin).await?;
-        let user = user.ok_or(core::Error::UserNotFound)?.contents;
+        let user = super::find_async::<User>("user", &self.username, &admin);
+        let user = user.await?.contents;
         // A real session decides. The statements only explain.
         let session = User::assume_identity_async(&self.username, storage).await?;
         session.check_permission(resource, action)?;

@@ -4,11 +4,11 @@ use bonsaidb_core::admin::PermissionGroup;
 use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};
 use bonsaidb_core::permissions::bonsai::{parse_action_name, parse_resource_name};
 use bonsaidb_core::permissions::{ActionName, ResourceName, Statement};
-use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
+use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;
 use clap::{ArgGroup, Subcommand};
 
-use super::{missing, taken};
+use super::{find, find_async, taken};
 use crate::Result;
 
 /// Commands for groups.
@@ -94,8 +94,7 @@ impl GroupCommand {
                 action,
                 resource,
             } => {
-                let group = PermissionGroup::load_async(&name, &admin).await?;
-                let mut group = group.ok_or_else(|| missing("group", &name))?;
+                let mut group = find_async::<PermissionGroup>("group", &name, &admin).await?;
                 let statement =
                     Statement::for_resource(resource.with_typed_id_async(storage).await)
                         .allowing(&action);
@@ -105,8 +104,7 @@ impl GroupCommand {
                 println!("members of `{name}` may do {allowed}");
             }
             Self::Delete { name } => {
-                let group = PermissionGroup::load_async(&name, &admin).await?;
-                let group = group.ok_or_else(|| missing("group", &name))?;
+                let group = find_async::<PermissionGroup>("group", &name, &admin).await?;
                 crate::delete_with_references_async(&group, &admin).await?;
                 println!("deleted group `{name}`");
             }

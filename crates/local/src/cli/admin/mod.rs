@@ -8,7 +8,11 @@ mod token;
 mod user;
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};
+use bonsaidb_core::connection::{
+    AsyncConnection, AsyncStorageConnection, Connection, StorageConnection,
+};
+use bonsaidb_core::document::CollectionDocument;
+use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb_macros::twin;
 use clap::Subcommand;
 
@@ -89,4 +93,18 @@ fn missing(kind: &'static str, name: &str) -> Error {
         kind,
         name: name.to_owned(),
     }
+}
+
+/// Loads a user, group or role by name. `kind` is the word for it in the error.
+#[twin]
+async fn find_async<C>(
+    kind: &'static str,
+    name: &str,
+    admin: &impl AsyncConnection,
+) -> Result<CollectionDocument<C>>
+where
+    C: NamedCollection + SerializedCollection + 'static,
+{
+    let found = C::load_async(name, admin).await?;
+    found.ok_or_else(|| missing(kind, name))
 }

@@ -4,11 +4,11 @@ use bonsaidb_core::admin::{PermissionGroup, Role};
 use bonsaidb_core::connection::{
     AsyncConnection, AsyncStorageConnection, Connection, StorageConnection,
 };
-use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
+use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;
 use clap::Subcommand;
 
-use super::{missing, taken};
+use super::{find, find_async, taken};
 use crate::Result;
 
 /// Commands for roles.
@@ -75,8 +75,7 @@ impl RoleCommand {
                 println!("role `{role}` is not in the group `{group}`");
             }
             Self::Delete { name } => {
-                let role = Role::load_async(&name, &admin).await?;
-                let role = role.ok_or_else(|| missing("role", &name))?;
+                let role = find_async::<Role>("role", &name, &admin).await?;
                 crate::delete_with_references_async(&role, &admin).await?;
                 println!("deleted role `{name}`");
             }
@@ -92,10 +91,9 @@ async fn set_group_async<C: AsyncConnection>(
     group_name: &str,
     is_member: bool,
 ) -> Result<()> {
-    let role = Role::load_async(role_name, admin).await?;
-    let mut role = role.ok_or_else(|| missing("role", role_name))?;
-    let group = PermissionGroup::load_async(group_name, admin).await?;
-    let group = group.ok_or_else(|| missing("group", group_name))?.header.id;
+    let mut role = find_async::<Role>("role", role_name, admin).await?;
+    let group = find_async::<PermissionGroup>("group", group_name, admin).await?;
+    let group = group.header.id;
     role.contents.groups.retain(|other| *other != group);
     if is_member {
         role.contents.groups.push(group);

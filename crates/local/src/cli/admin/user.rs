@@ -2,14 +2,14 @@
 
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{AsyncStorageConnection, StorageConnection};
-use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb_macros::twin;
 use clap::Subcommand;
 
-use super::taken;
-use crate::Result;
+use super::{missing, taken};
 #[cfg(feature = "password-hashing")]
 use crate::cli::read_password_from_stdin;
+use crate::{Error, Result, core};
 
 /// Commands for users.
 #[derive(Subcommand, Debug)]
@@ -74,6 +74,31 @@ impl UserCommand {
     ///
     /// Those of the connection, and of reading a password.
     pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
+        let result = self.run_async(storage).await;
+        if !matches!(result, Err(Error::Core(core::Error::UserNotFound))) {
+            return result;
+        }
+        // That error does not say which name is unknown.
+        let (username, kind, name) = match &self {
+            Self::AddRole { username, role } | Self::RemoveRole { username, role } => {
+                (username, "role", role)
+            }
+            Self::AddGroup { username, group } | Self::RemoveGroup { username, group } => {
+                (username, "group", group)
+            }
+            #[cfg(feature = "password-hashing")]
+            Self::SetPassword { username } => return Err(missing("user", username)),
+            Self::Delete { username } => return Err(missing("user", username)),
+            Self::List | Self::Create { .. } => return result,
+        };
+        match User::load_async(username, &storage.admin().await).await {
+            Ok(Some(_)) => Err(missing(kind, name)),
+            Ok(None) => Err(missing("user", username)),
+            Err(_) => result, // The session may not read users.
+        }
+    }
+
+    async fn run_async<SC: AsyncStorageConnection>(&self, storage: &SC) -> Result<()> {
         match self {
             Self::List => {
                 let admin = storage.admin().await;
@@ -100,44 +125,44 @@ impl UserCommand {
             } => {
                 // Prompt first, so that cancelling creates no user.
                 let password = new_password()?;
-                let id = storage.create_user(&username).await;
-                let id = id.map_err(|error| taken(error, "user", &username))?;
+                let id = storage.create_user(username).await;
+                let id = id.map_err(|error| taken(error, "user", username))?;
                 storage.set_user_password(id, password).await?;
                 println!("created user `{username}` with the password; its id is {id}");
             }
             Self::Create { username, .. } => {
-                let id = storage.create_user(&username).await;
-                let id = id.map_err(|error| taken(error, "user", &username))?;
+                let id = storage.create_user(username).await;
+                let id = id.map_err(|error| taken(error, "user", username))?;
                 println!("created user `{username}`; its id is {id}");
             }
             #[cfg(feature = "password-hashing")]
             Self::SetPassword { username } => {
                 let password = new_password()?;
-                storage.set_user_password(&username, password).await?;
+                storage.set_user_password(username, password).await?;
                 println!("user `{username}` has a new password");
             }
             Self::AddRole { username, role } => {
-                storage.add_role_to_user(&username, &role).await?;
+                storage.add_role_to_user(username, role).await?;
                 println!("user `{username}` has the role `{role}`");
             }
             Self::RemoveRole { username, role } => {
-                storage.remove_role_from_user(&username, &role).await?;
+                storage.remove_role_from_user(username, role).await?;
                 println!("user `{username}` does not have the role `{role}`");
             }
             Self::AddGroup { username, group } => {
                 storage
-                    .add_permission_group_to_user(&username, &group)
+                    .add_permission_group_to_user(username, group)
                     .await?;
                 println!("user `{username}` is in the group `{group}`");
             }
             Self::RemoveGroup { username, group } => {
                 storage
-                    .remove_permission_group_from_user(&username, &group)
+                    .remove_permission_group_from_user(username, group)
                     .await?;
                 println!("user `{username}` is not in the group `{group}`");
             }
             Self::Delete { username } => {
-                storage.delete_user(&username).await?;
+                storage.delete_user(username).await?;
                 println!("deleted user `{username}`");
             }
         }
