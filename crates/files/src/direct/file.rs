@@ -89,6 +89,14 @@ impl<Database: Clone, Config: FileLayout> File<Database, Config> {
     pub const fn metadata_mut(&mut self) -> &mut Config::Metadata {
         &mut self.document.contents.metadata
     }
+
+    const fn stored(&self) -> changes::StoredFile<'_, Database, Config> {
+        changes::StoredFile {
+            file: self.id(),
+            database: &self.database,
+            config: std::marker::PhantomData,
+        }
+    }
 }
 
 #[twin]
@@ -160,8 +168,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     ///
     /// [`core::Error::DocumentNotFound`] if it is gone already.
     pub async fn delete(&self) -> Result<(), Error> {
-        let deleted = changes::delete_async::<Config, D>(self.id(), &self.database.0);
-        Ok(deleted.await?)
+        Ok(self.stored().delete().await?)
     }
 
     /// Returns the current length in bytes, or 0 if the file was deleted. Reads no contents.
@@ -171,8 +178,8 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     /// Those of reading a document.
     #[allow(clippy::len_without_is_empty)] // `is_empty` exists
     pub async fn len(&mut self) -> Result<u64, core::Error> {
-        let stored = changes::extent_async::<Config, D>(self.id(), &self.database.0);
-        Ok(stored.await?.map_or(0, |stored| stored.extent.len()))
+        let stored = self.stored().extent().await?;
+        Ok(stored.map_or(0, |stored| stored.extent.len()))
     }
 
     /// Returns whether the file is currently empty.
@@ -192,8 +199,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     pub async fn last_appended_at(
         &mut self,
     ) -> Result<Option<TimestampAsNanoseconds>, core::Error> {
-        let stored = changes::extent_async::<Config, D>(self.id(), &self.database.0);
-        let stored = stored.await?;
+        let stored = self.stored().extent().await?;
         Ok(stored.and_then(|stored| stored.extent.last_appended_at()))
     }
 
@@ -203,8 +209,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     ///
     /// [`core::Error::DocumentNotFound`] if the file was deleted.
     pub async fn contents(&self) -> Result<Contents<AsyncMode<D>, Config>, core::Error> {
-        let stored = changes::extent_async::<Config, D>(self.id(), &self.database.0);
-        let stored = stored.await?;
+        let stored = self.stored().extent().await?;
         let stored = stored.ok_or_else(|| changes::not_found::<Config>(self.id()))?;
         let cursor = Cursor::new(self.id(), stored.extent, Config::BLOCK_SIZE);
         Ok(Contents::new(cursor, self.database.clone()))
@@ -219,7 +224,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     ///
     /// Those of a transaction.
     pub async fn truncate(&self, new_length: u64, from: Truncate) -> Result<(), core::Error> {
-        changes::truncate_async::<Config, D>(self.id(), new_length, from, &self.database.0).await
+        self.stored().truncate(new_length, from).await
     }
 
     /// Appends `data` atomically. Concurrent appends are serialized.
@@ -231,7 +236,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     ///
     /// [`core::Error::DocumentNotFound`] if the file was deleted.
     pub async fn append(&self, data: &[u8]) -> Result<(), core::Error> {
-        changes::append_async::<Config, D>(self.id(), data, &self.database.0).await
+        self.stored().append(data).await
     }
 
     /// Stores this handle's metadata.

@@ -34,9 +34,11 @@ impl<Config: FileLayout> Collection for Blocks<Config> {
 }
 
 /// The view of file sizes. It maps only extents, so it has one mapping per file.
-pub(crate) struct ByFile<Config>(PhantomData<Config>);
+#[derive(ViewSchema)]
+#[view_schema(policy = Eager, version = 2, core = bonsaidb_core)]
+pub(crate) struct ByFile<Config: FileLayout>(PhantomData<Config>);
 
-impl<Config> Clone for ByFile<Config> {
+impl<Config: FileLayout> Clone for ByFile<Config> {
     fn clone(&self) -> Self {
         Self(PhantomData)
     }
@@ -57,20 +59,6 @@ impl<Config: FileLayout> View for ByFile<Config> {
 }
 
 impl<Config: FileLayout> DefaultViewSerialization for ByFile<Config> {}
-
-impl<Config: FileLayout> ViewSchema for ByFile<Config> {
-    type MappedKey<'doc> = u32;
-    type View = Self;
-
-    /// Eager, because a lazy view would reread each new block only to emit nothing.
-    fn update_policy(&self) -> ViewUpdatePolicy {
-        ViewUpdatePolicy::Eager
-    }
-
-    fn version(&self) -> u64 {
-        2
-    }
-}
 
 impl<Config: FileLayout> MapReduce for ByFile<Config> {
     fn map<'doc>(&self, document: &'doc BorrowedDocument<'_>) -> ViewMapResult<'doc, Self> {

@@ -68,36 +68,14 @@ impl<Config: FileLayout> Collection for Entry<Config> {
 impl<Config: FileLayout> DefaultSerialization for Entry<Config> {}
 
 /// Files by folder and name.
-pub(crate) struct ByPath<Config>(PhantomData<Config>);
+#[derive(View, ViewSchema)]
+#[view(collection = Entry<Config>, key = (String, String), name = "by-path", core = bonsaidb_core)]
+#[view_schema(policy = Unique, version = 3, core = bonsaidb_core)]
+pub(crate) struct ByPath<Config: FileLayout>(PhantomData<Config>);
 
-impl<Config> Clone for ByPath<Config> {
+impl<Config: FileLayout> Clone for ByPath<Config> {
     fn clone(&self) -> Self {
         Self(PhantomData)
-    }
-}
-
-impl<Config: FileLayout> View for ByPath<Config> {
-    type Collection = Entry<Config>;
-    type Key = (String, String);
-    type Value = ();
-
-    fn name(&self) -> Name {
-        Name::new("by-path")
-    }
-}
-
-impl<Config: FileLayout> DefaultViewSerialization for ByPath<Config> {}
-
-impl<Config: FileLayout> ViewSchema for ByPath<Config> {
-    type MappedKey<'doc> = (String, String);
-    type View = Self;
-
-    fn update_policy(&self) -> ViewUpdatePolicy {
-        ViewUpdatePolicy::Unique
-    }
-
-    fn version(&self) -> u64 {
-        3
     }
 }
 

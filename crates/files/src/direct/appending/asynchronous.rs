@@ -13,11 +13,11 @@ use tokio::io::AsyncWrite;
 use tokio::runtime::Handle;
 
 use super::{WriteBuffer, default_buffer_size};
-use crate::direct::{Async, File, changes};
+use crate::direct::{Async, File};
 use crate::layout::FileLayout;
 
 /// An append in flight. It returns its buffer, so that a failure loses no bytes.
-type Appending = Pin<Box<dyn Future<Output = (Vec<u8>, Result<()>)> + Send>>;
+type Appending = Pin<Box<dyn Future<Output = (Result<()>, Vec<u8>)> + Send>>;
 
 /// The async counterpart of [`BufferedAppend`](super::BufferedAppend).
 ///
@@ -73,7 +73,7 @@ where
         let Some(appending) = self.appending() else {
             return Poll::Ready(Ok(()));
         };
-        let (mut bytes, appended) = ready!(appending.as_mut().poll(context));
+        let (appended, mut bytes) = ready!(appending.as_mut().poll(context));
         *self.appending() = None;
         if appended.is_ok() {
             bytes.clear();
@@ -88,11 +88,8 @@ where
     Config: FileLayout,
     D: AsyncConnection + Clone + 'static,
 {
-    let (id, database) = (file.id(), file.database.0.clone());
-    Box::pin(async move {
-        let appended = changes::append_async::<Config, D>(id, &bytes, &database).await;
-        (bytes, appended)
-    })
+    let file = file.clone();
+    Box::pin(async move { (file.append(&bytes).await, bytes) })
 }
 
 impl<Config, D> AsyncWrite for AsyncBufferedAppend<'_, Config, D>
