@@ -15,7 +15,7 @@ use rustyline::{Context, Editor, Helper};
 use crate::command::Command;
 use crate::data::{Settings, database};
 use crate::failure::{USAGE, failure, format_error};
-use crate::target::{Target, get};
+use crate::target::{Target, get, items};
 
 /// The candidates for tab completion.
 struct Completions {
@@ -132,10 +132,10 @@ async fn words(target: &Target, database: &str) -> Result<Completions> {
     let commands = commands.collect();
     let mut names = Vec::new();
     let description = target.request_json(get(["db", database])).await?;
-    for collection in description["collections"].as_array().into_iter().flatten() {
+    for collection in items(&description["collections"]) {
         let name = collection["name"].as_str().unwrap_or_default();
         names.push(name.to_owned());
-        for view in collection["views"].as_array().into_iter().flatten() {
+        for view in items(&collection["views"]) {
             names.push(format!(
                 "{name}/{}",
                 view["name"].as_str().unwrap_or_default()

@@ -278,3 +278,8 @@ pub(crate) async fn collect_body(body: Body) -> Result<Vec<u8>, Error> {
         }
     }
 }
+
+/// Returns the items of a JSON array, or none if it is another value.
+pub(crate) fn items(array: &serde_json::Value) -> impl Iterator<Item = &serde_json::Value> {
+    array.as_array().into_iter().flatten()
+}

@@ -20,16 +20,13 @@ pub fn encode(bytes: &[u8]) -> String {
 
 /// Returns the bytes, if the text is pairs of digits in either case, and nothing else.
 pub fn decode(text: &str) -> Option<Vec<u8>> {
-    let digits = text.as_bytes().chunks(2);
-    digits
-        .map(|digits| match digits {
-            [high, low] => {
-                let digit = |digit: &u8| char::from(*digit).to_digit(16);
-                u8::try_from(digit(high)? << 4 | digit(low)?).ok()
-            }
-            _ => None,
-        })
-        .collect()
+    let byte = |pair: &[u8]| Some(digit(pair[0])? << 4 | digit(*pair.get(1)?)?);
+    text.as_bytes().chunks(2).map(byte).collect()
+}
+
+/// Returns the value of one digit of either case.
+pub(crate) fn digit(digit: u8) -> Option<u8> {
+    char::from(digit).to_digit(16)?.try_into().ok()
 }
 
 #[cfg(test)]

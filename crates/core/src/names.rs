@@ -46,6 +46,7 @@ impl Name {
     pub fn parse_encoded(encoded: &str) -> Result<Self, InvalidNameError> {
         let invalid = || InvalidNameError(encoded.to_owned());
         let mut decoded = Vec::with_capacity(encoded.len());
+        let lower_hex = |byte: u8| crate::hex::digit(byte).filter(|_| !byte.is_ascii_uppercase());
         let mut bytes = encoded.bytes();
         while let Some(byte) = bytes.next() {
             if byte == b'_' {
@@ -71,14 +72,6 @@ impl Name {
 
 const fn is_plain(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'-'
-}
-
-const fn lower_hex(digit: u8) -> Option<u8> {
-    match digit {
-        b'0'..=b'9' => Some(digit - b'0'),
-        b'a'..=b'f' => Some(digit - b'a' + 10),
-        _ => None,
-    }
 }
 
 impl AsRef<str> for Name {

@@ -26,28 +26,10 @@
 #[macro_export]
 macro_rules! define_basic_unique_mapped_view {
     ($view_name:ident, $collection:ty, $version:literal, $name:literal, $key:ty, $mapping:expr $(,)?) => {
-        $crate::define_mapped_view!(
-            $view_name,
-            $collection,
-            $version,
-            $name,
-            $key,
-            (),
-            true,
-            $mapping
-        );
+        $crate::define_mapped_view! { $view_name, $collection, $version, $name, $key, (), true, $mapping }
     };
     ($view_name:ident, $collection:ty, $version:literal, $name:literal, $key:ty, $value:ty, $mapping:expr $(,)?) => {
-        $crate::define_mapped_view!(
-            $view_name,
-            $collection,
-            $version,
-            $name,
-            $key,
-            $value,
-            true,
-            $mapping
-        );
+        $crate::define_mapped_view! { $view_name, $collection, $version, $name, $key, $value, true, $mapping }
     };
 }
 
@@ -56,28 +38,10 @@ macro_rules! define_basic_unique_mapped_view {
 #[macro_export]
 macro_rules! define_basic_mapped_view {
     ($view_name:ident, $collection:ty, $version:literal, $name:literal, $key:ty, $mapping:expr $(,)?) => {
-        $crate::define_mapped_view!(
-            $view_name,
-            $collection,
-            $version,
-            $name,
-            $key,
-            (),
-            false,
-            $mapping
-        );
+        $crate::define_mapped_view! { $view_name, $collection, $version, $name, $key, (), false, $mapping }
     };
     ($view_name:ident, $collection:ty, $version:literal, $name:literal, $key:ty, $value:ty, $mapping:expr $(,)?) => {
-        $crate::define_mapped_view!(
-            $view_name,
-            $collection,
-            $version,
-            $name,
-            $key,
-            $value,
-            false,
-            $mapping
-        );
+        $crate::define_mapped_view! { $view_name, $collection, $version, $name, $key, $value, false, $mapping }
     };
 }
 

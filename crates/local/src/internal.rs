@@ -25,18 +25,6 @@ pub use crate::vault::Vault;
 pub use crate::verify::greater_id;
 use crate::{Error, Storage};
 
-/// Blocks until no other backup of the storage uses the location with this identity.
-pub fn lock_backup_location(
-    storage: &Storage,
-    identity: String,
-) -> Result<LocationGuard<'_>, Error> {
-    storage.lock_backup_location(identity)
-}
-
-pub fn backup_reporter(storage: &Storage) -> ProgressReporter<BackupProgress> {
-    storage.backup_reporter()
-}
-
 #[cfg(feature = "encryption")]
 pub fn backup_vault(storage: &Storage) -> Option<&Vault> {
     storage.state.vault.as_ref()

@@ -25,7 +25,7 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
     /// An error prevents the server from opening.
     fn configure(
         configuration: ServerConfiguration<Self>,
-    ) -> Result<ServerConfiguration<Self>, BackendError<Self::Error>> {
+    ) -> BackendResult<Self, ServerConfiguration<Self>> {
         Ok(configuration)
     }
 
@@ -34,10 +34,7 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
     /// # Errors
     ///
     /// An error prevents the server from opening.
-    async fn initialize(
-        &self,
-        _server: &CustomServer<Self>,
-    ) -> Result<(), BackendError<Self::Error>> {
+    async fn initialize(&self, _server: &CustomServer<Self>) -> BackendResult<Self> {
         Ok(())
     }
 
@@ -50,7 +47,7 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         &self,
         client: &ConnectedClient<Self>,
         _server: &CustomServer<Self>,
-    ) -> Result<ConnectionHandling, BackendError<Self::Error>> {
+    ) -> BackendResult<Self, ConnectionHandling> {
         tracing::debug!(address = %client.address(), transport = ?client.transport(), "a client has connected");
         Ok(ConnectionHandling::Accept)
     }
@@ -65,7 +62,7 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         client: ConnectedClient<Self>,
         session: &Session,
         _server: &CustomServer<Self>,
-    ) -> Result<(), BackendError<Self::Error>> {
+    ) -> BackendResult<Self> {
         let identity = session.identity();
         tracing::info!(address = %client.address(), ?identity, "a client has logged in");
         Ok(())
@@ -83,7 +80,7 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         client: &ConnectedClient<Self>,
         disconnecting: bool,
         _server: &CustomServer<Self>,
-    ) -> Result<(), BackendError<Self::Error>> {
+    ) -> BackendResult<Self> {
         let identity = session.identity();
         tracing::debug!(address = %client.address(), ?identity, disconnecting, "a session has ended");
         Ok(())
@@ -98,7 +95,7 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         &self,
         client: ConnectedClient<Self>,
         _server: &CustomServer<Self>,
-    ) -> Result<(), BackendError<Self::Error>> {
+    ) -> BackendResult<Self> {
         tracing::debug!(address = %client.address(), "a client has disconnected");
         Ok(())
     }
@@ -112,6 +109,8 @@ impl Backend for NoBackend {
     type ClientData = ();
     type Error = Infallible;
 }
+
+pub(crate) type BackendResult<B, T = ()> = Result<T, BackendError<<B as Backend>::Error>>;
 
 /// The backend's decision about a new client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

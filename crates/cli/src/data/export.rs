@@ -10,7 +10,7 @@ use clap::Args;
 use indicatif::HumanCount;
 
 use crate::failure::{DAMAGED, USAGE, failure};
-use crate::target::{Target, get};
+use crate::target::{Target, get, items};
 
 /// Writes collections to files.
 #[derive(Args, Clone, Debug)]
@@ -35,7 +35,7 @@ impl Export {
                 let description = target
                     .request_json(get(["db", database]).with_query("brief", "true"))
                     .await?;
-                let all = description["collections"].as_array().into_iter().flatten();
+                let all = items(&description["collections"]);
                 let names = all.filter_map(|one| one["name"].as_str().map(str::to_owned));
                 names.collect()
             }

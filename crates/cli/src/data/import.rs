@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 
 use super::import_input::{self, Batch};
 use crate::failure::Refused;
-use crate::target::Target;
+use crate::target::{Target, items};
 
 /// The number of batches that are read ahead.
 const READ_AHEAD: usize = 2;
@@ -91,13 +91,7 @@ impl Import {
             }
             stored += response["stored"].as_u64().unwrap_or_default();
             skipped += response["skipped"].as_u64().unwrap_or_default();
-            ignored.extend(
-                response["ignored"]
-                    .as_array()
-                    .into_iter()
-                    .flatten()
-                    .map(ToString::to_string),
-            );
+            ignored.extend(items(&response["ignored"]).map(ToString::to_string));
             progress.report(stored + skipped, end, first + lines - 1);
         }
         progress.end();

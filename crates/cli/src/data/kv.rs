@@ -6,7 +6,7 @@ use clap::Subcommand;
 
 use super::input::json_or_text;
 use crate::output::Output;
-use crate::target::{Target, get};
+use crate::target::{Target, get, items};
 
 #[derive(Subcommand, Clone, Debug)]
 pub(super) enum KvCommand {
@@ -77,7 +77,7 @@ impl KvCommand {
                 let mut next = Some(first.clone());
                 while let Some(request) = next {
                     let page = target.request_json(request).await?;
-                    for key in page["items"].as_array().into_iter().flatten() {
+                    for key in items(&page["items"]) {
                         output.print(key);
                     }
                     let after = page["after"].as_str();

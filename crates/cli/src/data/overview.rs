@@ -10,11 +10,11 @@ use serde_json::Value;
 
 use crate::failure::{DAMAGED, FORBIDDEN, NOT_FOUND, Refused, failure};
 use crate::output::Output;
-use crate::target::{Target, get};
+use crate::target::{Target, get, items};
 
 /// Returns the database names, except for the admin database.
 fn names(databases: &Value) -> impl Iterator<Item = &str> {
-    let databases = databases.as_array().into_iter().flatten();
+    let databases = items(databases);
     let names = databases.filter_map(|database| database["name"].as_str());
     names.filter(|name| *name != ADMIN_DATABASE_NAME)
 }
@@ -97,7 +97,7 @@ pub(super) async fn info(target: &Target, chosen: Option<String>, output: &Outpu
         let size = database["bytes"].as_u64();
         let size = size.map_or_else(String::new, |bytes| HumanBytes(bytes).to_string());
         output.line(&format!("{name}  {schema}  {size}"));
-        for collection in database["collections"].as_array().into_iter().flatten() {
+        for collection in items(&database["collections"]) {
             let text = |name: &str| match &collection[name] {
                 Value::String(text) => text.clone(),
                 other => other.to_string(),
@@ -113,7 +113,7 @@ pub(super) async fn info(target: &Target, chosen: Option<String>, output: &Outpu
                 },
                 text("id")
             ));
-            for view in collection["views"].as_array().into_iter().flatten() {
+            for view in items(&collection["views"]) {
                 let text = |name: &str| view[name].as_str().unwrap_or_default().to_owned();
                 let behind = match view["behind"].as_u64() {
                     None | Some(0) => String::new(),

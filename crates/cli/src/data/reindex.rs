@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::output::Output;
-use crate::target::{Target, collect_body, get};
+use crate::target::{Target, collect_body, get, items};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -23,8 +23,8 @@ async fn indexes(target: &Target, database: &str) -> Result<Vec<Index>> {
         .await?;
     let name = |named: &Value| named["name"].as_str().unwrap_or_default().to_owned();
     let mut indexes = Vec::new();
-    for collection in described["collections"].as_array().into_iter().flatten() {
-        let views = collection["views"].as_array().into_iter().flatten();
+    for collection in items(&described["collections"]) {
+        let views = items(&collection["views"]);
         indexes.extend(views.map(|view| (name(collection), name(view), view.clone())));
     }
     Ok(indexes)

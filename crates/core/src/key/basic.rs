@@ -21,4 +21,4 @@ macro_rules! basic_encoding {
     };
 }
 
-pub(super) use basic_encoding;
+pub(crate) use basic_encoding;

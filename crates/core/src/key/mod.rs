@@ -24,7 +24,7 @@
 //! assert_eq!(decoded, low);
 //! ```
 
-mod basic;
+pub(crate) mod basic;
 mod bytes;
 mod composite;
 mod describe;

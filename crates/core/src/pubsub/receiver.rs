@@ -57,12 +57,9 @@ impl Receiver {
     /// Drops everything up to the first NUL from topics, as [`database_topic`](super::database_topic) put it there.
     #[doc(hidden)]
     pub const fn new_stripping_prefixes(messages: flume::Receiver<Message>) -> Self {
-        Self {
-            messages,
-            backlog: None,
-            strips_prefixes: true,
-            process: None,
-        }
+        let mut receiver = Self::new(messages);
+        receiver.strips_prefixes = true;
+        receiver
     }
 
     #[doc(hidden)]

@@ -192,25 +192,7 @@ impl<'k> Key<'k> for DocumentId {
     }
 }
 
-impl<PrimaryKey> KeyEncoding<PrimaryKey> for DocumentId
-where
-    PrimaryKey: for<'pk> Key<'pk>,
-{
-    type Error = Error;
-
-    const LENGTH: Option<usize> = None;
-
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
-        visitor.visit_type(KeyKind::Bytes);
-    }
-
-    fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {
-        Ok(Cow::Borrowed(self))
-    }
-}
+crate::key::basic::basic_encoding!([K: for<'k> Key<'k>] DocumentId => K, Bytes, None, Error, |this| Ok(Cow::Borrowed(this)));
 
 impl Serialize for DocumentId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -288,7 +270,7 @@ impl FromStr for DocumentId {
             return Err(Error::DocumentIdTooLong);
         }
         let zeros = zeros.bytes().try_fold(0_usize, |count, digit| {
-            Ok::<_, Error>(count << 4 | usize::from(hex_digit(digit)?))
+            Ok::<_, Error>(count << 4 | usize::from(hex::digit(digit).ok_or(InvalidHexadecimal)?))
         })?;
         let length = zeros + digits.len().div_ceil(2);
         if length > Self::MAX_LENGTH {
@@ -296,18 +278,10 @@ impl FromStr for DocumentId {
         }
         let mut bytes = vec![0; length];
         for (index, digit) in digits.bytes().rev().enumerate() {
-            bytes[length - 1 - index / 2] |= hex_digit(digit)? << (index % 2 * 4);
+            bytes[length - 1 - index / 2] |=
+                hex::digit(digit).ok_or(InvalidHexadecimal)? << (index % 2 * 4);
         }
         Self::try_from(&bytes[..])
-    }
-}
-
-fn hex_digit(digit: u8) -> Result<u8, InvalidHexadecimal> {
-    match digit {
-        b'0'..=b'9' => Ok(digit - b'0'),
-        b'a'..=b'f' => Ok(digit - b'a' + 10),
-        b'A'..=b'F' => Ok(digit - b'A' + 10),
-        _ => Err(InvalidHexadecimal),
     }
 }
 

@@ -257,7 +257,7 @@ pub trait SerializedCollection: Collection {
     /// # Errors
     ///
     /// As [`push`](Self::push); then none is stored.
-    #[only(async)] // the blocking form has weaker bounds
+    #[strip(Send)]
     async fn push_all_async<
         Contents: IntoIterator<Item = Self::Contents> + Send,
         Cn: AsyncConnection,
@@ -271,23 +271,6 @@ pub trait SerializedCollection: Collection {
     {
         let (transaction, contents) = push_all_transaction::<Self>(contents)?;
         let results = connection.apply_transaction(transaction).await?;
-        pushed_documents(results, contents)
-    }
-
-    /// Stores all `contents` in one transaction and returns the documents in the same order.
-    ///
-    /// # Errors
-    ///
-    /// As [`push`](Self::push); then none is stored.
-    fn push_all<Contents: IntoIterator<Item = Self::Contents>, Cn: Connection>(
-        contents: Contents,
-        connection: &Cn,
-    ) -> Result<Vec<CollectionDocument<Self>>>
-    where
-        Self: Sized + 'static,
-    {
-        let (transaction, contents) = push_all_transaction::<Self>(contents)?;
-        let results = connection.apply_transaction(transaction)?;
         pushed_documents(results, contents)
     }
 

@@ -79,30 +79,27 @@ pub enum OperationResult {
 }
 
 impl Operation {
+    const fn new(collection: CollectionName, command: Command) -> Self {
+        Self {
+            collection,
+            command,
+        }
+    }
+
     /// Inserts a document; without an id, the next free one is assigned.
     pub fn insert(
         collection: CollectionName,
         id: Option<DocumentId>,
         contents: impl Into<Bytes>,
     ) -> Self {
-        Self {
-            collection,
-            command: Command::Insert {
-                id,
-                contents: contents.into(),
-            },
-        }
+        let contents = contents.into();
+        Self::new(collection, Command::Insert { id, contents })
     }
 
     /// Replaces the contents of the document of `header`, if it still has that revision.
     pub fn update(collection: CollectionName, header: Header, contents: impl Into<Bytes>) -> Self {
-        Self {
-            collection,
-            command: Command::Update {
-                header,
-                contents: contents.into(),
-            },
-        }
+        let contents = contents.into();
+        Self::new(collection, Command::Update { header, contents })
     }
 
     /// Stores `contents` under `id`, and replaces any existing document.
@@ -111,29 +108,18 @@ impl Operation {
         id: DocumentId,
         contents: impl Into<Bytes>,
     ) -> Self {
-        Self {
-            collection,
-            command: Command::Overwrite {
-                id,
-                contents: contents.into(),
-            },
-        }
+        let contents = contents.into();
+        Self::new(collection, Command::Overwrite { id, contents })
     }
 
     /// Deletes the document of `header`, if it still has that revision.
     pub const fn delete(collection: CollectionName, header: Header) -> Self {
-        Self {
-            collection,
-            command: Command::Delete { header },
-        }
+        Self::new(collection, Command::Delete { header })
     }
 
     /// Fails the transaction unless there is a document of this id.
     pub const fn check_document_id_exists(collection: CollectionName, id: DocumentId) -> Self {
-        Self {
-            collection,
-            command: Command::Check { id, revision: None },
-        }
+        Self::new(collection, Command::Check { id, revision: None })
     }
 
     /// Fails the transaction unless there is a document of this id.
@@ -157,12 +143,8 @@ impl Operation {
         doc_or_header: &H,
     ) -> Result<Self> {
         let Header { id, revision } = doc_or_header.header()?;
-        Ok(Self {
-            collection: C::collection_name(),
-            command: Command::Check {
-                id,
-                revision: Some(revision),
-            },
-        })
+        let revision = Some(revision);
+        let check = Command::Check { id, revision };
+        Ok(Self::new(C::collection_name(), check))
     }
 }

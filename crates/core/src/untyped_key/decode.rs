@@ -81,7 +81,7 @@ impl KeyLayout {
     }
 }
 
-fn invalid(error: impl std::fmt::Display) -> Error {
+pub(super) fn invalid(error: impl std::fmt::Display) -> Error {
     Error::InvalidRequest(format!("invalid key: {error}"))
 }
 

@@ -9,12 +9,13 @@ use std::time::Duration;
 use ordered_varint::{Signed, Unsigned};
 use serde::de::DeserializeOwned;
 
+use super::decode::invalid;
 use crate::key::range::{Bound, Range};
 use crate::key::time::text;
 use crate::key::timestamp::Timestamp;
 use crate::key::{
-    CompositeKeyEncoder, KeyEncoding, KeyField, KeyKind, KeyLayout, KeyVariant, after_bytes,
-    is_plain,
+    CompositeKeyEncoder, KeyEncoding, KeyField, KeyKind, KeyLayout, KeyVariant, VarInt,
+    after_bytes, is_plain,
 };
 use crate::serialization::Value;
 use crate::{Error, hex};
@@ -31,6 +32,10 @@ impl KeyLayout {
     /// [`Error::InvalidRequest`] if the value is not a key of this layout, or if the layout is
     /// [`Other`](Self::Other).
     pub fn encode(&self, value: &Value) -> Result<Vec<u8>, Error> {
+        let since_1970 = || {
+            let nanos = u128::try_from(moment(text_of(value)?)?);
+            from_nanos(nanos.map_err(|_| self.expected(value))?)
+        };
         Ok(match self {
             Self::Basic(kind) => basic(*kind, value)?,
             Self::Option(inner) if is_none(inner, value) => {
@@ -61,20 +66,8 @@ impl KeyLayout {
             }
             Self::Uuid => uuid(text_of(value)?)?.to_vec(),
             Self::Duration => bytes_of(&duration(text_of(value)?)?)?,
-            Self::SystemTime => {
-                // A `Duration` also holds times beyond the range of this platform's `SystemTime`.
-                let nanos = moment(text_of(value)?)?;
-                let since_1970 = u128::try_from(nanos).map_err(|_| self.expected(value))?;
-                bytes_of(&from_nanos(since_1970)?)?
-            }
-            Self::Timestamp => {
-                let since_1970 = u128::try_from(moment(text_of(value)?)?);
-                let since_1970 = from_nanos(since_1970.map_err(|_| self.expected(value))?)?;
-                bytes_of(&Timestamp {
-                    seconds: since_1970.as_secs(),
-                    nanos: since_1970.subsec_nanos(),
-                })?
-            }
+            Self::SystemTime => bytes_of(&since_1970()?)?,
+            Self::Timestamp => bytes_of(&(Timestamp::MIN + since_1970()?))?,
             Self::Units { nanos, epoch } => {
                 let text = text_of(value)?;
                 let time = match epoch {
@@ -194,10 +187,6 @@ impl KeyLayout {
     }
 }
 
-fn invalid(error: impl Display) -> Error {
-    Error::InvalidRequest(format!("invalid key: {error}"))
-}
-
 fn is_none(inner: &KeyLayout, value: &Value) -> bool {
     match value {
         Value::None => true,
@@ -217,16 +206,12 @@ fn bytes_of<K: KeyEncoding<K>>(key: &K) -> Result<Vec<u8>, Error> {
 }
 
 /// Encodes a number or boolean, which may be given as a string.
-fn parsed<K: KeyEncoding<K> + DeserializeOwned + FromStr>(
-    kind: KeyKind,
-    value: &Value,
-) -> Result<Vec<u8>, Error> {
+fn parsed<K: DeserializeOwned + FromStr>(kind: KeyKind, value: &Value) -> Result<K> {
     let parsed = match value.as_str() {
         Some(text) => text.parse().ok(),
         None => value.deserialize_as::<K>().ok(),
     };
-    let parsed = parsed.ok_or_else(|| KeyLayout::Basic(kind).expected(value))?;
-    bytes_of(&parsed)
+    parsed.ok_or_else(|| KeyLayout::Basic(kind).expected(value))
 }
 
 fn basic(kind: KeyKind, value: &Value) -> Result<Vec<u8>, Error> {
@@ -236,31 +221,19 @@ fn basic(kind: KeyKind, value: &Value) -> Result<Vec<u8>, Error> {
             Value::Unit | Value::None => Ok(Vec::new()),
             _ => Err(expected()),
         },
-        KeyKind::Bool => parsed::<bool>(kind, value),
-        KeyKind::U8 => parsed::<u8>(kind, value),
-        KeyKind::U16 => parsed::<u16>(kind, value),
-        KeyKind::U32 => parsed::<u32>(kind, value),
-        KeyKind::U64 => parsed::<u64>(kind, value),
-        KeyKind::U128 => parsed::<u128>(kind, value),
-        KeyKind::I8 => parsed::<i8>(kind, value),
-        KeyKind::I16 => parsed::<i16>(kind, value),
-        KeyKind::I32 => parsed::<i32>(kind, value),
-        KeyKind::I64 => parsed::<i64>(kind, value),
-        KeyKind::I128 => parsed::<i128>(kind, value),
-        KeyKind::Usize | KeyKind::Unsigned => {
-            let number = match value.as_str() {
-                Some(text) => text.parse::<u128>().ok(),
-                None => value.deserialize_as::<u128>().ok(),
-            };
-            bytes_of(&Unsigned::from(number.ok_or_else(expected)?))
-        }
-        KeyKind::Isize | KeyKind::Signed => {
-            let number = match value.as_str() {
-                Some(text) => text.parse::<i128>().ok(),
-                None => value.deserialize_as::<i128>().ok(),
-            };
-            bytes_of(&Signed::from(number.ok_or_else(expected)?))
-        }
+        KeyKind::Bool => bytes_of(&parsed::<bool>(kind, value)?),
+        KeyKind::U8 => bytes_of(&parsed::<u8>(kind, value)?),
+        KeyKind::U16 => bytes_of(&parsed::<u16>(kind, value)?),
+        KeyKind::U32 => bytes_of(&parsed::<u32>(kind, value)?),
+        KeyKind::U64 => bytes_of(&parsed::<u64>(kind, value)?),
+        KeyKind::U128 => bytes_of(&parsed::<u128>(kind, value)?),
+        KeyKind::I8 => bytes_of(&parsed::<i8>(kind, value)?),
+        KeyKind::I16 => bytes_of(&parsed::<i16>(kind, value)?),
+        KeyKind::I32 => bytes_of(&parsed::<i32>(kind, value)?),
+        KeyKind::I64 => bytes_of(&parsed::<i64>(kind, value)?),
+        KeyKind::I128 => bytes_of(&parsed::<i128>(kind, value)?),
+        KeyKind::Usize | KeyKind::Unsigned => bytes_of(&VarInt::<u128>(parsed(kind, value)?)),
+        KeyKind::Isize | KeyKind::Signed => bytes_of(&VarInt::<i128>(parsed(kind, value)?)),
         KeyKind::String => Ok(text_of(value)?.as_bytes().to_vec()),
         KeyKind::Bytes => match value {
             Value::Bytes(bytes) => Ok(bytes.clone()),

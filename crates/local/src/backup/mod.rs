@@ -36,7 +36,8 @@ use crate::{Result, Storage};
 
 impl Storage {
     /// Blocks until no other backup uses the location.
-    pub(crate) fn lock_backup_location(&self, identity: String) -> Result<LocationGuard<'_>> {
+    #[doc(hidden)]
+    pub fn lock_backup_location(&self, identity: String) -> Result<LocationGuard<'_>> {
         // The backup would mix with the databases.
         if std::path::Path::new(&identity) == resolved(&self.registry().path) {
             let text = format!("{identity} is the folder of this storage: name another one");
@@ -46,7 +47,8 @@ impl Storage {
     }
 
     /// Returns a reporter for the progress listener.
-    pub(crate) fn backup_reporter(&self) -> ProgressReporter<BackupProgress> {
+    #[doc(hidden)]
+    pub fn backup_reporter(&self) -> ProgressReporter<BackupProgress> {
         self.state.configuration.backups.reporter()
     }
 

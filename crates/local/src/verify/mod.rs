@@ -262,12 +262,8 @@ impl Check<'_> {
             (Some(collection), None, Some(keys)) => lost(&collection, keys),
             _ => problem.detail,
         };
-        self.problems.push(Problem {
-            database: self.database.to_owned(),
-            collection: owner.parse().ok(),
-            view: owner.parse().ok(),
-            detail,
-        });
+        let (collection, view) = (owner.parse().ok(), owner.parse().ok());
+        self.add(collection.as_ref(), view.as_ref(), detail);
     }
 
     fn view(&mut self, view: &dyn StoredIndex) -> Result<()> {

@@ -68,7 +68,7 @@ pub(super) fn add(
     Source::visit_all(storage, &databases, |database, source| {
         let last = last.iter().find(|last| last.name == database.name);
         let stored = source.and_then(|source| {
-            let stored = writer.copy(&source, last, internal::backup_reporter(storage))?;
+            let stored = writer.copy(&source, last, storage.backup_reporter())?;
             histories.push((Arc::clone(source.data()), stored.transaction));
             Ok(stored)
         });

@@ -168,7 +168,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// - [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything.
     pub fn add(&self) -> Result<BackupInfo> {
         let objects = self.location.erased();
-        let _guard = internal::lock_backup_location(&self.storage, objects.identity())?;
+        let _guard = self.storage.lock_backup_location(objects.identity())?;
         let objects = &*objects;
         let mut keys = Keyring::open(objects, &self.storage)?;
         let claim = Claim::take(
@@ -271,8 +271,9 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     ///
     /// [`Error::Backup`] if the location cannot list or remove something.
     pub fn keep_last(&self, count: usize) -> Result<Vec<UnreadableBackup>> {
-        let _guard =
-            internal::lock_backup_location(&self.storage, self.location.erased().identity())?;
+        let _guard = self
+            .storage
+            .lock_backup_location(self.location.erased().identity())?;
         self.read(|archive| {
             claim::expect_descendant(&self.storage, archive, &archive.backups()?)?;
             retention::keep_last(archive, count)

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 
+use crate::backend::BackendResult;
 use crate::{Backend, BackendError, CustomServer, Error, Result};
 
 /// Commands for the certificate of a server.
@@ -33,10 +34,7 @@ impl Command {
     ///
     /// Those of [`CustomServer::install_self_signed_certificate`] and [`CustomServer::install_pem_certificate`], and
     /// [`Error::Io`] for files that cannot be read.
-    pub async fn execute<B: Backend>(
-        &self,
-        server: &CustomServer<B>,
-    ) -> Result<(), BackendError<B::Error>> {
+    pub async fn execute<B: Backend>(&self, server: &CustomServer<B>) -> BackendResult<B> {
         match self {
             Self::InstallSelfSigned { overwrite } => {
                 server.install_self_signed_certificate(*overwrite).await?;

@@ -13,6 +13,7 @@ use clap::Parser;
 
 pub use self::log::Log;
 
+use crate::backend::BackendResult;
 use crate::{Backend, BackendError, CustomServer, NoBackend, ServerConfiguration};
 
 /// Commands for a server.
@@ -34,10 +35,7 @@ impl<B: Backend> Command<B> {
     /// # Errors
     ///
     /// Those of [`CustomServer::open`] and of the command.
-    pub async fn execute(
-        self,
-        configuration: ServerConfiguration<B>,
-    ) -> Result<(), BackendError<B::Error>> {
+    pub async fn execute(self, configuration: ServerConfiguration<B>) -> BackendResult<B> {
         let server = CustomServer::open(configuration).await?;
         self.execute_on(server).await
     }
@@ -47,7 +45,7 @@ impl<B: Backend> Command<B> {
     /// # Errors
     ///
     /// Those of the command.
-    pub async fn execute_on(self, server: CustomServer<B>) -> Result<(), BackendError<B::Error>> {
+    pub async fn execute_on(self, server: CustomServer<B>) -> BackendResult<B> {
         match self {
             Self::Certificate(command) => command.execute(&server).await,
             Self::Serve(command) => command.execute(&server).await,

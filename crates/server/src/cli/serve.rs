@@ -18,6 +18,7 @@ use tokio::time::sleep;
 
 use super::log::Log;
 use super::redirect::Redirect;
+use crate::backend::BackendResult;
 use crate::certificates::Origin;
 use crate::service::{AnyTcpService, BoxedStream};
 use crate::{
@@ -133,7 +134,7 @@ impl<B: Backend> Serve<B> {
     /// # Errors
     ///
     /// Fails if any listener does, or if this node is removed from its cluster.
-    pub async fn execute(&self, server: &CustomServer<B>) -> Result<(), BackendError<B::Error>> {
+    pub async fn execute(&self, server: &CustomServer<B>) -> BackendResult<B> {
         self.execute_with(server, ()).await
     }
 
@@ -147,7 +148,7 @@ impl<B: Backend> Serve<B> {
         &self,
         server: &CustomServer<B>,
         service: S,
-    ) -> Result<(), BackendError<B::Error>> {
+    ) -> BackendResult<B> {
         let (command, server) = (self.for_backend::<NoBackend>(), server.erased());
         Ok(command.run(&server, Arc::new(service)).await?)
     }

@@ -18,6 +18,7 @@ use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::{AsyncStorage, Storage};
 
 use self::hooks::BackendHooks;
+use crate::backend::BackendResult;
 use crate::connected_client::encode_message;
 use crate::handle::ServerHandle;
 use crate::state::{Options, ServerState};
@@ -64,9 +65,7 @@ impl<B: Backend> CustomServer<B> {
     /// # Panics
     ///
     /// Panics outside of a Tokio runtime.
-    pub async fn open(
-        configuration: ServerConfiguration<B>,
-    ) -> Result<Self, BackendError<B::Error>> {
+    pub async fn open(configuration: ServerConfiguration<B>) -> BackendResult<B, Self> {
         let configuration = B::configure(configuration)?;
         let options = Options {
             storage: configuration.storage,

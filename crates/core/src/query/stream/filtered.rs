@@ -28,14 +28,6 @@ fn passes<T>(item: &Result<T>, filter: &mut impl FnMut(&T) -> bool) -> bool {
     item.as_ref().map_or(true, filter)
 }
 
-impl<T, F> Filtered<Stream<T>, F> {
-    /// Returns the page token of the last item examined. See [`Stream::token`].
-    #[must_use]
-    pub fn token(&self) -> String {
-        self.stream.token()
-    }
-}
-
 impl<T, F: FnMut(&T) -> bool> Iterator for Filtered<Stream<T>, F> {
     type Item = Result<T>;
 
@@ -44,7 +36,7 @@ impl<T, F: FnMut(&T) -> bool> Iterator for Filtered<Stream<T>, F> {
     }
 }
 
-#[cfg(feature = "async")]
+#[bonsaidb_macros::twin(optional)]
 impl<T, F> Filtered<AsyncStream<T>, F> {
     /// Returns the page token of the last item examined. See [`AsyncStream::token`].
     #[must_use]

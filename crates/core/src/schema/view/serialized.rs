@@ -17,6 +17,7 @@ use crate::{Error, Result};
     label = "not a view with serialized values",
     note = "derive it: `#[derive(Clone, View, ViewSchema)]` and `#[view(collection = .., key = .., value = ..)]`"
 )]
+#[bonsaidb_macros::twin(methods, optional)]
 pub trait SerializedView: View {
     /// The serialization format of values. Keys use the key encoding.
     type Format: OwnedDeserializer<Self::Value>;
@@ -45,14 +46,6 @@ pub trait SerializedView: View {
     }
 
     /// Returns the builder for queries, as [`Connection::view`] does.
-    fn entries<Database: Connection>(
-        database: &Database,
-    ) -> connection::View<'_, Database, Self, Self::Key> {
-        database.view::<Self>()
-    }
-
-    /// Returns the builder for queries, as [`AsyncConnection::view`] does.
-    #[cfg(feature = "async")]
     fn entries_async<Database: AsyncConnection>(
         database: &Database,
     ) -> connection::AsyncView<'_, Database, Self, Self::Key> {
