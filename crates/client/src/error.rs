@@ -69,16 +69,9 @@ impl From<Error> for core::Error {
     }
 }
 
-impl From<core::serialization::Error> for Error {
-    fn from(error: core::serialization::Error) -> Self {
-        Self::Core(error.into())
-    }
-}
-
-impl From<core::transmog_pot::pot::Error> for Error {
-    fn from(error: core::transmog_pot::pot::Error) -> Self {
-        Self::Core(core::Error::from(error))
-    }
+bonsaidb_core::impl_from! { for Error:
+    |error: core::serialization::Error| Self::Core(error.into());
+    |error: core::transmog_pot::pot::Error| Self::Core(core::Error::from(error));
 }
 
 impl From<ApiError<Infallible>> for Error {

@@ -146,16 +146,9 @@ impl de::Visitor<'_> for NameVisitor {
     }
 }
 
-impl From<&'static str> for Name {
-    fn from(text: &'static str) -> Self {
-        Self(Text::Static(text))
-    }
-}
-
-impl From<String> for Name {
-    fn from(text: String) -> Self {
-        Self(Text::Shared(Arc::new(text.into_boxed_str())))
-    }
+crate::impl_from! { for Name:
+    |text: &'static str| Self(Text::Static(text));
+    |text: String| Self(Text::Shared(Arc::new(text.into_boxed_str())));
 }
 
 impl From<Cow<'static, str>> for Name {
@@ -190,22 +183,12 @@ impl AsRef<str> for Authority {
     }
 }
 
-impl From<Name> for Authority {
-    fn from(name: Name) -> Self {
-        Self(name)
-    }
+crate::impl_from! { for Authority:
+    |name: Name| Self(name);
+    |text: &'static str| Self(text.into());
+    |text: String| Self(text.into());
+    |text: Cow<'static, str>| Self(text.into());
 }
-
-macro_rules! authority_from {
-    ($($text:ty),*) => { $(
-        impl From<$text> for Authority {
-            fn from(text: $text) -> Self {
-                Self(Name::from(text))
-            }
-        }
-    )* };
-}
-authority_from!(&'static str, String, Cow<'static, str>);
 
 /// A name with its authority.
 pub trait Qualified: Display + Sized {

@@ -456,65 +456,18 @@ impl Error {
     }
 }
 
-impl<T> From<InsertError<T>> for Error {
-    fn from(error: InsertError<T>) -> Self {
-        Self::Core(error.error)
-    }
-}
-
-#[cfg(feature = "compat")]
-impl From<core::transmog_pot::pot::Error> for Error {
-    fn from(error: core::transmog_pot::pot::Error) -> Self {
-        Self::Serialization(serde::de::Error::custom(error))
-    }
-}
-
-impl From<InvalidNameError> for Error {
-    fn from(error: InvalidNameError) -> Self {
-        Self::Core(error.into())
-    }
-}
-
-impl From<PermissionDenied> for Error {
-    fn from(error: PermissionDenied) -> Self {
-        Self::Core(error.into())
-    }
-}
-
-impl From<FromUtf8Error> for Error {
-    fn from(error: FromUtf8Error) -> Self {
-        Self::Core(error.into())
-    }
-}
-
-impl From<ChangesError> for Error {
-    fn from(error: ChangesError) -> Self {
-        Self::Core(error.into())
-    }
-}
-
-impl From<pubsub::Disconnected> for Error {
-    fn from(_: pubsub::Disconnected) -> Self {
-        Self::InternalCommunication
-    }
-}
-
-impl From<pubsub::TryReceiveError> for Error {
-    fn from(_: pubsub::TryReceiveError) -> Self {
-        Self::InternalCommunication
-    }
-}
-
-impl From<std::str::Utf8Error> for Error {
-    fn from(error: std::str::Utf8Error) -> Self {
-        Self::Core(core::Error::InvalidUnicode(error.to_string()))
-    }
-}
-
-impl From<Arc<Self>> for Error {
-    fn from(error: Arc<Self>) -> Self {
-        Self::Job(error)
-    }
+bonsaidb_core::impl_from! { for Error:
+    [T] |error: InsertError<T>| Self::Core(error.error);
+    #[cfg(feature = "compat")]
+    |error: core::transmog_pot::pot::Error| Self::Serialization(serde::de::Error::custom(error));
+    |error: InvalidNameError| Self::Core(error.into());
+    |error: PermissionDenied| Self::Core(error.into());
+    |error: FromUtf8Error| Self::Core(error.into());
+    |error: ChangesError| Self::Core(error.into());
+    |_: pubsub::Disconnected| Self::InternalCommunication;
+    |_: pubsub::TryReceiveError| Self::InternalCommunication;
+    |error: std::str::Utf8Error| Self::Core(core::Error::InvalidUnicode(error.to_string()));
+    |error: Arc<Self>| Self::Job(error);
 }
 
 impl From<Error> for core::Error {

@@ -184,20 +184,8 @@ impl From<DefaultPermissions> for Permissions {
     }
 }
 
-impl From<Permissions> for DefaultPermissions {
-    fn from(permissions: Permissions) -> Self {
-        Self::Permissions(permissions)
-    }
-}
-
-impl From<Vec<Statement>> for DefaultPermissions {
-    fn from(statements: Vec<Statement>) -> Self {
-        Self::Permissions(Permissions::from(statements))
-    }
-}
-
-impl From<Statement> for DefaultPermissions {
-    fn from(statement: Statement) -> Self {
-        Self::from(vec![statement])
-    }
+bonsaidb_core::impl_from! { for DefaultPermissions:
+    |permissions: Permissions| Self::Permissions(permissions);
+    |statements: Vec<Statement>| Self::Permissions(Permissions::from(statements));
+    |statement: Statement| Self::from(vec![statement]);
 }

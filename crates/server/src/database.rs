@@ -98,14 +98,7 @@ impl<B: Backend> AsyncPubSubHandle for ServerDatabase<B> {
     }
 }
 
-impl<B: Backend> From<ServerDatabase<B>> for Database {
-    fn from(database: ServerDatabase<B>) -> Self {
-        database.database.into_blocking()
-    }
-}
-
-impl<B: Backend> From<&ServerDatabase<B>> for Database {
-    fn from(database: &ServerDatabase<B>) -> Self {
-        database.database.to_blocking()
-    }
+bonsaidb_core::impl_from! { for Database:
+    [B: Backend] |database: ServerDatabase<B>| database.database.into_blocking();
+    [B: Backend] |database: &ServerDatabase<B>| database.database.to_blocking();
 }

@@ -131,20 +131,10 @@ convert!(
     core::transmog_pot::pot::Error
 );
 
-/// Implements conversions into [`Error::Core`].
-macro_rules! convert_by_core {
-    ($($error:ty $(where $item:ident)?),*) => {
-        $(impl<$($item)?> From<$error> for Error {
-            fn from(error: $error) -> Self {
-                Self::Core(error.into())
-            }
-        })*
-    };
+bonsaidb_core::impl_from! { for Error:
+    |error: PermissionDenied| Self::Core(error.into());
+    |error: InvalidNameError| Self::Core(error.into());
+    [T] |error: InsertError<T>| Self::Core(error.into());
+    |error: core::serialization::Error| Self::Core(error.into());
+    |error: core::transmog_pot::pot::Error| Self::Core(error.into());
 }
-convert_by_core!(
-    PermissionDenied,
-    InvalidNameError,
-    InsertError<T> where T,
-    core::serialization::Error,
-    core::transmog_pot::pot::Error
-);

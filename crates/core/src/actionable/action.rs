@@ -63,16 +63,9 @@ pub enum ActionNameList {
     All,
 }
 
-impl<T: Action> From<T> for ActionNameList {
-    fn from(action: T) -> Self {
-        Self::List(vec![action.name()])
-    }
-}
-
-impl<T: Action> From<Vec<T>> for ActionNameList {
-    fn from(actions: Vec<T>) -> Self {
-        Self::List(actions.iter().map(Action::name).collect())
-    }
+crate::impl_from! { for ActionNameList:
+    [T: Action] |action: T| Self::List(vec![action.name()]);
+    [T: Action] |actions: Vec<T>| Self::List(actions.iter().map(Action::name).collect());
 }
 
 #[cfg(test)]

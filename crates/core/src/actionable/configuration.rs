@@ -34,28 +34,11 @@ impl Configuration {
     }
 }
 
-impl From<u64> for Configuration {
-    fn from(value: u64) -> Self {
-        Self::Unsigned(value)
-    }
-}
-
-impl From<i64> for Configuration {
-    fn from(value: i64) -> Self {
-        Self::Signed(value)
-    }
-}
-
-impl From<String> for Configuration {
-    fn from(text: String) -> Self {
-        Self::String(text)
-    }
-}
-
-impl From<&str> for Configuration {
-    fn from(text: &str) -> Self {
-        Self::String(text.to_owned())
-    }
+crate::impl_from! { for Configuration:
+    |value: u64| Self::Unsigned(value);
+    |value: i64| Self::Signed(value);
+    |text: String| Self::String(text);
+    |text: &str| Self::String(text.to_owned());
 }
 
 #[cfg(test)]

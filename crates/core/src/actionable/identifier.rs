@@ -100,58 +100,16 @@ impl Display for Identifier<'_> {
     }
 }
 
-impl From<u64> for Identifier<'_> {
-    fn from(value: u64) -> Self {
-        Self::Integer(value)
-    }
-}
-
-impl<'a> From<&'a str> for Identifier<'a> {
-    fn from(text: &'a str) -> Self {
-        Self::String(Cow::Borrowed(text))
-    }
-}
-
-impl<'a> From<&'a String> for Identifier<'a> {
-    fn from(text: &'a String) -> Self {
-        Self::String(Cow::Borrowed(text))
-    }
-}
-
-impl From<String> for Identifier<'_> {
-    fn from(text: String) -> Self {
-        Self::String(Cow::Owned(text))
-    }
-}
-
-impl<'a> From<&'a [u8]> for Identifier<'a> {
-    fn from(bytes: &'a [u8]) -> Self {
-        Self::Bytes(Cow::Borrowed(bytes))
-    }
-}
-
-impl<'a, const N: usize> From<&'a [u8; N]> for Identifier<'a> {
-    fn from(bytes: &'a [u8; N]) -> Self {
-        Self::Bytes(Cow::Borrowed(bytes))
-    }
-}
-
-impl<const N: usize> From<[u8; N]> for Identifier<'_> {
-    fn from(bytes: [u8; N]) -> Self {
-        Self::Bytes(Cow::Owned(bytes.to_vec()))
-    }
-}
-
-impl<'a> From<&'a Vec<u8>> for Identifier<'a> {
-    fn from(bytes: &'a Vec<u8>) -> Self {
-        Self::Bytes(Cow::Borrowed(bytes))
-    }
-}
-
-impl From<Vec<u8>> for Identifier<'_> {
-    fn from(bytes: Vec<u8>) -> Self {
-        Self::Bytes(Cow::Owned(bytes))
-    }
+crate::impl_from! { for Identifier<'a>:
+    ['a] |value: u64| Self::Integer(value);
+    ['a] |text: &'a str| Self::String(Cow::Borrowed(text));
+    ['a] |text: &'a String| Self::String(Cow::Borrowed(text));
+    ['a] |text: String| Self::String(Cow::Owned(text));
+    ['a] |bytes: &'a [u8]| Self::Bytes(Cow::Borrowed(bytes));
+    ['a, const N: usize] |bytes: &'a [u8; N]| Self::Bytes(Cow::Borrowed(bytes));
+    ['a, const N: usize] |bytes: [u8; N]| Self::Bytes(Cow::Owned(bytes.to_vec()));
+    ['a] |bytes: &'a Vec<u8>| Self::Bytes(Cow::Borrowed(bytes));
+    ['a] |bytes: Vec<u8>| Self::Bytes(Cow::Owned(bytes));
 }
 
 // Serde's own form of `Cow<[u8]>` is a sequence of numbers, twice the size.

@@ -60,22 +60,10 @@ impl<'a> IntoIterator for ResourceName<'a> {
     }
 }
 
-impl<'a> From<&[Identifier<'a>]> for ResourceName<'a> {
-    fn from(segments: &[Identifier<'a>]) -> Self {
-        Self(segments.to_vec())
-    }
-}
-
-impl<'a> From<&'a str> for ResourceName<'a> {
-    fn from(name: &'a str) -> Self {
-        Self::named(name)
-    }
-}
-
-impl From<u64> for ResourceName<'_> {
-    fn from(name: u64) -> Self {
-        Self::named(name)
-    }
+crate::impl_from! { for ResourceName<'a>:
+    ['a] |segments: &[Identifier<'a>]| Self(segments.to_vec());
+    ['a] |name: &'a str| Self::named(name);
+    ['a] |name: u64| Self::named(name);
 }
 
 impl Display for ResourceName<'_> {

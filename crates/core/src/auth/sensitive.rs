@@ -22,16 +22,9 @@ pub struct SensitiveString(pub String);
 #[serde(transparent)]
 pub struct SensitiveBytes(pub Bytes);
 
-impl From<String> for SensitiveString {
-    fn from(text: String) -> Self {
-        Self(text)
-    }
-}
-
-impl From<&str> for SensitiveString {
-    fn from(text: &str) -> Self {
-        Self(text.to_owned())
-    }
+crate::impl_from! { for SensitiveString:
+    |text: String| Self(text);
+    |text: &str| Self(text.to_owned());
 }
 
 macro_rules! impl_sensitive {

@@ -20,17 +20,10 @@ impl Error {
     }
 }
 
-impl From<crate::serialization::Error> for Error {
-    fn from(error: crate::serialization::Error) -> Self {
-        Self::Core(error.into())
-    }
-}
-
-#[cfg(feature = "compat")]
-impl From<transmog_pot::pot::Error> for Error {
-    fn from(error: transmog_pot::pot::Error) -> Self {
-        Self::Core(error.into())
-    }
+crate::impl_from! { for Error:
+    |error: crate::serialization::Error| Self::Core(error.into());
+    #[cfg(feature = "compat")]
+    |error: transmog_pot::pot::Error| Self::Core(error.into());
 }
 
 impl From<Error> for crate::Error {

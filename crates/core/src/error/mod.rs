@@ -371,33 +371,11 @@ impl Error {
     }
 }
 
-impl From<crate::serialization::Error> for Error {
-    fn from(error: crate::serialization::Error) -> Self {
-        Self::other("pot", error)
-    }
-}
-
-#[cfg(feature = "compat")]
-impl From<transmog_pot::pot::Error> for Error {
-    fn from(error: transmog_pot::pot::Error) -> Self {
-        Self::other("pot", error)
-    }
-}
-
-impl<T> From<InsertError<T>> for Error {
-    fn from(error: InsertError<T>) -> Self {
-        error.error
-    }
-}
-
-impl From<std::string::FromUtf8Error> for Error {
-    fn from(error: std::string::FromUtf8Error) -> Self {
-        Self::InvalidUnicode(error.to_string())
-    }
-}
-
-impl From<InvalidHexadecimal> for Error {
-    fn from(error: InvalidHexadecimal) -> Self {
-        Self::other("invalid hexadecimal", error)
-    }
+crate::impl_from! { for Error:
+    |error: crate::serialization::Error| Self::other("pot", error);
+    #[cfg(feature = "compat")]
+    |error: transmog_pot::pot::Error| Self::other("pot", error);
+    [T] |error: InsertError<T>| error.error;
+    |error: std::string::FromUtf8Error| Self::InvalidUnicode(error.to_string());
+    |error: InvalidHexadecimal| Self::other("invalid hexadecimal", error);
 }

@@ -21,16 +21,9 @@ pub enum NonZeroKeyError {
     ValueIsZero,
 }
 
-impl From<TryFromSliceError> for NonZeroKeyError {
-    fn from(_: TryFromSliceError) -> Self {
-        Self::IncorrectByteLength
-    }
-}
-
-impl From<IncorrectByteLength> for NonZeroKeyError {
-    fn from(_: IncorrectByteLength) -> Self {
-        Self::IncorrectByteLength
-    }
+crate::impl_from! { for NonZeroKeyError:
+    |_: TryFromSliceError| Self::IncorrectByteLength;
+    |_: IncorrectByteLength| Self::IncorrectByteLength;
 }
 
 impl From<NonZeroKeyError> for io::Error {

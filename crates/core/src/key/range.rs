@@ -197,39 +197,17 @@ impl<'a, T: ?Sized> From<Bound<&'a T>> for ops::Bound<&'a T> {
     }
 }
 
-impl<T> From<ops::Range<T>> for Range<T> {
-    fn from(range: ops::Range<T>) -> Self {
-        Self::default().start_at(range.start).before(range.end)
-    }
-}
-
-impl<T> From<ops::RangeFrom<T>> for Range<T> {
-    fn from(range: ops::RangeFrom<T>) -> Self {
-        Self::default().start_at(range.start)
-    }
-}
-
-impl<T> From<ops::RangeTo<T>> for Range<T> {
-    fn from(range: ops::RangeTo<T>) -> Self {
-        Self::default().before(range.end)
-    }
+crate::impl_from! { for Range<T>:
+    [T] |range: ops::Range<T>| Self::default().start_at(range.start).before(range.end);
+    [T] |range: ops::RangeFrom<T>| Self::default().start_at(range.start);
+    [T] |range: ops::RangeTo<T>| Self::default().before(range.end);
+    [T] |range: ops::RangeToInclusive<T>| Self::default().end_at(range.end);
+    [T] |_: ops::RangeFull| Self::default();
 }
 
 impl<T: Clone> From<ops::RangeInclusive<T>> for Range<T> {
     fn from(range: ops::RangeInclusive<T>) -> Self {
         let (start, end) = range.into_inner();
         Self::default().start_at(start).end_at(end)
-    }
-}
-
-impl<T> From<ops::RangeToInclusive<T>> for Range<T> {
-    fn from(range: ops::RangeToInclusive<T>) -> Self {
-        Self::default().end_at(range.end)
-    }
-}
-
-impl<T> From<ops::RangeFull> for Range<T> {
-    fn from(_: ops::RangeFull) -> Self {
-        Self::default()
     }
 }

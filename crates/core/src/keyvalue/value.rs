@@ -99,20 +99,11 @@ impl Value {
     }
 }
 
-impl From<Numeric> for Value {
-    fn from(number: Numeric) -> Self {
-        Self::Numeric(number)
-    }
+crate::impl_from! { for Value:
+    |number: Numeric| Self::Numeric(number);
+    |number: u64| Self::Numeric(number.into());
+    |number: i64| Self::Numeric(number.into());
+    |number: f64| Self::Numeric(number.into());
+    |bytes: Vec<u8>| Self::Bytes(bytes.into());
+    |bytes: &[u8]| Self::Bytes(bytes.into());
 }
-
-/// Numbers and bytes as values.
-macro_rules! from {
-    ($($type:ty => $variant:ident),*) => {
-        $(impl From<$type> for Value {
-            fn from(value: $type) -> Self {
-                Self::$variant(value.into())
-            }
-        })*
-    };
-}
-from!(u64 => Numeric, i64 => Numeric, f64 => Numeric, Vec<u8> => Bytes, &[u8] => Bytes);

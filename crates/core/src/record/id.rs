@@ -172,16 +172,9 @@ impl<const N: usize> TryFrom<[u8; N]> for DocumentId {
     }
 }
 
-impl From<DocumentId> for Identifier<'_> {
-    fn from(id: DocumentId) -> Self {
-        Identifier::from(id.to_vec())
-    }
-}
-
-impl<'a> From<&'a DocumentId> for Identifier<'a> {
-    fn from(id: &'a DocumentId) -> Self {
-        Identifier::from(&**id)
-    }
+crate::impl_from! { for Identifier<'a>:
+    ['a] |id: DocumentId| Identifier::from(id.to_vec());
+    ['a] |id: &'a DocumentId| Identifier::from(&**id);
 }
 
 impl<'k> Key<'k> for DocumentId {

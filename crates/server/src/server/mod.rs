@@ -209,16 +209,9 @@ impl<B: Backend> HasSession for CustomServer<B> {
     }
 }
 
-impl<B: Backend> From<CustomServer<B>> for Storage {
-    fn from(server: CustomServer<B>) -> Self {
-        server.handle.storage.into_blocking()
-    }
-}
-
-impl<B: Backend> From<&CustomServer<B>> for Storage {
-    fn from(server: &CustomServer<B>) -> Self {
-        server.handle.storage.to_blocking()
-    }
+bonsaidb_core::impl_from! { for Storage:
+    [B: Backend] |server: CustomServer<B>| server.handle.storage.into_blocking();
+    [B: Backend] |server: &CustomServer<B>| server.handle.storage.to_blocking();
 }
 
 impl<B: Backend> Debug for CustomServer<B> {

@@ -19,16 +19,9 @@ impl CompositeKeyError {
     }
 }
 
-impl From<TryFromIntError> for CompositeKeyError {
-    fn from(error: TryFromIntError) -> Self {
-        Self::new(error)
-    }
-}
-
-impl From<io::Error> for CompositeKeyError {
-    fn from(error: io::Error) -> Self {
-        Self::new(error)
-    }
+crate::impl_from! { for CompositeKeyError:
+    |error: TryFromIntError| Self::new(error);
+    |error: io::Error| Self::new(error);
 }
 
 /// A field contains a null byte and the composite key denies them.

@@ -20,14 +20,7 @@ pub enum TimeError {
 #[error("the time cannot be represented by the target type")]
 pub struct DeltaNotRepresentable;
 
-impl From<DeltaNotRepresentable> for TimeError {
-    fn from(_: DeltaNotRepresentable) -> Self {
-        Self::DeltaNotRepresentable
-    }
-}
-
-impl From<io::Error> for TimeError {
-    fn from(_: io::Error) -> Self {
-        Self::InvalidValue
-    }
+crate::impl_from! { for TimeError:
+    |_: DeltaNotRepresentable| Self::DeltaNotRepresentable;
+    |_: io::Error| Self::InvalidValue;
 }

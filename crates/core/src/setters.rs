@@ -1,0 +1,31 @@
+//! The setters of configuration builders.
+
+/// Defines methods that take `self`, assign one field, and return `self`.
+///
+/// ```
+/// struct Options {
+///     limit: Option<u32>,
+/// }
+///
+/// impl Options {
+///     bonsaidb_core::setters! {
+///         /// Sets the limit.
+///         pub const fn limit(count: u32) { limit = Some(count) }
+///     }
+/// }
+/// ```
+#[doc(hidden)]
+#[macro_export]
+macro_rules! setters {
+    ($(
+        $(#[$attribute:meta])*
+        $visibility:vis $($words:ident)+ $(<$generic:ident: $bound:path>)? ($($parameters:tt)*) { $($assignment:tt)+ }
+    )+) => {$(
+        $(#[$attribute])*
+        #[must_use = "the method returns the changed builder"]
+        $visibility $($words)+ $(<$generic: $bound>)? (mut self, $($parameters)*) -> Self {
+            self.$($assignment)+;
+            self
+        }
+    )+};
+}
