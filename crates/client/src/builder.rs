@@ -86,23 +86,14 @@ impl<Mode> Builder<Mode> {
         self
     }
 
-    /// Sets the timeout of a request, including its retries. The default is 60 seconds.
-    pub fn with_request_timeout(mut self, timeout: impl Into<Duration>) -> Self {
-        self.request_timeout = timeout.into();
-        self
-    }
-
-    /// Sets the timeout for connecting. The default is 60 seconds.
-    pub fn with_connect_timeout(mut self, timeout: impl Into<Duration>) -> Self {
-        self.connect_timeout = timeout.into();
-        self
-    }
-
-    /// Sets whether sessions are resumed after a reconnect within ten minutes, also across a restart of the server. The
-    /// default is `true`. Otherwise their handles become anonymous.
-    pub const fn resume_sessions(mut self, resume: bool) -> Self {
-        self.resumes_sessions = resume;
-        self
+    bonsaidb_core::setters! {
+        /// Sets the timeout of a request, including its retries. The default is 60 seconds.
+        pub fn with_request_timeout(timeout: impl Into<Duration>) { request_timeout = timeout.into() }
+        /// Sets the timeout for connecting. The default is 60 seconds.
+        pub fn with_connect_timeout(timeout: impl Into<Duration>) { connect_timeout = timeout.into() }
+        /// Sets whether sessions are resumed after a reconnect within ten minutes, also across a restart of the server. The
+        /// default is `true`. Otherwise their handles become anonymous.
+        pub const fn resume_sessions(resume: bool) { resumes_sessions = resume }
     }
 
     fn finish(self, runtime: Handle) -> Result<AsyncClient> {
@@ -133,17 +124,10 @@ impl Builder<Async> {
     }
 }
 
-impl<Mode> Debug for Builder<Mode> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Builder")
-            .field(
-                "urls",
-                &self.urls.iter().map(Url::as_str).collect::<Vec<_>>(),
-            )
-            .field("callbacks", &self.callbacks)
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!([Mode] self => Builder<Mode> {
+    urls: self.urls.iter().map(Url::as_str).collect::<Vec<_>>(),
+    callbacks: self.callbacks,
+});
 
 impl AsyncClient {
     /// Configures a client of the server at `url`.

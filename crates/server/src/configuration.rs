@@ -77,55 +77,28 @@ impl<B: Backend> ServerConfiguration<B> {
         Self::default_for(backend).path(path)
     }
 
-    /// Sets the strategy that chooses the nodes of new databases in a cluster.
-    #[cfg(feature = "cluster")]
-    pub fn select_nodes(mut self, selector: impl crate::cluster::SelectNodes) -> Self {
-        self.selector = Some(std::sync::Arc::new(selector));
-        self
-    }
-
-    /// Sets [`server_name`](Self::server_name).
-    pub fn server_name(mut self, name: impl Into<String>) -> Self {
-        self.server_name = name.into();
-        self
-    }
-
-    /// Sets [`client_simultaneous_request_limit`](Self::client_simultaneous_request_limit).
-    pub const fn client_simultaneous_request_limit(mut self, limit: usize) -> Self {
-        self.client_simultaneous_request_limit = limit;
-        self
-    }
-
-    /// Sets [`request_workers`](Self::request_workers).
-    pub const fn request_workers(mut self, workers: usize) -> Self {
-        self.request_workers = workers;
-        self
-    }
-
-    /// Sets [`default_permissions`](Self::default_permissions).
-    pub fn default_permissions<P: Into<DefaultPermissions>>(mut self, permissions: P) -> Self {
-        self.default_permissions = permissions.into();
-        self
-    }
-
-    /// Sets [`accept_missing_log`](StorageConfiguration::accept_missing_log) of the storage.
-    pub fn accept_missing_log(mut self, accept: bool) -> Self {
-        self.storage = self.storage.accept_missing_log(accept);
-        self
-    }
-
-    /// Sets [`contact_email`](AcmeConfiguration::contact_email).
-    #[cfg(feature = "acme")]
-    pub fn acme_contact_email(mut self, address: impl Into<String>) -> Self {
-        self.acme.contact_email = Some(address.into());
-        self
-    }
-
-    /// Sets [`directory`](AcmeConfiguration::directory).
-    #[cfg(feature = "acme")]
-    pub fn acme_directory(mut self, url: impl Into<String>) -> Self {
-        self.acme.directory = url.into();
-        self
+    bonsaidb_core::setters! {
+        /// Sets the strategy that chooses the nodes of new databases in a cluster.
+        #[cfg(feature = "cluster")]
+        pub fn select_nodes(selector: impl crate::cluster::SelectNodes) { selector = Some(std::sync::Arc::new(selector)) }
+        /// Sets [`server_name`](Self::server_name).
+        pub fn server_name(name: impl Into<String>) { server_name = name.into() }
+        /// Sets [`client_simultaneous_request_limit`](Self::client_simultaneous_request_limit).
+        pub const fn client_simultaneous_request_limit(limit: usize) { client_simultaneous_request_limit = limit }
+        /// Sets [`request_workers`](Self::request_workers).
+        pub const fn request_workers(workers: usize) { request_workers = workers }
+        /// Sets [`default_permissions`](Self::default_permissions).
+        pub fn default_permissions<P: Into<DefaultPermissions>>(permissions: P) {
+            default_permissions = permissions.into()
+        }
+        /// Sets [`accept_missing_log`](StorageConfiguration::accept_missing_log) of the storage.
+        pub fn accept_missing_log(accept: bool) { storage.accept_missing_log = accept }
+        /// Sets [`contact_email`](AcmeConfiguration::contact_email).
+        #[cfg(feature = "acme")]
+        pub fn acme_contact_email(address: impl Into<String>) { acme.contact_email = Some(address.into()) }
+        /// Sets [`directory`](AcmeConfiguration::directory).
+        #[cfg(feature = "acme")]
+        pub fn acme_directory(url: impl Into<String>) { acme.directory = url.into() }
     }
 
     /// Registers `Dispatcher` as the handler of an API. It replaces an earlier handler for the same name.

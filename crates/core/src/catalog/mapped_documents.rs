@@ -79,13 +79,7 @@ pub struct MappedDocumentsIter<'a, D, V: View> {
     next: usize,
 }
 
-impl<D, V: View> Debug for MappedDocumentsIter<'_, D, V> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("MappedDocumentsIter")
-            .field("next", &self.next)
-            .finish_non_exhaustive()
-    }
-}
+crate::debug_fields!([D, V: View] self => MappedDocumentsIter<'_, D, V> { next: self.next });
 
 impl<'a, D, V: View> Iterator for MappedDocumentsIter<'a, D, V> {
     type Item = MappedDocument<'a, D, V::Key, V::Value>;

@@ -136,12 +136,8 @@ impl<Config: FileLayout> Clone for FileBuilder<'_, Config> {
     }
 }
 
-impl<Config: FileLayout> Debug for FileBuilder<'_, Config> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("FileBuilder")
-            .field("path", &self.path)
-            .field("contents", &self.contents.len())
-            .field("metadata", &self.metadata)
-            .finish()
-    }
-}
+bonsaidb_core::debug_fields!([Config: FileLayout] self => FileBuilder<'_, Config> {
+    path: self.path,
+    contents: self.contents.len(),
+    metadata: self.metadata,
+});

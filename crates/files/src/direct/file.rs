@@ -274,15 +274,11 @@ impl<Database: Clone, Config: FileLayout> Clone for File<Database, Config> {
     }
 }
 
-impl<Database: Clone, Config: FileLayout> Debug for File<Database, Config> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("File")
-            .field("id", &self.id())
-            .field("path", &self.path())
-            .field("metadata", self.metadata())
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!([Database: Clone, Config: FileLayout] self => File<Database, Config> {
+    id: self.id(),
+    path: self.path(),
+    metadata: self.metadata(),
+});
 
 /// Two handles are equal if they have the same file with the same path and metadata.
 impl<Database: Clone, Config: FileLayout> PartialEq for File<Database, Config> {

@@ -47,46 +47,69 @@ pub trait Builder: Sized {
         Ok(self)
     }
 
-    /// Sets [`StorageConfiguration::memory_only`].
-    #[must_use]
-    fn memory_only(mut self) -> Self {
-        self.storage_mut().memory_only = true;
-        self
-    }
-
-    /// Sets [`StorageConfiguration::read_only`].
-    #[must_use]
-    fn read_only(mut self) -> Self {
-        self.storage_mut().read_only = true;
-        self
-    }
-
-    /// Sets [`StorageConfiguration::path`].
-    #[must_use]
-    fn path<P: AsRef<Path>>(mut self, path: P) -> Self {
-        self.storage_mut().path = Some(path.as_ref().to_owned());
-        self
-    }
-
-    /// Sets [`StorageConfiguration::unique_id`].
-    #[must_use]
-    fn unique_id(mut self, unique_id: u64) -> Self {
-        self.storage_mut().unique_id = Some(unique_id);
-        self
-    }
-
-    /// Sets [`StorageConfiguration::lock_wait`].
-    #[must_use]
-    fn lock_wait(mut self, wait: Duration) -> Self {
-        self.storage_mut().lock_wait = wait;
-        self
-    }
-
-    /// Sets [`StorageConfiguration::memory_bytes`].
-    #[must_use]
-    fn memory_bytes(mut self, bytes: usize) -> Self {
-        self.storage_mut().memory_bytes = bytes;
-        self
+    bonsaidb_core::setters! {
+        /// Sets [`StorageConfiguration::memory_only`].
+        fn memory_only() { storage_mut().memory_only = true }
+        /// Sets [`StorageConfiguration::read_only`].
+        fn read_only() { storage_mut().read_only = true }
+        /// Sets [`StorageConfiguration::path`].
+        fn path<P: AsRef<Path>>(path: P) { storage_mut().path = Some(path.as_ref().to_owned()) }
+        /// Sets [`StorageConfiguration::unique_id`].
+        fn unique_id(unique_id: u64) { storage_mut().unique_id = Some(unique_id) }
+        /// Sets [`StorageConfiguration::lock_wait`].
+        fn lock_wait(wait: Duration) { storage_mut().lock_wait = wait }
+        /// Sets [`StorageConfiguration::memory_bytes`].
+        fn memory_bytes(bytes: usize) { storage_mut().memory_bytes = bytes }
+        /// Sets [`StorageConfiguration::vault_key_storage`].
+        #[cfg(feature = "encryption")]
+        fn vault_key_storage<V: AnyVaultKeyStorage>(storage: V) {
+            storage_mut().vault_key_storage = Some(Arc::new(storage))
+        }
+        /// Sets [`StorageConfiguration::default_encryption_key`].
+        #[cfg(feature = "encryption")]
+        fn default_encryption_key(key: KeyId) { storage_mut().default_encryption_key = Some(key) }
+        /// Sets [`Tasks::worker_count`](crate::config::Tasks::worker_count).
+        fn tasks_worker_count(worker_count: usize) { storage_mut().workers.worker_count = worker_count }
+        /// Sets [`Tasks::parallelization`](crate::config::Tasks::parallelization).
+        fn tasks_parallelization(parallelization: usize) { storage_mut().workers.parallelization = parallelization }
+        /// Sets [`Views::check_integrity_on_open`](crate::config::Views::check_integrity_on_open).
+        fn check_view_integrity_on_open(verify: bool) { storage_mut().views.check_integrity_on_open = verify }
+        /// Sets [`StorageConfiguration::transactions_kept`].
+        fn transactions_kept(count: u64) { storage_mut().transactions_kept = count }
+        /// Sets [`StorageConfiguration::keep_history`].
+        fn keep_history(keep: bool) { storage_mut().keep_history = keep }
+        /// Sets [`StorageConfiguration::key_value_persistence`].
+        fn key_value_persistence(persistence: KeyValuePersistence) { storage_mut().key_value_persistence = persistence }
+        /// Sets [`StorageConfiguration::argon`].
+        #[cfg(feature = "password-hashing")]
+        fn argon(configuration: ArgonConfiguration) { storage_mut().argon = configuration }
+        /// Sets [`StorageConfiguration::default_compression`].
+        #[cfg(feature = "compression")]
+        fn default_compression(compression: Compression) { storage_mut().default_compression = Some(compression) }
+        /// Sets [`StorageConfiguration::subscriber_bytes`].
+        fn subscriber_bytes(bytes: usize) { storage_mut().subscriber_bytes = bytes }
+        /// Calls `listener` after each batch while a new or changed view is built. It runs on its own thread, and may use
+        /// the database. The query or transaction that needs the view waits for it.
+        fn on_indexing_progress(listener: impl Fn(&IndexingProgress) + Send + Sync + 'static) {
+            storage_mut().progress = ProgressListener::new(listener)
+        }
+        /// Calls `listener` periodically, on its own thread, while a database is verified.
+        fn on_verification_progress(listener: impl Fn(&VerificationProgress) + Send + Sync + 'static) {
+            storage_mut().verification = ProgressListener::new(listener)
+        }
+        /// Calls `listener` on its own thread during a backup or restore: periodically, and after each database.
+        fn on_backup_progress(listener: impl Fn(&BackupProgress) + Send + Sync + 'static) {
+            storage_mut().backups = ProgressListener::new(listener)
+        }
+        /// Calls `listener` periodically and at the end while a database is compacted or first encrypted. It runs on its
+        /// own thread, and must not use the storage, whose opening may be waiting for it.
+        fn on_compaction_progress(listener: impl Fn(&CompactionProgress) + Send + Sync + 'static) {
+            storage_mut().compaction = ProgressListener::new(listener)
+        }
+        /// Sets [`StorageConfiguration::authenticated_permissions`].
+        fn authenticated_permissions<P: Into<Permissions>>(permissions: P) {
+            storage_mut().authenticated_permissions = permissions.into()
+        }
     }
 
     /// The earlier name of [`memory_bytes`](Self::memory_bytes).
@@ -94,136 +117,6 @@ pub trait Builder: Sized {
     #[must_use]
     fn cache_bytes(self, bytes: usize) -> Self {
         self.memory_bytes(bytes)
-    }
-
-    /// Sets [`StorageConfiguration::vault_key_storage`].
-    #[cfg(feature = "encryption")]
-    #[must_use]
-    fn vault_key_storage<V: AnyVaultKeyStorage>(mut self, storage: V) -> Self {
-        self.storage_mut().vault_key_storage = Some(Arc::new(storage));
-        self
-    }
-
-    /// Sets [`StorageConfiguration::default_encryption_key`].
-    #[cfg(feature = "encryption")]
-    #[must_use]
-    fn default_encryption_key(mut self, key: KeyId) -> Self {
-        self.storage_mut().default_encryption_key = Some(key);
-        self
-    }
-
-    /// Sets [`Tasks::worker_count`](crate::config::Tasks::worker_count).
-    #[must_use]
-    fn tasks_worker_count(mut self, worker_count: usize) -> Self {
-        self.storage_mut().workers.worker_count = worker_count;
-        self
-    }
-
-    /// Sets [`Tasks::parallelization`](crate::config::Tasks::parallelization).
-    #[must_use]
-    fn tasks_parallelization(mut self, parallelization: usize) -> Self {
-        self.storage_mut().workers.parallelization = parallelization;
-        self
-    }
-
-    /// Sets [`Views::check_integrity_on_open`](crate::config::Views::check_integrity_on_open).
-    #[must_use]
-    fn check_view_integrity_on_open(mut self, verify: bool) -> Self {
-        self.storage_mut().views.check_integrity_on_open = verify;
-        self
-    }
-
-    /// Sets [`StorageConfiguration::transactions_kept`].
-    #[must_use]
-    fn transactions_kept(mut self, count: u64) -> Self {
-        self.storage_mut().transactions_kept = count;
-        self
-    }
-
-    /// Sets [`StorageConfiguration::keep_history`].
-    #[must_use]
-    fn keep_history(mut self, keep: bool) -> Self {
-        self.storage_mut().keep_history = keep;
-        self
-    }
-
-    /// Sets [`StorageConfiguration::key_value_persistence`].
-    #[must_use]
-    fn key_value_persistence(mut self, persistence: KeyValuePersistence) -> Self {
-        self.storage_mut().key_value_persistence = persistence;
-        self
-    }
-
-    /// Sets [`StorageConfiguration::argon`].
-    #[cfg(feature = "password-hashing")]
-    #[must_use]
-    fn argon(mut self, configuration: ArgonConfiguration) -> Self {
-        self.storage_mut().argon = configuration;
-        self
-    }
-
-    /// Sets [`StorageConfiguration::default_compression`].
-    #[cfg(feature = "compression")]
-    #[must_use]
-    fn default_compression(mut self, compression: Compression) -> Self {
-        self.storage_mut().default_compression = Some(compression);
-        self
-    }
-
-    /// Sets [`StorageConfiguration::subscriber_bytes`].
-    #[must_use]
-    fn subscriber_bytes(mut self, bytes: usize) -> Self {
-        self.storage_mut().subscriber_bytes = bytes;
-        self
-    }
-
-    /// Calls `listener` after each batch while a new or changed view is built. It runs on its own thread, and may use
-    /// the database. The query or transaction that needs the view waits for it.
-    #[must_use]
-    fn on_indexing_progress<F>(mut self, listener: F) -> Self
-    where
-        F: Fn(&IndexingProgress) + Send + Sync + 'static,
-    {
-        self.storage_mut().progress = ProgressListener::new(listener);
-        self
-    }
-
-    /// Calls `listener` periodically, on its own thread, while a database is verified.
-    #[must_use]
-    fn on_verification_progress<F>(mut self, listener: F) -> Self
-    where
-        F: Fn(&VerificationProgress) + Send + Sync + 'static,
-    {
-        self.storage_mut().verification = ProgressListener::new(listener);
-        self
-    }
-
-    /// Calls `listener` on its own thread during a backup or restore: periodically, and after each database.
-    #[must_use]
-    fn on_backup_progress<F>(mut self, listener: F) -> Self
-    where
-        F: Fn(&BackupProgress) + Send + Sync + 'static,
-    {
-        self.storage_mut().backups = ProgressListener::new(listener);
-        self
-    }
-
-    /// Calls `listener` periodically and at the end while a database is compacted or first encrypted. It runs on its
-    /// own thread, and must not use the storage, whose opening may be waiting for it.
-    #[must_use]
-    fn on_compaction_progress<F>(mut self, listener: F) -> Self
-    where
-        F: Fn(&CompactionProgress) + Send + Sync + 'static,
-    {
-        self.storage_mut().compaction = ProgressListener::new(listener);
-        self
-    }
-
-    /// Sets [`StorageConfiguration::authenticated_permissions`].
-    #[must_use]
-    fn authenticated_permissions<P: Into<Permissions>>(mut self, permissions: P) -> Self {
-        self.storage_mut().authenticated_permissions = permissions.into();
-        self
     }
 }
 

@@ -175,47 +175,20 @@ pub struct StorageConfiguration {
 }
 
 impl StorageConfiguration {
-    /// Stores all data in `folder`, for fault injection.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn on_folder(mut self, folder: Arc<dyn Folder>) -> Self {
-        self.folder = Some(folder);
-        self
-    }
-
-    /// Sets [`open_databases_max`](Self::open_databases_max).
-    #[must_use]
-    pub fn open_databases_max(mut self, count: usize) -> Self {
-        self.open_databases_max = count;
-        self
-    }
-
-    /// Sets [`memtable_bytes`](Self::memtable_bytes).
-    #[must_use]
-    pub fn memtable_bytes(mut self, bytes: usize) -> Self {
-        self.memtable_bytes = Some(bytes);
-        self
-    }
-
-    /// Sets [`log_segment_bytes`](Self::log_segment_bytes).
-    #[must_use]
-    pub fn log_segment_bytes(mut self, bytes: usize) -> Self {
-        self.log_segment_bytes = Some(bytes);
-        self
-    }
-
-    /// Sets [`accept_missing_log`](Self::accept_missing_log).
-    #[must_use]
-    pub fn accept_missing_log(mut self, accept: bool) -> Self {
-        self.accept_missing_log = accept;
-        self
-    }
-
-    /// Sets [`transactions_kept_bytes`](Self::transactions_kept_bytes).
-    #[must_use]
-    pub fn transactions_kept_bytes(mut self, bytes: u64) -> Self {
-        self.transactions_kept_bytes = bytes;
-        self
+    bonsaidb_core::setters! {
+        /// Stores all data in `folder`, for fault injection.
+        #[doc(hidden)]
+        pub fn on_folder(folder: Arc<dyn Folder>) { folder = Some(folder) }
+        /// Sets [`open_databases_max`](Self::open_databases_max).
+        pub fn open_databases_max(count: usize) { open_databases_max = count }
+        /// Sets [`memtable_bytes`](Self::memtable_bytes).
+        pub fn memtable_bytes(bytes: usize) { memtable_bytes = Some(bytes) }
+        /// Sets [`log_segment_bytes`](Self::log_segment_bytes).
+        pub fn log_segment_bytes(bytes: usize) { log_segment_bytes = Some(bytes) }
+        /// Sets [`accept_missing_log`](Self::accept_missing_log).
+        pub fn accept_missing_log(accept: bool) { accept_missing_log = accept }
+        /// Sets [`transactions_kept_bytes`](Self::transactions_kept_bytes).
+        pub fn transactions_kept_bytes(bytes: u64) { transactions_kept_bytes = bytes }
     }
 
     /// Sets [`transactions_recent`](Self::transactions_recent) and

@@ -72,10 +72,4 @@ impl<T, F: FnMut(&T) -> bool> futures_core::Stream for Filtered<AsyncStream<T>, 
     }
 }
 
-impl<S: Debug, F> Debug for Filtered<S, F> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Filtered")
-            .field("stream", &self.stream)
-            .finish_non_exhaustive()
-    }
-}
+crate::debug_fields!([S: Debug, F] self => Filtered<S, F> { stream: self.stream });

@@ -130,12 +130,8 @@ impl<T> Items<T> {
     }
 }
 
-impl<T> Debug for Items<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Items")
-            .field("mappings", &self.rest.mappings.len())
-            .field("documents", &self.rest.documents.len())
-            .field("token", &self.token())
-            .finish_non_exhaustive()
-    }
-}
+crate::debug_fields!([T] self => Items<T> {
+    mappings: self.rest.mappings.len(),
+    documents: self.rest.documents.len(),
+    token: self.token(),
+});

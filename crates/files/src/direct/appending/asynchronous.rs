@@ -136,15 +136,7 @@ where
     }
 }
 
-impl<Config, D> Debug for AsyncBufferedAppend<'_, Config, D>
-where
-    Config: FileLayout,
-    D: AsyncConnection + Clone + 'static,
-{
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("AsyncBufferedAppend")
-            .field("file", &self.file)
-            .field("buffered", &self.buffer.bytes.len())
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!([Config: FileLayout, D: AsyncConnection + Clone] self => AsyncBufferedAppend<'_, Config, D> {
+    file: self.file,
+    buffered: self.buffer.bytes.len(),
+});

@@ -125,11 +125,7 @@ impl<Config: FileLayout, D: Connection + Clone> Drop for BufferedAppend<'_, Conf
     }
 }
 
-impl<Config: FileLayout, D: Connection + Clone> Debug for BufferedAppend<'_, Config, D> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("BufferedAppend")
-            .field("file", &self.file)
-            .field("buffered", &self.buffer.bytes.len())
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!([Config: FileLayout, D: Connection + Clone] self => BufferedAppend<'_, Config, D> {
+    file: self.file,
+    buffered: self.buffer.bytes.len(),
+});

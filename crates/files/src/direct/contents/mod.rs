@@ -209,11 +209,7 @@ impl<Database: Clone, Config: FileLayout> Clone for Contents<Database, Config> {
     }
 }
 
-impl<Database: Clone, Config: FileLayout> Debug for Contents<Database, Config> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Contents")
-            .field("length", &self.len())
-            .field("remaining", &self.cursor.remaining())
-            .finish_non_exhaustive()
-    }
-}
+bonsaidb_core::debug_fields!([Database: Clone, Config: FileLayout] self => Contents<Database, Config> {
+    length: self.len(),
+    remaining: self.cursor.remaining(),
+});
