@@ -11,7 +11,7 @@ use serde::de::Visitor;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::actionable::Identifier;
-use crate::key::{ByteSource, Key, KeyEncoding, KeyKind, KeyVisitor};
+use crate::key::{ByteSource, Key, KeyEncoding};
 use crate::{Error, Result, hex};
 
 /// A primary key as bytes, at most [`MAX_LENGTH`](Self::MAX_LENGTH) of them.

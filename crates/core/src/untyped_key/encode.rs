@@ -2,11 +2,10 @@
 //! bytes of a key. The inverse of [`decode`](super::decode).
 
 use std::borrow::Cow;
-use std::fmt::Display;
 use std::str::FromStr;
 use std::time::Duration;
 
-use ordered_varint::{Signed, Unsigned};
+use ordered_varint::Signed;
 use serde::de::DeserializeOwned;
 
 use super::decode::invalid;

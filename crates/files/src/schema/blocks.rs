@@ -34,6 +34,8 @@ impl<Config: FileLayout> Collection for Blocks<Config> {
 }
 
 /// The view of file sizes. It maps only extents, so it has one mapping per file.
+///
+/// It is eager, because a lazy view would reread each new block only to emit nothing.
 #[derive(ViewSchema)]
 #[view_schema(policy = Eager, version = 2, core = bonsaidb_core)]
 pub(crate) struct ByFile<Config: FileLayout>(PhantomData<Config>);

@@ -1,7 +1,7 @@
 //! A client-side predicate filter on a stream of query results. Unlike `Iterator::filter`, it keeps the pagination
 //! token accessible.
 
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
 #[cfg(feature = "async")]
 use std::{pin::Pin, task::Context, task::Poll};
 

@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
 
 use super::token::{Source, Token};
 use super::{DamagedDocument, FlatDocuments, Page, Position};
