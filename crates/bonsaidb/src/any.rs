@@ -2,7 +2,7 @@
 //! database is.
 
 use bonsaidb_client::{AsyncClient, AsyncRemoteDatabase};
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{
     AsyncPages, Authentication, HasSchema, HasSession, IdentityReference, Selection, Session,
@@ -79,15 +79,11 @@ impl<B: Backend> HasSchema for AnyDatabase<B> {
 
 #[async_trait]
 impl<B: Backend> AsyncService for AnyDatabase<B> {
-    async fn call(&self, request: Request) -> Result<Response, Error> {
+    async fn call(&self, request: Request) -> Result<Response> {
         either!(self, database => database.call(request).await)
     }
 
-    async fn scan(
-        &self,
-        selection: Selection,
-        page_bytes: usize,
-    ) -> Result<Box<dyn AsyncPages>, Error> {
+    async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         either!(self, database => database.scan(selection, page_bytes).await)
     }
 }
@@ -104,7 +100,7 @@ impl<B: Backend> AsyncDatabaseHandle for AnyDatabase<B> {
 impl<B: Backend> AsyncStorageHandle for AnyServerConnection<B> {
     type Child = AnyDatabase<B>;
 
-    async fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
+    async fn execute(&self, request: StorageRequest) -> Result<Response> {
         either!(self, server => server.execute(request).await)
     }
 
@@ -112,15 +108,15 @@ impl<B: Backend> AsyncStorageHandle for AnyServerConnection<B> {
         either!(self, server => server.admin_handle(), in AnyDatabase)
     }
 
-    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child, Error> {
+    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child> {
         Ok(either!(self, server => server.database_handle::<DB>(name).await?, in AnyDatabase))
     }
 
-    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
+    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self> {
         Ok(either!(self, server => server.assumed(identity).await?, in Self))
     }
 
-    async fn authenticated(&self, authentication: Authentication) -> Result<Self, Error> {
+    async fn authenticated(&self, authentication: Authentication) -> Result<Self> {
         Ok(either!(self, server => server.authenticated(authentication).await?, in Self))
     }
 }

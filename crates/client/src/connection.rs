@@ -20,9 +20,9 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use self::response_stream::Part;
 pub(crate) use self::response_stream::ResponseStream;
-use crate::Error;
 use crate::connect::Stream;
 use crate::deadline::within;
+use crate::{Error, Result};
 
 /// The encoded response to a request, in one or several pages.
 #[derive(Debug)]
@@ -159,7 +159,7 @@ impl Connection {
     }
 
     /// Waits for the handshake, and returns the identity of the server.
-    pub async fn server(&self) -> Result<Identity, Error> {
+    pub async fn server(&self) -> Result<Identity> {
         let mut server = self.server.subscribe();
         let identity = server.wait_for(|server| server.is_some() || self.is_closed());
         let identity = identity.await.ok().and_then(|server| *server);
@@ -369,11 +369,7 @@ impl Connection {
     }
 
     /// Sends a request with a timeout, and returns its response.
-    pub async fn call_within(
-        &self,
-        request: Vec<u8>,
-        time: Duration,
-    ) -> Result<EncodedResponse, Error> {
+    pub async fn call_within(&self, request: Vec<u8>, time: Duration) -> Result<EncodedResponse> {
         let response = async { Ok(self.call(request).await?) };
         within(&self.runtime, time, response).await
     }
@@ -411,7 +407,7 @@ fn error_of(fault: &[u8]) -> Error {
 bonsaidb_core::debug_fields!(self => Connection { number: self.number });
 
 /// Encodes an operation that is valid on one connection only.
-pub(crate) fn on_connection(session: u64, control: &Control) -> Result<Vec<u8>, Error> {
+pub(crate) fn on_connection(session: u64, control: &Control) -> Result<Vec<u8>> {
     Ok(encode(&Envelope {
         session,
         ..Envelope::new(None, &encode(control)?)

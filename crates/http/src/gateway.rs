@@ -42,7 +42,7 @@
 
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
-use bonsaidb_core::{Error, boxed};
+use bonsaidb_core::{Result, boxed};
 use bonsaidb_local::AsyncStorage;
 
 use crate::handlers::events;
@@ -62,7 +62,7 @@ const HEAD_BYTES_MAX: usize = 64 << 10;
 pub const BODY_BYTES_MAX: usize = 16 << 20;
 
 /// Fails for anonymous clients that may not list databases.
-fn check_may_list(storage: &AsyncStorage) -> Result<(), Error> {
+fn check_may_list(storage: &AsyncStorage) -> Result<()> {
     let list = BonsaiAction::Server(ServerAction::ListDatabases);
     match storage.session() {
         Some(session) if session.identity().is_none() => {

@@ -1,6 +1,6 @@
 //! The request and response types of the JSON API, independent of any transport.
 
-use bonsaidb_core::Error;
+use bonsaidb_core::{Error, Result};
 #[doc(inline)]
 pub use bonsaidb_server::internal::{Body, BodyStream};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -142,7 +142,7 @@ impl Response {
         }
     }
 
-    pub(crate) fn json(status: u16, value: &impl Serialize) -> Result<Self, Error> {
+    pub(crate) fn json(status: u16, value: &impl Serialize) -> Result<Self> {
         let body = serde_json::to_vec(value).map_err(Error::internal)?;
         Ok(Self::new(status, body))
     }

@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use bonsaidb_local::Error;
+use bonsaidb_local::Result;
 use bonsaidb_local::statistics::{Health, Writing};
 
 /// With less free disk space, the next transactions may fail.
@@ -13,8 +13,8 @@ const FREE_BYTES_MIN: u64 = 16 << 20;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Checks(pub Vec<(&'static str, Option<&'static str>)>);
 
-impl From<Result<Health, Error>> for Checks {
-    fn from(health: Result<Health, Error>) -> Self {
+impl From<Result<Health>> for Checks {
+    fn from(health: Result<Health>) -> Self {
         let [storage, log, disk] = match health {
             Err(_) => ["is closed", "is not known", "is not known"].map(Some),
             Ok(health) => {

@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{AsyncStorageConnection, SensitiveString};
 use bonsaidb_core::schema::SerializedCollection;
@@ -20,7 +20,7 @@ pub(crate) struct Setup(Mutex<Option<(u128, Instant)>>);
 
 impl Setup {
     /// Issues the secret, or returns `None` if there are users.
-    pub async fn begin(&self, storage: &AsyncStorage) -> Result<Option<String>, Error> {
+    pub async fn begin(&self, storage: &AsyncStorage) -> Result<Option<String>> {
         if has_users(storage).await? {
             return Ok(None);
         }
@@ -45,7 +45,7 @@ impl Setup {
         secret: &str,
         username: &str,
         password: SensitiveString,
-    ) -> Result<Option<u64>, Error> {
+    ) -> Result<Option<u64>> {
         if self.expected() != Some(fingerprint(secret)) {
             return Ok(None);
         }
@@ -61,7 +61,7 @@ impl Setup {
     }
 }
 
-async fn has_users(storage: &AsyncStorage) -> Result<bool, Error> {
+async fn has_users(storage: &AsyncStorage) -> Result<bool> {
     let admin = storage.admin().await;
     Ok(User::all_async(&admin).limit(1).count().await? > 0)
 }

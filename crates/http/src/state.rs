@@ -5,7 +5,7 @@ use std::any::Any;
 use std::sync::{Arc, Mutex, Weak};
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::{Error, Result};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_server::internal::{
     Admission, Caller, Gateway, HOSTED, Meter, Principal, Protocol, ServerHandle, ServerState,
@@ -85,12 +85,7 @@ fn live_queries(server: &Arc<ServerState>, http: Weak<HttpState>) -> Live {
 
 #[async_trait]
 impl Gateway for HttpState {
-    fn admit(
-        &self,
-        storage: &AsyncStorage,
-        request: &[u8],
-        is_read: bool,
-    ) -> Result<Admission, Error> {
+    fn admit(&self, storage: &AsyncStorage, request: &[u8], is_read: bool) -> Result<Admission> {
         let (method, target, headers) = decode_prefix::<(Method, &str, usize)>(request)?;
         if is_read && method != Method::Get {
             return Err(Error::protocol("this request is not read-only"));
@@ -113,11 +108,7 @@ impl Gateway for HttpState {
         })
     }
 
-    async fn respond(
-        &self,
-        caller: Caller<'_>,
-        request: &[u8],
-    ) -> Result<(HttpResponse, Body), Error> {
+    async fn respond(&self, caller: Caller<'_>, request: &[u8]) -> Result<(HttpResponse, Body)> {
         // Only a Unix socket proves that a client is local: the application supplies the addresses of WebSockets.
         let protocol = Protocol::of(*caller.client.transport(), caller.client.address());
         let access = Access {

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use bonsaidb_core::Error;
 use bonsaidb_core::connection::{HasSession, Session};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_server::internal::{BearerSession, Principal, fingerprint, lock};
 use data_encoding::BASE64URL_NOPAD;
 
@@ -20,7 +20,7 @@ pub(crate) struct Tickets(Mutex<HashMap<u128, (BearerSession, Principal, Instant
 
 impl Tickets {
     /// Issues a ticket, or returns `None` at a limit.
-    pub fn issue(&self, session: BearerSession) -> Result<Option<String>, Error> {
+    pub fn issue(&self, session: BearerSession) -> Result<Option<String>> {
         let secret = random_secret()?;
         let owner = Principal::of(session.storage.session().and_then(Session::identity));
         let (mut tickets, now) = (lock(&self.0), Instant::now());
@@ -41,7 +41,7 @@ impl Tickets {
 }
 
 /// Returns 256 random bits in URL-safe Base64.
-pub(crate) fn random_secret() -> Result<String, Error> {
+pub(crate) fn random_secret() -> Result<String> {
     let mut random = [0; 32];
     getrandom::fill(&mut random).map_err(Error::no_entropy)?;
     Ok(BASE64URL_NOPAD.encode(&random))

@@ -23,7 +23,7 @@ pub use crate::unreadable::unreadable_documents;
 #[cfg(feature = "encryption")]
 pub use crate::vault::Vault;
 pub use crate::verify::greater_id;
-use crate::{Error, Storage};
+use crate::{Result, Storage};
 
 #[cfg(feature = "encryption")]
 pub fn backup_vault(storage: &Storage) -> Option<&Vault> {
@@ -32,7 +32,7 @@ pub fn backup_vault(storage: &Storage) -> Option<&Vault> {
 
 /// Whether a database is encrypted, or will be when it is opened.
 #[cfg_attr(not(feature = "encryption"), allow(unused_variables))]
-pub fn encrypts_backups(storage: &Storage) -> Result<bool, Error> {
+pub fn encrypts_backups(storage: &Storage) -> Result<bool> {
     #[cfg(feature = "encryption")]
     if let Some(vault) = storage.state.vault.as_ref() {
         return Ok(vault.is_used()? || storage.catalog().requires_encryption()?);
@@ -40,13 +40,13 @@ pub fn encrypts_backups(storage: &Storage) -> Result<bool, Error> {
     Ok(false)
 }
 
-pub fn has_database(storage: &Storage, name: &str) -> Result<bool, Error> {
+pub fn has_database(storage: &Storage, name: &str) -> Result<bool> {
     let databases = storage.unrestricted().list_databases()?;
     Ok(databases.iter().any(|database| database.name == name))
 }
 
 /// Opens the files of a database and of its shards, without the schema.
-pub fn stored_parts(storage: &Storage, name: &str) -> Result<(Database, Vec<Database>), Error> {
+pub fn stored_parts(storage: &Storage, name: &str) -> Result<(Database, Vec<Database>)> {
     unsupported::check_not_shard(name)?;
     let (database, mut shards) = (storage.catalog().stored(name)?, Vec::new());
     if name != ADMIN_DATABASE_NAME {
@@ -58,8 +58,6 @@ pub fn stored_parts(storage: &Storage, name: &str) -> Result<(Database, Vec<Data
 }
 
 /// Locks the folder of a closed storage. The options hold the lock and the encryption keys.
-pub fn lock_folder(
-    mut configuration: StorageConfiguration,
-) -> Result<(Arc<dyn Folder>, Options), Error> {
+pub fn lock_folder(mut configuration: StorageConfiguration) -> Result<(Arc<dyn Folder>, Options)> {
     LockedFolder::new(&mut configuration).map(|locked| (locked.folder, locked.options))
 }

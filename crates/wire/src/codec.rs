@@ -1,6 +1,6 @@
 //! The serialization of RPC request and response bodies, in the compact binary format postcard.
 
-use bonsaidb_core::Error;
+use bonsaidb_core::{Error, Result};
 use serde::{Deserialize, Serialize};
 
 /// Most bodies fit, and so are never reallocated.
@@ -11,7 +11,7 @@ const INITIAL_BYTES: usize = 128;
 /// # Errors
 ///
 /// A [protocol](Error::protocol) error if it cannot be serialized.
-pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error> {
+pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>> {
     postcard::to_io(value, Vec::with_capacity(INITIAL_BYTES)).map_err(Error::protocol)
 }
 
@@ -20,7 +20,7 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error> {
 /// # Errors
 ///
 /// A [protocol](Error::protocol) error if the bytes are not exactly those of a `T`.
-pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
+pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T> {
     match postcard::take_from_bytes(bytes).map_err(Error::protocol)? {
         (value, []) => Ok(value),
         _ => Err(Error::protocol("the message has trailing bytes")),
@@ -32,6 +32,6 @@ pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
 /// # Errors
 ///
 /// A [protocol](Error::protocol) error if the bytes do not begin with a `T`.
-pub fn decode_prefix<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
+pub fn decode_prefix<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T> {
     postcard::from_bytes(bytes).map_err(Error::protocol)
 }

@@ -6,7 +6,7 @@ use bonsaidb_wire::tls::Certificate;
 use tokio::runtime::{Handle, Runtime, RuntimeFlavor};
 
 use super::{Async, Builder};
-use crate::{BlockingClient, Error};
+use crate::{BlockingClient, Result};
 
 /// Builds a [`BlockingClient`].
 #[derive(Debug)]
@@ -30,7 +30,7 @@ impl<Mode> Builder<Mode> {
 
 impl Builder<Async> {
     /// Returns the configured runtime, or the default.
-    pub(super) fn runtime(&self) -> Result<Handle, Error> {
+    pub(super) fn runtime(&self) -> Result<Handle> {
         let current_connection = self.runtime.clone().or_else(|| Handle::try_current().ok());
         current_connection.map_or_else(own_runtime, Ok)
     }
@@ -41,8 +41,8 @@ impl Builder<Blocking> {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidUrl`].
-    pub fn build(self) -> Result<BlockingClient, Error> {
+    /// [`Error::InvalidUrl`](crate::Error::InvalidUrl).
+    pub fn build(self) -> Result<BlockingClient> {
         // A single-threaded runtime makes no progress while its thread blocks.
         let is_eligible =
             |runtime: &Handle| runtime.runtime_flavor() != RuntimeFlavor::CurrentThread;
@@ -54,7 +54,7 @@ impl Builder<Blocking> {
 }
 
 /// The single-threaded background runtime of clients without one.
-fn own_runtime() -> Result<Handle, Error> {
+fn own_runtime() -> Result<Handle> {
     static RUNTIME: OnceLock<Runtime> = OnceLock::new();
     if let Some(runtime) = RUNTIME.get() {
         return Ok(runtime.handle().clone());
@@ -78,8 +78,8 @@ impl BlockingClient {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidUrl`].
-    pub fn new(url: url::Url) -> Result<Self, Error> {
+    /// [`Error::InvalidUrl`](crate::Error::InvalidUrl).
+    pub fn new(url: url::Url) -> Result<Self> {
         Self::build(url).build()
     }
 }

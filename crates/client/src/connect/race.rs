@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bonsaidb_wire::runtime::sleep;
 
-use crate::Error;
+use crate::{Error, Result};
 
 /// The delay before the next attempt starts in parallel.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(300);
@@ -22,9 +22,9 @@ pub(crate) async fn first<T, A>(
     attempts: impl IntoIterator<Item = A>,
     none: Error,
     timeout: Duration,
-) -> Result<T, Error>
+) -> Result<T>
 where
-    A: Future<Output = Result<T, Error>>,
+    A: Future<Output = Result<T>>,
 {
     let mut attempts = attempts.into_iter();
     let (mut begun, mut last) = (Vec::new(), none);

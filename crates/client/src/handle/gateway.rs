@@ -1,7 +1,7 @@
 //! Client calls to the server's HTTP/JSON API, tunneled through the RPC connection as opaque bytes. The command line
 //! uses them.
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_wire::{Control, HttpResponse, decode, encode};
 use serde::Serialize;
@@ -24,7 +24,7 @@ impl GatewayBody {
     /// # Errors
     ///
     /// The error that ended the body on the server, or the loss of the connection.
-    pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
+    pub async fn next(&mut self) -> Result<Option<Vec<u8>>> {
         let part = self.rest.next().await.map_err(crate::Error::from)?;
         Ok(part.filter(|part| !part.is_empty()))
     }
@@ -33,10 +33,7 @@ impl GatewayBody {
 impl AsyncClient {
     /// Sends a request to the JSON API.
     #[doc(hidden)]
-    pub async fn send_gateway_request(
-        &self,
-        request: &impl Serialize,
-    ) -> Result<HttpResponse, Error> {
+    pub async fn send_gateway_request(&self, request: &impl Serialize) -> Result<HttpResponse> {
         let request = Bytes::from(encode(request)?);
         Ok(self.control(Control::Http(request)).await?)
     }
@@ -46,7 +43,7 @@ impl AsyncClient {
     pub async fn read_gateway(
         &self,
         request: &impl Serialize,
-    ) -> Result<(HttpResponse, GatewayBody), Error> {
+    ) -> Result<(HttpResponse, GatewayBody)> {
         let request = Bytes::from(encode(request)?);
         let control = Control::HttpStream(request);
         let call = self.prepare(None, &control, control.effect())?;

@@ -18,7 +18,7 @@ mod write;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncPages, Selection};
 use bonsaidb_core::request::{AsyncService, Request, Response, Scope};
 use bonsaidb_local::DatabaseNonBlocking;
@@ -41,7 +41,7 @@ pub(crate) struct Route {
 
 #[async_trait]
 impl AsyncService for Route {
-    async fn call(&self, request: Request) -> Result<Response, Error> {
+    async fn call(&self, request: Request) -> Result<Response> {
         let (peers, local) = (&*self.peers, &self.local);
         match (request.scope(), request) {
             (Scope::Leader, request) => Writer { peers, local }.call(request).await,
@@ -68,11 +68,7 @@ impl AsyncService for Route {
         }
     }
 
-    async fn scan(
-        &self,
-        selection: Selection,
-        page_bytes: usize,
-    ) -> Result<Box<dyn AsyncPages>, Error> {
+    async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         if self.local.is_internal() {
             return self.local.scan(selection, page_bytes).await;
         }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncPages, ReadLevel, Selection, ViewQuery};
 use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Timestamp};
 use bonsaidb_core::request::{Request, RequestContext, Response};
 use bonsaidb_core::transaction::{Transaction, WriteToken};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::write::Restored;
 use serde::{Deserialize, Serialize};
 
@@ -27,10 +27,10 @@ pub(crate) fn deadline() -> Instant {
 #[async_trait]
 pub(crate) trait Peers: Send + Sync {
     /// Waits for the lease on `_admin`. A node that reaches no leader continues without, unless the level is current.
-    async fn acquire_lease(&self, level: Option<ReadLevel>) -> Result<(), Error>;
+    async fn acquire_lease(&self, level: Option<ReadLevel>) -> Result<()>;
 
     /// Waits until every node has applied this leader's `_admin`, or has lost its lease.
-    async fn await_admin_applied(&self) -> Result<(), Error>;
+    async fn await_admin_applied(&self) -> Result<()>;
 
     /// Waits until this node's replica satisfies the read level. Returns false if it has none.
     async fn catch_up(
@@ -38,16 +38,16 @@ pub(crate) trait Peers: Send + Sync {
         database: &str,
         context: &RequestContext,
         deadline: Instant,
-    ) -> Result<bool, Error>;
+    ) -> Result<bool>;
 
     /// Sends a read to a node that may have the database, once.
-    async fn forward_read(&self, database: &str, read: ForwardedRead) -> Result<ReadOutput, Error>;
+    async fn forward_read(&self, database: &str, read: ForwardedRead) -> Result<ReadOutput>;
 
     /// Sends a request to the leader, once. Fails if no other node is known to lead.
     async fn forward(&self, database: &str, request: &LeaderRequest) -> WriteResult;
 
     /// Fails if the node stops meanwhile.
-    async fn sleep(&self, time: Duration) -> Result<(), Error>;
+    async fn sleep(&self, time: Duration) -> Result<()>;
 
     /// Arranges that this node's long polls wake at the next commit on other nodes.
     fn watch(&self, database: &str);
@@ -81,7 +81,7 @@ pub(crate) struct Write {
 }
 
 /// The result of a [`LeaderRequest`]: `None` if a key-value condition does not hold, or if it was no write.
-pub(crate) type WriteResult = Result<Option<AppliedWithKeys>, Error>;
+pub(crate) type WriteResult = Result<Option<AppliedWithKeys>>;
 
 /// A read that any replica can execute. New variants go to the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]

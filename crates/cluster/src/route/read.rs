@@ -3,11 +3,11 @@
 
 use std::time::Instant;
 
-use bonsaidb_core::Error;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{HasSession, ReadLevel};
 use bonsaidb_core::keyvalue::Output;
 use bonsaidb_core::request::{AsyncService, Request, RequestContext};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::tables::ABSENT;
 use bonsaidb_local::node_support::LocalService;
 use bonsaidb_local::{Database, DatabaseNonBlocking};
@@ -39,7 +39,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads on any node that has the database.
-    pub async fn read(&self, read: ReplicaRead) -> Result<ReadOutput, Error> {
+    pub async fn read(&self, read: ReplicaRead) -> Result<ReadOutput> {
         let (name, until, mut backoff) = (self.local.name(), deadline(), Backoff::new());
         loop {
             if let Some((_, output)) = self.read_here(&read).await? {
@@ -67,7 +67,7 @@ impl<'a> Reader<'a> {
     pub async fn read_here(
         &self,
         read: &ReplicaRead,
-    ) -> Result<Option<(LocalService, ReadOutput)>, Error> {
+    ) -> Result<Option<(LocalService, ReadOutput)>> {
         let (name, mut until, mut context) = (self.local.name(), deadline(), self.context);
         let mut prepared = None;
         loop {
@@ -104,7 +104,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    async fn execute(&self, here: &LocalService, read: ReplicaRead) -> Result<ReadOutput, Error> {
+    async fn execute(&self, here: &LocalService, read: ReplicaRead) -> Result<ReadOutput> {
         // Entries expire by the leader's clock.
         let now = self.peers.now();
         Ok(match read {

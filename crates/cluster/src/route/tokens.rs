@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use bonsaidb_core::transaction::WriteToken;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::{Error, Result};
 
 use crate::lock;
 
@@ -20,7 +20,7 @@ pub(crate) struct Slot {
 
 impl Tokens {
     /// Returns the caller's token, or one of this node.
-    pub fn take(&self, given: Option<WriteToken>) -> Result<Slot, Error> {
+    pub fn take(&self, given: Option<WriteToken>) -> Result<Slot> {
         if let Some(token) = given {
             return Ok(Slot { token, home: None });
         }
@@ -32,7 +32,7 @@ impl Tokens {
     }
 }
 
-fn new_slot() -> Result<WriteToken, Error> {
+fn new_slot() -> Result<WriteToken> {
     let mut client = [0; 16];
     getrandom::fill(&mut client).map_err(Error::no_entropy)?;
     Ok(WriteToken {

@@ -92,7 +92,7 @@ mod login {
             server_timestamp: TimestampAsNanoseconds,
             nonce: &[u8],
             hash: &[u8],
-        ) -> Result<(), Error> {
+        ) -> Result<()> {
             let TokenChallengeAlgorithm::Blake3 = algorithm;
             challenge::verify(&self.token, nonce, server_timestamp, hash)
         }
@@ -117,7 +117,7 @@ mod login {
             request_time_check: &[u8],
             algorithm: TokenChallengeAlgorithm,
             token: &SensitiveString,
-        ) -> Result<(), Error> {
+        ) -> Result<()> {
             let TokenChallengeAlgorithm::Blake3 = algorithm;
             is_equal(request_hash(request_time, token), request_time_check)
         }
@@ -148,7 +148,7 @@ mod login {
         pub fn create<C: Connection>(
             identity: &IdentityReference<'_>,
             database: &C,
-        ) -> Result<CollectionDocument<Self>, Error> {
+        ) -> Result<CollectionDocument<Self>> {
             Self::create_expiring(identity, None, database)
         }
 
@@ -160,7 +160,7 @@ mod login {
         pub async fn create_async<C: AsyncConnection>(
             identity: IdentityReference<'_>,
             database: &C,
-        ) -> Result<CollectionDocument<Self>, Error> {
+        ) -> Result<CollectionDocument<Self>> {
             Self::create_expiring_async(&identity, None, database).await
         }
     }
@@ -176,7 +176,7 @@ mod login {
             identity: &IdentityReference<'_>,
             lifetime: Option<Duration>,
             database: &C,
-        ) -> Result<CollectionDocument<Self>, Error> {
+        ) -> Result<CollectionDocument<Self>> {
             let identity = identity.resolve_async(database).await?;
             let token = Self::random(identity.ok_or(Error::InvalidCredentials)?, lifetime)?;
             loop {
@@ -196,7 +196,7 @@ mod login {
         fn random(
             identity: crate::connection::IdentityId,
             lifetime: Option<Duration>,
-        ) -> Result<Self, Error> {
+        ) -> Result<Self> {
             let mut random = [0; 32];
             getrandom::fill(&mut random).map_err(Error::no_entropy)?;
             let character = |byte: u8| char::from(CHARACTERS[usize::from(byte % 64)]);
@@ -214,7 +214,7 @@ mod login {
         }
     }
 
-    fn random_id() -> Result<u64, Error> {
+    fn random_id() -> Result<u64> {
         getrandom::u64().map_err(Error::no_entropy)
     }
 

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::actionable::{Action, Identifier, PermissionDenied, Permissions, ResourceName};
 use crate::auth::Identity;
 #[cfg(feature = "token-authentication")]
@@ -12,6 +11,7 @@ use crate::auth::TokenChallengeAlgorithm;
 #[cfg(feature = "token-authentication")]
 use crate::key::time::TimestampAsNanoseconds;
 use crate::names::ADMIN_DATABASE_NAME;
+use crate::{Error, Result};
 
 /// The id of a session, unique within a running storage.
 #[derive(Default, Clone, Copy, Eq, PartialEq, Hash, Debug, Serialize, Deserialize)]
@@ -76,7 +76,7 @@ impl Session {
         &self,
         resource_name: R,
         action: &P,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if self.allowed_to(&resource_name, action) {
             return Ok(());
         }
@@ -95,7 +95,7 @@ impl Session {
         &self,
         resource: &ResourceName<'_>,
         actions: impl IntoIterator<Item = P>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let mut first = None;
         for action in actions {
             if self.permissions.allowed_within(resource, &action) {
@@ -160,7 +160,7 @@ pub trait HasSession {
         &self,
         resource_name: R,
         action: &P,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         self.session().map_or(Ok(()), |session| {
             session.check_permission(resource_name, action)
         })

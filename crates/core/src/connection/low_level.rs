@@ -8,7 +8,6 @@ use arc_bytes::serde::Bytes;
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncPages;
 use crate::connection::ViewQuery;
@@ -26,6 +25,7 @@ use crate::schema::view::map::{
 };
 use crate::schema::{self, CollectionName, SerializedCollection, SerializedView, ViewName};
 use crate::transaction::{OperationResult, Transaction};
+use crate::{Error, Result};
 
 /// The reduced value of each key.
 pub type GroupedReductions<V> =
@@ -47,10 +47,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// The error of the first operation that failed: [`Error::DocumentConflict`],
     /// [`Error::DocumentNotFound`], [`Error::UniqueKeyViolation`], [`Error::DocumentPush`],
     /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
-    async fn apply_transaction(
-        &self,
-        transaction: Transaction,
-    ) -> Result<Vec<OperationResult>, Error>;
+    async fn apply_transaction(&self, transaction: Transaction) -> Result<Vec<OperationResult>>;
 
     /// Returns the document `id` of `collection`, if there is one.
     ///
@@ -61,7 +58,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         &self,
         id: DocumentId,
         collection: &CollectionName,
-    ) -> Result<Option<OwnedDocument>, Error>;
+    ) -> Result<Option<OwnedDocument>>;
 
     /// Returns the documents `ids` of `collection` in the order of their ids; absent ones are
     /// skipped.
@@ -73,7 +70,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         &self,
         ids: &[DocumentId],
         collection: &CollectionName,
-    ) -> Result<Vec<OwnedDocument>, Error>;
+    ) -> Result<Vec<OwnedDocument>>;
 
     /// Returns the documents of `collection` with ids in `ids`.
     ///
@@ -86,7 +83,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         order: Sort,
         limit: Option<u32>,
         collection: &CollectionName,
-    ) -> Result<Vec<OwnedDocument>, Error>;
+    ) -> Result<Vec<OwnedDocument>>;
 
     /// Returns the headers of the documents of `collection` with ids in `ids`.
     ///
@@ -99,7 +96,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         order: Sort,
         limit: Option<u32>,
         collection: &CollectionName,
-    ) -> Result<Vec<Header>, Error>;
+    ) -> Result<Vec<Header>>;
 
     /// Returns the number of documents of `collection` with ids in `ids`.
     ///
@@ -110,14 +107,14 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         &self,
         ids: Range<DocumentId>,
         collection: &CollectionName,
-    ) -> Result<u64, Error>;
+    ) -> Result<u64>;
 
     /// Reclaims unused space of `collection`.
     ///
     /// # Errors
     ///
     /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
-    async fn compact_collection_by_name(&self, collection: CollectionName) -> Result<(), Error>;
+    async fn compact_collection_by_name(&self, collection: CollectionName) -> Result<()>;
 
     /// Returns the mappings of `view` that match `key`; `None` matches all.
     ///
@@ -132,7 +129,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         order: Sort,
         limit: Option<u32>,
         access_policy: AccessPolicy,
-    ) -> Result<Vec<Serialized>, Error>;
+    ) -> Result<Vec<Serialized>>;
 
     /// Returns the mappings of `view` that match `key`, and their documents, from one snapshot. Requires the permission
     /// to get each document.
@@ -147,7 +144,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         order: Sort,
         limit: Option<u32>,
         access_policy: AccessPolicy,
-    ) -> Result<MappedSerializedDocuments, Error>;
+    ) -> Result<MappedSerializedDocuments>;
 
     /// Returns the serialized reduced value of the mappings of `view` that match `key`.
     ///
@@ -159,7 +156,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         view: &ViewName,
         key: Option<SerializedQueryKey>,
         access_policy: AccessPolicy,
-    ) -> Result<Vec<u8>, Error>;
+    ) -> Result<Vec<u8>>;
 
     /// Returns the serialized reduced value of each key of `view` that matches `key`.
     ///
@@ -171,7 +168,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         view: &ViewName,
         key: Option<SerializedQueryKey>,
         access_policy: AccessPolicy,
-    ) -> Result<Vec<MappedSerializedValue>, Error>;
+    ) -> Result<Vec<MappedSerializedValue>>;
 
     /// Deletes the documents of the mappings of `view` that match `key`, in one transaction, and
     /// returns how many. Each must be allowed to be deleted.
@@ -184,7 +181,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         view: &ViewName,
         key: Option<SerializedQueryKey>,
         access_policy: AccessPolicy,
-    ) -> Result<u64, Error>;
+    ) -> Result<u64>;
 
     /// Returns the serialized reduced value of the mappings that `query` selects. With a limit or a position, the time
     /// is linear in the mappings, and the permission to query the view is also required.
@@ -192,7 +189,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// The errors of [`reduce_by_name`](Self::reduce_by_name).
-    async fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
+    async fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>> {
         query.expect_keys_only()?;
         self.reduce_by_name(&query.view, query.key, query.access_policy)
             .await
@@ -206,7 +203,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     async fn reduce_selected_grouped(
         &self,
         query: ViewQuery,
-    ) -> Result<Vec<MappedSerializedValue>, Error> {
+    ) -> Result<Vec<MappedSerializedValue>> {
         query.expect_keys_only()?;
         let groups = self.reduce_grouped_by_name(&query.view, query.key, query.access_policy);
         let mut groups = groups.await?;
@@ -221,7 +218,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// The errors of [`delete_docs_by_name`](Self::delete_docs_by_name).
-    async fn delete_selected(&self, query: ViewQuery) -> Result<u64, Error> {
+    async fn delete_selected(&self, query: ViewQuery) -> Result<u64> {
         query.expect_keys_only()?;
         self.delete_docs_by_name(&query.view, query.key, query.access_policy)
             .await
@@ -235,7 +232,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// The errors of the list or query. They may come with the first page.
-    async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>, Error> {
+    async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>> {
         unpaged::read_unpaged_async(self, selection).await
     }
 
@@ -249,7 +246,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         &self,
         id: Option<&PrimaryKey>,
         contents: B,
-    ) -> Result<CollectionHeader<C::PrimaryKey>, Error>
+    ) -> Result<CollectionHeader<C::PrimaryKey>>
     where
         C: schema::Collection,
         PrimaryKey: KeyEncoding<C::PrimaryKey> + Send + ?Sized,
@@ -271,7 +268,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     async fn update<C: schema::Collection, D: Document<C> + Send + Sync>(
         &self,
         doc: &mut D,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let update = Transaction::update(
             C::collection_name(),
             doc.header().into_header()?,
@@ -289,7 +286,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         &self,
         id: &PrimaryKey,
         contents: Vec<u8>,
-    ) -> Result<CollectionHeader<C::PrimaryKey>, Error>
+    ) -> Result<CollectionHeader<C::PrimaryKey>>
     where
         C: schema::Collection,
         PrimaryKey: KeyEncoding<C::PrimaryKey> + ?Sized,
@@ -307,7 +304,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
-    async fn get<C, PrimaryKey>(&self, id: &PrimaryKey) -> Result<Option<OwnedDocument>, Error>
+    async fn get<C, PrimaryKey>(&self, id: &PrimaryKey) -> Result<Option<OwnedDocument>>
     where
         C: schema::Collection,
         PrimaryKey: KeyEncoding<C::PrimaryKey> + ?Sized,
@@ -325,7 +322,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     async fn get_multiple<'id, C, PrimaryKey, DocumentIds, I>(
         &self,
         ids: DocumentIds,
-    ) -> Result<Vec<OwnedDocument>, Error>
+    ) -> Result<Vec<OwnedDocument>>
     where
         C: schema::Collection,
         DocumentIds: IntoIterator<Item = &'id PrimaryKey, IntoIter = I> + Send + Sync,
@@ -350,7 +347,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         ids: R,
         order: Sort,
         limit: Option<u32>,
-    ) -> Result<Vec<OwnedDocument>, Error>
+    ) -> Result<Vec<OwnedDocument>>
     where
         C: schema::Collection,
         R: Into<RangeRef<'id, C::PrimaryKey, PrimaryKey>> + Send,
@@ -372,7 +369,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         ids: R,
         order: Sort,
         limit: Option<u32>,
-    ) -> Result<Vec<Header>, Error>
+    ) -> Result<Vec<Header>>
     where
         C: schema::Collection,
         R: Into<RangeRef<'id, C::PrimaryKey, PrimaryKey>> + Send,
@@ -389,7 +386,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
-    async fn count<'id, C, R, PrimaryKey>(&self, ids: R) -> Result<u64, Error>
+    async fn count<'id, C, R, PrimaryKey>(&self, ids: R) -> Result<u64>
     where
         C: schema::Collection,
         R: Into<RangeRef<'id, C::PrimaryKey, PrimaryKey>> + Send,
@@ -408,7 +405,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     async fn delete<C: schema::Collection, H: HasHeader + Send + Sync>(
         &self,
         doc: &H,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let delete = Transaction::delete(C::collection_name(), doc.header()?);
         match self.apply_transaction(delete).await?.as_slice() {
             [OperationResult::DocumentDeleted { .. }] => Ok(()),
@@ -427,7 +424,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         order: Sort,
         limit: Option<u32>,
         access_policy: AccessPolicy,
-    ) -> Result<ViewMappings<V>, Error>
+    ) -> Result<ViewMappings<V>>
     where
         Key: KeyEncoding<V::Key> + PartialEq + ?Sized,
         V::Key: Borrow<Key> + PartialEq<Key>,
@@ -452,7 +449,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         order: Sort,
         limit: Option<u32>,
         access_policy: AccessPolicy,
-    ) -> Result<MappedDocuments<OwnedDocument, V>, Error>
+    ) -> Result<MappedDocuments<OwnedDocument, V>>
     where
         Key: KeyEncoding<V::Key> + PartialEq + ?Sized,
         V::Key: Borrow<Key> + PartialEq<Key>,
@@ -475,7 +472,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         order: Sort,
         limit: Option<u32>,
         access_policy: AccessPolicy,
-    ) -> Result<MappedDocuments<CollectionDocument<V::Collection>, V>, Error>
+    ) -> Result<MappedDocuments<CollectionDocument<V::Collection>, V>>
     where
         Key: KeyEncoding<V::Key> + PartialEq + ?Sized,
         V: SerializedView,
@@ -497,7 +494,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         &self,
         key: Option<QueryKey<'_, V::Key, Key>>,
         access_policy: AccessPolicy,
-    ) -> Result<V::Value, Error>
+    ) -> Result<V::Value>
     where
         Key: KeyEncoding<V::Key> + PartialEq + ?Sized,
         V::Key: Borrow<Key> + PartialEq<Key>,
@@ -516,7 +513,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         &self,
         key: Option<QueryKey<'_, V::Key, Key>>,
         access_policy: AccessPolicy,
-    ) -> Result<GroupedReductions<V>, Error>
+    ) -> Result<GroupedReductions<V>>
     where
         Key: KeyEncoding<V::Key> + PartialEq + ?Sized,
         V::Key: Borrow<Key> + PartialEq<Key>,
@@ -540,7 +537,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         &self,
         key: Option<QueryKey<'_, V::Key, Key>>,
         access_policy: AccessPolicy,
-    ) -> Result<u64, Error>
+    ) -> Result<u64>
     where
         Key: KeyEncoding<V::Key> + PartialEq + ?Sized,
         V::Key: Borrow<Key> + PartialEq<Key>,
@@ -552,7 +549,7 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
 }
 
 /// The header of the one document a transaction of one operation stored.
-fn updated_header(results: Vec<OperationResult>) -> Result<Header, Error> {
+fn updated_header(results: Vec<OperationResult>) -> Result<Header> {
     match results.into_iter().next() {
         Some(OperationResult::DocumentUpdated { header, .. }) => Ok(header),
         _ => Err(unexpected_results()),

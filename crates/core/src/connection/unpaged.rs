@@ -5,13 +5,13 @@
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncLowLevelConnection;
 use crate::connection::LowLevelConnection;
 #[cfg(feature = "async")]
 use crate::query::AsyncPages;
 use crate::query::{Page, Pages, Selection};
+use crate::{Error, Result};
 
 /// A cursor whose only page is the whole result.
 struct SinglePage(Option<Page>);
@@ -19,7 +19,7 @@ struct SinglePage(Option<Page>);
 #[twin(optional)]
 #[async_trait]
 impl AsyncPages for SinglePage {
-    async fn next_page(&mut self) -> Result<Option<Page>, Error> {
+    async fn next_page(&mut self) -> Result<Option<Page>> {
         Ok(self.0.take())
     }
 }
@@ -29,7 +29,7 @@ impl AsyncPages for SinglePage {
 pub(crate) async fn read_unpaged_async<C: AsyncLowLevelConnection + ?Sized>(
     connection: &C,
     selection: Selection,
-) -> Result<Box<dyn AsyncPages>, Error> {
+) -> Result<Box<dyn AsyncPages>> {
     let page = match selection {
         Selection::Documents {
             collection,

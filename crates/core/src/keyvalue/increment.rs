@@ -4,13 +4,13 @@ use std::marker::PhantomData;
 
 use bonsaidb_macros::twin;
 
-use crate::Error;
 #[cfg(feature = "async")]
 use crate::awaitable::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;
 use crate::keyvalue::{Command, IncompatibleTypeError, KeyValue, Numeric};
+use crate::{Error, Result};
 
 /// Changes a number, from [`AsyncKeyValue::increment_key_by`] or [`AsyncKeyValue::decrement_key_by`].
 ///
@@ -60,7 +60,7 @@ where
     /// # Errors
     ///
     /// [`Error::NotANumber`], [`Error::Other`] if the key holds bytes, [`Error::PermissionDenied`].
-    pub async fn execute(self) -> Result<V, Error> {
+    pub async fn execute(self) -> Result<V> {
         let (amount, saturating) = (self.amount, self.saturating);
         let command = if self.increment {
             Command::Increment { amount, saturating }

@@ -64,7 +64,7 @@ macro_rules! reference_from {
         }
 
         impl<'a, $($generics)* Id> Nameable<'a, Id> for $type {
-            fn name(self) -> Result<NamedReference<'a, Id>, Error> {
+            fn name(self) -> Result<NamedReference<'a, Id>> {
                 Ok(NamedReference::from(self))
             }
         }
@@ -79,7 +79,7 @@ reference_from! {
 }
 
 impl<'a> Nameable<'a, Self> for u64 {
-    fn name(self) -> Result<NamedReference<'a, Self>, Error> {
+    fn name(self) -> Result<NamedReference<'a, Self>> {
         Ok(NamedReference::Key(self))
     }
 }

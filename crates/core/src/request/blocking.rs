@@ -7,7 +7,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
 use super::{AsyncService, Request, Response, Service};
-use crate::Error;
+use crate::Result;
 use crate::query::{AsyncPages, Page, Pages, Selection};
 
 /// The blocking form of an [`AsyncService`], or of its pages.
@@ -15,18 +15,18 @@ use crate::query::{AsyncPages, Page, Pages, Selection};
 pub struct Blocking<T>(pub T);
 
 impl<S: AsyncService> Service for Blocking<&S> {
-    fn call(&self, request: Request) -> Result<Response, Error> {
+    fn call(&self, request: Request) -> Result<Response> {
         block_on(self.0.call(request))
     }
 
-    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
         let pages = block_on(self.0.scan(selection, page_bytes))?;
         Ok(Box::new(Blocking(pages)))
     }
 }
 
 impl Pages for Blocking<Box<dyn AsyncPages>> {
-    fn next_page(&mut self) -> Result<Option<Page>, Error> {
+    fn next_page(&mut self) -> Result<Option<Page>> {
         block_on(self.0.next_page())
     }
 }

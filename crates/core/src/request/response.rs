@@ -4,7 +4,6 @@
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
 use crate::catalog::{Database, SchemaSummary};
 use crate::key::timestamp::Timestamp;
 use crate::keyvalue::{AppliedWithKeys, Output};
@@ -12,6 +11,7 @@ use crate::mapping::MappedSerializedValue;
 use crate::query::{Page, TransactionsAfter};
 use crate::record::OwnedDocument;
 use crate::transaction::{Executed, OperationResult};
+use crate::{Error, Result};
 
 macro_rules! responses {
     ($($(#[$docs:meta])* $variant:ident($value:ty),)*) => {
@@ -34,7 +34,7 @@ macro_rules! responses {
             type Error = Error;
 
             #[inline]
-            fn try_from(response: Response) -> Result<Self, Error> {
+            fn try_from(response: Response) -> Result<Self> {
                 match response {
                     Response::$variant(value) => Ok(value),
                     other => Err(mismatch(other, stringify!($variant))),

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
 use super::{Request, Response};
-use crate::Error;
+use crate::Result;
 #[cfg(feature = "async")]
 use crate::query::AsyncPages;
 use crate::query::{Pages, Selection};
@@ -23,7 +23,7 @@ pub trait AsyncService: Send + Sync {
     /// # Errors
     ///
     /// The errors of the corresponding method of the connection traits.
-    async fn call(&self, request: Request) -> Result<Response, Error>;
+    async fn call(&self, request: Request) -> Result<Response>;
 
     /// Executes [`Request::Select`] page by page, all from one snapshot.
     ///
@@ -32,9 +32,5 @@ pub trait AsyncService: Send + Sync {
     /// # Errors
     ///
     /// The errors of the list or query.
-    async fn scan(
-        &self,
-        selection: Selection,
-        page_bytes: usize,
-    ) -> Result<Box<dyn AsyncPages>, Error>;
+    async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>>;
 }

@@ -17,7 +17,7 @@ use crate::key::{
     after_bytes, is_plain,
 };
 use crate::serialization::Value;
-use crate::{Error, hex};
+use crate::{Error, Result, hex};
 
 /// The text for `None`.
 const NONE_TEXT: &str = "~";
@@ -30,7 +30,7 @@ impl KeyLayout {
     ///
     /// [`Error::InvalidRequest`] if the value is not a key of this layout, or if the layout is
     /// [`Other`](Self::Other).
-    pub fn encode(&self, value: &Value) -> Result<Vec<u8>, Error> {
+    pub fn encode(&self, value: &Value) -> Result<Vec<u8>> {
         let since_1970 = || {
             let nanos = u128::try_from(moment(text_of(value)?)?);
             from_nanos(nanos.map_err(|_| self.expected(value))?)
@@ -88,7 +88,7 @@ impl KeyLayout {
     /// # Errors
     ///
     /// The errors of [`encode`](Self::encode).
-    pub fn parse(&self, text: &str) -> Result<Vec<u8>, Error> {
+    pub fn parse(&self, text: &str) -> Result<Vec<u8>> {
         self.encode(&self.value(text))
     }
 
@@ -98,7 +98,7 @@ impl KeyLayout {
     /// # Errors
     ///
     /// The errors of [`encode`](Self::encode).
-    pub fn parse_prefix(&self, text: &str) -> Result<Range<Vec<u8>>, Error> {
+    pub fn parse_prefix(&self, text: &str) -> Result<Range<Vec<u8>>> {
         let start = match self {
             Self::Composite(fields) => {
                 let parts = split(text);
@@ -200,7 +200,7 @@ fn tagged(tag: u8, mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-fn bytes_of<K: KeyEncoding<K>>(key: &K) -> Result<Vec<u8>, Error> {
+fn bytes_of<K: KeyEncoding<K>>(key: &K) -> Result<Vec<u8>> {
     Ok(key.as_ord_bytes().map_err(invalid)?.into_owned())
 }
 
@@ -213,7 +213,7 @@ fn parsed<K: DeserializeOwned + FromStr>(kind: KeyKind, value: &Value) -> Result
     parsed.ok_or_else(|| KeyLayout::Basic(kind).expected(value))
 }
 
-fn basic(kind: KeyKind, value: &Value) -> Result<Vec<u8>, Error> {
+fn basic(kind: KeyKind, value: &Value) -> Result<Vec<u8>> {
     let expected = || KeyLayout::Basic(kind).expected(value);
     match kind {
         KeyKind::Unit => match value {
@@ -249,41 +249,37 @@ fn basic(kind: KeyKind, value: &Value) -> Result<Vec<u8>, Error> {
     }
 }
 
-fn text_of(value: &Value) -> Result<&str, Error> {
+fn text_of(value: &Value) -> Result<&str> {
     let text = value.as_str();
     text.ok_or_else(|| invalid(format!("`{value}` is not valid text")))
 }
 
-fn uuid(text: &str) -> Result<[u8; 16], Error> {
+fn uuid(text: &str) -> Result<[u8; 16]> {
     let digits = text.replace('-', "");
     let bytes = crate::hex::decode(&digits).and_then(|bytes| bytes.try_into().ok());
     bytes.ok_or_else(|| invalid(format!("`{text}` is not a UUID")))
 }
 
-fn moment(text: &str) -> Result<i128, Error> {
+fn moment(text: &str) -> Result<i128> {
     let example = "write one like 2031-03-20T04:31:47Z";
     let nanos = text::parse_timestamp(text);
     nanos.ok_or_else(|| invalid(format!("`{text}` is not a timestamp: {example}")))
 }
 
-fn duration(text: &str) -> Result<Duration, Error> {
+fn duration(text: &str) -> Result<Duration> {
     let nanos = text::parse_duration(text).and_then(|nanos| u128::try_from(nanos).ok());
     let nanos = nanos.ok_or_else(|| invalid(format!("`{text}` is not a duration, such as 1.5s")));
     from_nanos(nanos?)
 }
 
-fn from_nanos(nanos: u128) -> Result<Duration, Error> {
+fn from_nanos(nanos: u128) -> Result<Duration> {
     let second = text::NANOS_PER_SECOND.unsigned_abs();
     let seconds = u64::try_from(nanos / second).map_err(invalid)?;
     let nanos = u32::try_from(nanos % second).map_err(invalid)?;
     Ok(Duration::new(seconds, nanos))
 }
 
-fn composite(
-    fields: &[KeyField],
-    value: &Value,
-    encoder: &mut CompositeKeyEncoder,
-) -> Result<(), Error> {
+fn composite(fields: &[KeyField], value: &Value, encoder: &mut CompositeKeyEncoder) -> Result<()> {
     let expected = || KeyLayout::Composite(fields.to_vec()).expected(value);
     match value {
         Value::List(values) if values.len() == fields.len() => {
@@ -300,7 +296,7 @@ fn composite(
     }
 }
 
-fn field(field: &KeyField, value: &Value, encoder: &mut CompositeKeyEncoder) -> Result<(), Error> {
+fn field(field: &KeyField, value: &Value, encoder: &mut CompositeKeyEncoder) -> Result<()> {
     let bytes = match &field.layout {
         KeyLayout::Option(inner) if is_none(inner, value) => vec![0; field.length.unwrap_or(1)],
         layout => layout.encode(value)?,
@@ -310,7 +306,7 @@ fn field(field: &KeyField, value: &Value, encoder: &mut CompositeKeyEncoder) -> 
 }
 
 /// The name of a variant, and its fields if it has any.
-fn variant_of(value: &Value) -> Result<(&str, Option<&Value>), Error> {
+fn variant_of(value: &Value) -> Result<(&str, Option<&Value>)> {
     let variant = match value {
         Value::Map(entries) => match entries.as_slice() {
             [(name, fields)] => name.as_str().map(|name| (name, Some(fields))),
@@ -321,7 +317,7 @@ fn variant_of(value: &Value) -> Result<(&str, Option<&Value>), Error> {
     variant.ok_or_else(|| invalid(format!("`{value}` is not a variant of an enum")))
 }
 
-fn named<'v>(variants: &'v [KeyVariant], name: &str) -> Result<&'v KeyVariant, Error> {
+fn named<'v>(variants: &'v [KeyVariant], name: &str) -> Result<&'v KeyVariant> {
     let found = variants.iter().find(|variant| variant.name == name);
     found.ok_or_else(|| {
         let names = variants.iter().map(|variant| format!("`{}`", variant.name));
@@ -334,7 +330,7 @@ fn fields_of_variant(
     variant: &KeyVariant,
     value: Option<&Value>,
     encoder: &mut CompositeKeyEncoder,
-) -> Result<(), Error> {
+) -> Result<()> {
     match (variant.fields.as_slice(), value) {
         ([], None) => Ok(()),
         ([only], Some(value)) if only.name.is_none() => field(only, value, encoder),

@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 use std::io::{self, SeekFrom};
 use std::ops::Range;
 
-use bonsaidb_core::Error;
 use bonsaidb_core::document::OwnedDocument;
+use bonsaidb_core::{Error, Result};
 
 use super::search::Search;
 use crate::block::{Block, damaged, id};
@@ -71,7 +71,7 @@ impl Cursor {
     }
 
     /// Returns the blocks to fetch next, or `None` if buffered bytes remain or the file has ended.
-    pub fn wanted(&self) -> Result<Option<Range<u32>>, Error> {
+    pub fn wanted(&self) -> Result<Option<Range<u32>>> {
         if !self.loaded.is_empty() || self.remaining() == 0 {
             return Ok(None);
         }
@@ -98,11 +98,7 @@ impl Cursor {
     }
 
     /// Accepts the fetched blocks that were [wanted](Self::wanted).
-    pub fn accept(
-        &mut self,
-        wanted: Range<u32>,
-        documents: Vec<OwnedDocument>,
-    ) -> Result<(), Error> {
+    pub fn accept(&mut self, wanted: Range<u32>, documents: Vec<OwnedDocument>) -> Result<()> {
         let mut documents = documents.into_iter();
         let mut longest = 0;
         for number in wanted {

@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::transaction::Executed;
 use bonsaidb_local::{AsyncDatabase, DatabaseNonBlocking};
@@ -29,7 +29,7 @@ pub struct Feeds(Arc<Mutex<HashMap<String, Sender<Page>>>>);
 impl Feeds {
     /// Subscribes to all future transactions of a database, and possibly some past ones. The channel closes when the
     /// database is deleted.
-    pub async fn follow(&self, database: &AsyncDatabase) -> Result<Receiver<Page>, Error> {
+    pub async fn follow(&self, database: &AsyncDatabase) -> Result<Receiver<Page>> {
         if let Some(pages) = lock(&self.0).get(database.name()) {
             return Ok(pages.subscribe());
         }
@@ -70,7 +70,7 @@ impl Feed {
     }
 
     /// Waits for transactions. Returns nothing if no receiver is left.
-    async fn next(&mut self) -> Option<Result<Page, Error>> {
+    async fn next(&mut self) -> Option<Result<Page>> {
         let last = self.last;
         let mut after = pin!(self.database.follow_transactions(last, None, true));
         let after = loop {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::circulate::flume;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
@@ -69,7 +69,7 @@ impl Source {
         &self,
         storage: &AsyncStorage,
         feeds: &Feeds,
-    ) -> Result<ChangeWatch, Error> {
+    ) -> Result<ChangeWatch> {
         let name = match self {
             Self::Documents { database, .. } | Self::KeyValue { database } => database,
             Self::Polled => return Ok(ChangeWatch::Polled),
@@ -125,7 +125,7 @@ impl ChangeWatch {
         feeds: &Feeds,
         collection: Option<CollectionName>,
         id: Option<DocumentId>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         // Subscribe first, so that no transaction falls in between.
         let transactions = feeds.follow(database).await?;
         let last = database.last_transaction_id().await?.unwrap_or_default();

@@ -4,7 +4,7 @@
 //! database or collection that is named. A refusal thus does not reveal which names exist. The storage checks each
 //! operation exactly.
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::Session;
 use bonsaidb_core::permissions::bonsai::BonsaiAction::{self, Database, Server};
@@ -87,7 +87,7 @@ impl Needs {
         session: &Session,
         database: Option<&str>,
         collection: Option<&str>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let within = database.map_or_else(bonsaidb_resource_name, database_resource_name);
         let any_of =
             |actions: &[_], within| session.check_any_within(&within, actions.iter().copied());

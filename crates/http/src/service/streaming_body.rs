@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::{Error, Result};
 use bonsaidb_server::internal::{BearerSession, ConnectionPermit, Meter, ServerState, Unsent};
 
 use crate::gateway::BodyStream;
@@ -22,7 +22,7 @@ pub(super) struct GuardedStream {
 }
 
 impl GuardedStream {
-    async fn next_within_quota(&mut self) -> Result<Option<Vec<u8>>, Error> {
+    async fn next_within_quota(&mut self) -> Result<Option<Vec<u8>>> {
         let Some(ConnectionPermit(quota)) = &self.permit else {
             return self.inner.next().await;
         };
@@ -42,7 +42,7 @@ impl GuardedStream {
 
 #[async_trait]
 impl BodyStream for GuardedStream {
-    async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
+    async fn next(&mut self) -> Result<Option<Vec<u8>>> {
         let (server, is_endless) = (Arc::clone(&self.server), self.inner.is_endless());
         // A feed just ends, but a truncated list must not look complete.
         let end = |error| if is_endless { Ok(None) } else { Err(error) };

@@ -31,7 +31,7 @@ macro_rules! implement {
                 container: &str,
                 name: &str,
                 object: &[u8],
-            ) -> Result<(), io::Error> {
+            ) -> io::Result<()> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
                 let file = folder.file(name)?;
                 if folder.has(&file, object) {
@@ -41,14 +41,14 @@ macro_rules! implement {
                 folder.finish(&file)
             }
 
-            fn list_schemas(&self) -> Result<Vec<SchemaName>, io::Error> {
+            fn list_schemas(&self) -> io::Result<Vec<SchemaName>> {
                 // A missing backup must not look like an empty one.
                 fs::metadata(self).map_err(|error| at(self, &error))?;
                 let names = Folder::of(self, &[]).names(Kind::Folders)?;
                 Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
             }
 
-            fn list_databases(&self, schema: &SchemaName) -> Result<Vec<String>, io::Error> {
+            fn list_databases(&self, schema: &SchemaName) -> io::Result<Vec<String>> {
                 Folder::of(self, &[&schema.encoded()]).names(Kind::Folders)
             }
 
@@ -57,7 +57,7 @@ macro_rules! implement {
                 schema: &SchemaName,
                 database_name: &str,
                 container: &str,
-            ) -> Result<Vec<String>, io::Error> {
+            ) -> io::Result<Vec<String>> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
                 folder.names(Kind::ObjectStore)
             }
@@ -68,7 +68,7 @@ macro_rules! implement {
                 database_name: &str,
                 container: &str,
                 name: &str,
-            ) -> Result<Vec<u8>, io::Error> {
+            ) -> io::Result<Vec<u8>> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
                 folder.read(&FileName::of(name).file)
             }
@@ -80,7 +80,7 @@ macro_rules! implement {
                 container: &str,
                 name: &str,
                 object: &[u8],
-            ) -> Result<(), io::Error> {
+            ) -> io::Result<()> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
                 let file = folder.file(name)?;
                 folder.write(UNFINISHED, object)?;
@@ -95,7 +95,7 @@ macro_rules! implement {
                 database_name: &str,
                 container: &str,
                 is_kept: &dyn Fn(&str) -> bool,
-            ) -> Result<(), io::Error> {
+            ) -> io::Result<()> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
                 folder.visit(Kind::ObjectStore, |file, name| {
                     if is_kept(&name) {
@@ -131,7 +131,7 @@ impl Folder {
     }
 
     /// Returns the file name of an object, and writes its sidecar file if it needs one.
-    fn file(&self, name: &str) -> Result<String, io::Error> {
+    fn file(&self, name: &str) -> io::Result<String> {
         let FileName { file, sidecar } = FileName::of(name);
         if let Some(sidecar) = sidecar {
             self.write(&sidecar, name.as_bytes())?;
@@ -139,7 +139,7 @@ impl Folder {
         Ok(file)
     }
 
-    fn write(&self, file: &str, bytes: &[u8]) -> Result<(), io::Error> {
+    fn write(&self, file: &str, bytes: &[u8]) -> io::Result<()> {
         let path = self.0.join(file);
         let written = match write_private(&path, bytes) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
@@ -159,29 +159,29 @@ impl Folder {
             && fs::read(&path).is_ok_and(|stored| stored == object)
     }
 
-    fn read(&self, file: &str) -> Result<Vec<u8>, io::Error> {
+    fn read(&self, file: &str) -> io::Result<Vec<u8>> {
         let path = self.0.join(file);
         fs::read(&path).map_err(|error| at(&path, &error))
     }
 
-    fn remove(&self, file: &str) -> Result<(), io::Error> {
+    fn remove(&self, file: &str) -> io::Result<()> {
         let path = self.0.join(file);
         fs::remove_file(&path).map_err(|error| at(&path, &error))
     }
 
     /// Renames the temporary file. Old files are never overwritten in place, since they may have hard links.
-    fn finish(&self, file: &str) -> Result<(), io::Error> {
+    fn finish(&self, file: &str) -> io::Result<()> {
         let path = self.0.join(file);
         fs::rename(self.0.join(UNFINISHED), &path).map_err(|error| at(&path, &error))
     }
 
     /// Makes the directory entries durable.
-    fn sync(&self) -> Result<(), io::Error> {
+    fn sync(&self) -> io::Result<()> {
         let synced = File::open(&self.0).and_then(|folder| folder.sync_all());
         synced.map_err(|error| at(&self.0, &error))
     }
 
-    fn names(&self, kind: Kind) -> Result<Vec<String>, io::Error> {
+    fn names(&self, kind: Kind) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         self.visit(kind, |_, name| {
             names.push(name);
@@ -194,8 +194,8 @@ impl Folder {
     fn visit(
         &self,
         kind: Kind,
-        mut visit: impl FnMut(&str, String) -> Result<(), io::Error>,
-    ) -> Result<(), io::Error> {
+        mut visit: impl FnMut(&str, String) -> io::Result<()>,
+    ) -> io::Result<()> {
         let here = |error| at(&self.0, &error);
         let entries = match fs::read_dir(&self.0) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),

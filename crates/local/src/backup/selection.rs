@@ -14,7 +14,7 @@ use bonsaidb_core::schema::{SchemaName, Schematic};
 use super::restore::{RestoreOptions, RestoreSource};
 use crate::catalog::expect_schema;
 use crate::shards::{self, Part, unsupported};
-use crate::{Error, Storage};
+use crate::{Error, Result, Storage};
 
 /// A database that is to be restored.
 pub(super) struct Selected<T> {
@@ -30,7 +30,7 @@ pub(super) fn select<T>(
     storage: &Storage,
     mut databases: Vec<RestoreSource<T>>,
     options: &RestoreOptions,
-) -> Result<Vec<Selected<T>>, Error> {
+) -> Result<Vec<Selected<T>>> {
     let is_named = |stored: &RestoreSource<T>, name: &String| {
         stored.name == *name || shards::name::plain(&stored.name) == name
     };
@@ -126,7 +126,7 @@ impl<T> Selected<T> {
 }
 
 /// Checks the permissions for restoring a database.
-fn check(storage: &Storage, schematic: &Schematic, name: &str) -> Result<(), Error> {
+fn check(storage: &Storage, schematic: &Schematic, name: &str) -> Result<()> {
     let check = |needs: Needs<'_>| needs.check(storage.session(), name);
     check(Needs::storage(
         ServerAction::CreateDatabase,

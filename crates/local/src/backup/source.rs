@@ -27,7 +27,7 @@ use crate::kv::{Entry, KvSnapshot};
 use bonsaidb_engine::Engine;
 
 use crate::shards::{self, Part};
-use crate::{Database, Error, Storage};
+use crate::{Database, Error, Result, Storage};
 
 /// The number of snapshots that are taken together. Each keeps its file open until it is copied.
 const SNAPSHOT_BATCH: usize = 64;
@@ -48,7 +48,7 @@ pub struct Source {
 impl Source {
     /// Returns the local databases, and the names of those on other nodes. Fails unless the handle may read all of
     /// their data.
-    pub fn list(storage: &Storage) -> Result<(Vec<connection::Database>, BTreeSet<String>), Error> {
+    pub fn list(storage: &Storage) -> Result<(Vec<connection::Database>, BTreeSet<String>)> {
         let mut databases = storage
             .catalog()
             .list_parts(storage.list_databases()?, Part::name_in_backups)?;
@@ -83,8 +83,8 @@ impl Source {
     pub fn visit_all(
         storage: &Storage,
         databases: &[connection::Database],
-        mut copy: impl FnMut(&connection::Database, Result<Self, Error>) -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        mut copy: impl FnMut(&connection::Database, Result<Self>) -> Result<()>,
+    ) -> Result<()> {
         for databases in databases.chunks(SNAPSHOT_BATCH) {
             let opened = databases.iter().map(|database| {
                 let opened = storage.open_by_name(shards::name::catalog_name(&database.name));
@@ -110,7 +110,7 @@ impl Source {
         Ok(())
     }
 
-    fn take(database: Database) -> Result<Self, Error> {
+    fn take(database: Database) -> Result<Self> {
         if let Some(cluster) = database.cluster_for(Scope::Replica) {
             return Self::take(cluster.local_replica(&database)?);
         }
@@ -168,7 +168,7 @@ impl Source {
         }
     }
 
-    pub fn key_layout(&self, collection: &CollectionName) -> Result<&KeyLayout, Error> {
+    pub fn key_layout(&self, collection: &CollectionName) -> Result<&KeyLayout> {
         let layout = self.data().schematic.collection_key_layout(collection);
         layout.ok_or(Error::Core(core::Error::CollectionNotFound))
     }
@@ -182,12 +182,12 @@ impl Source {
     }
 
     /// Returns a cursor over a collection, which reports damaged documents.
-    pub fn documents(&self, collection: &CollectionName) -> Result<Cursor, Error> {
+    pub fn documents(&self, collection: &CollectionName) -> Result<Cursor> {
         self.cursor_with(collection, |list| list)
     }
 
     /// Like `documents`, but fails at a damaged page, whose document ids are unknown.
-    pub fn known_documents(&self, collection: &CollectionName) -> Result<Cursor, Error> {
+    pub fn known_documents(&self, collection: &CollectionName) -> Result<Cursor> {
         self.cursor_with(collection, List::ending_at_damaged_pages)
     }
 
@@ -195,7 +195,7 @@ impl Source {
         &self,
         collection: &CollectionName,
         change: impl FnOnce(List) -> List,
-    ) -> Result<Cursor, Error> {
+    ) -> Result<Cursor> {
         self.data().collection(collection)?;
         let list = change(List::new(Range::from(..), Sort::Ascending, None));
         let (reader, collection) = (self.kv_snapshot.snapshot.clone(), collection.clone());
@@ -208,7 +208,7 @@ impl Source {
     }
 
     /// Returns a document, given the encoded name of its collection.
-    pub fn document(&self, collection: &str, id: &[u8]) -> Result<Option<OwnedDocument>, Error> {
+    pub fn document(&self, collection: &str, id: &[u8]) -> Result<Option<OwnedDocument>> {
         let Ok(collection) = collection.parse() else {
             return Ok(None);
         };
@@ -241,12 +241,12 @@ impl Source {
     }
 
     /// Returns an entry of the key-value store, given the key of its row.
-    pub fn entry(&self, row: &[u8]) -> Result<Option<Entry>, Error> {
+    pub fn entry(&self, row: &[u8]) -> Result<Option<Entry>> {
         self.kv_snapshot.get(row, decode)
     }
 
     /// Returns the committed entry, ignoring buffered changes.
-    pub fn stored_entry(&self, row: &[u8]) -> Result<Option<Entry>, Error> {
+    pub fn stored_entry(&self, row: &[u8]) -> Result<Option<Entry>> {
         self.kv_snapshot.stored(row, decode)
     }
 
@@ -258,8 +258,8 @@ impl Source {
     /// Calls `copy` with the row key of each unexpired entry, and the entry or its damage.
     pub fn visit_keys(
         &self,
-        mut copy: impl FnMut(&[u8], Result<Entry, Error>) -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        mut copy: impl FnMut(&[u8], Result<Entry>) -> Result<()>,
+    ) -> Result<()> {
         let start = Bound::Unbounded;
         self.kv_snapshot.visit(start, decode, |key, entry| {
             if !matches!(entry, Ok(entry) if entry.has_expired(self.taken_at)) {
@@ -270,7 +270,7 @@ impl Source {
     }
 }
 
-fn decode(row: &[u8], value: &[u8]) -> Result<Option<Entry>, Error> {
+fn decode(row: &[u8], value: &[u8]) -> Result<Option<Entry>> {
     Entry::decode(row, value).map(Some)
 }
 

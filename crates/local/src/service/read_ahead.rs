@@ -11,7 +11,7 @@ use bonsaidb_core::request::PAGE_BYTES;
 use bonsaidb_engine::Cursor;
 use bonsaidb_engine::limits::PageCapacity;
 
-use crate::{Database, Error};
+use crate::{Database, Error, Result};
 
 /// The number of pages after which a thread pays off.
 const SHORT_PAGES: usize = 64;
@@ -29,7 +29,7 @@ pub(super) struct ReadAhead {
 }
 
 struct Reader {
-    pages: Receiver<Result<Page, Error>>,
+    pages: Receiver<Result<Page>>,
     thread: JoinHandle<()>,
 }
 
@@ -44,7 +44,7 @@ impl ReadAhead {
         }
     }
 
-    fn read(&mut self, room: PageCapacity) -> Result<Option<Page>, Error> {
+    fn read(&mut self, room: PageCapacity) -> Result<Option<Page>> {
         crate::span::enter_operation!("next_page", self.database);
         if let Some(cursor) = &mut self.cursor {
             return cursor.next(&self.database.state, room);
@@ -79,7 +79,7 @@ impl ReadAhead {
         }
     }
 
-    fn stop(&mut self) -> Result<(), Error> {
+    fn stop(&mut self) -> Result<()> {
         let Some(Reader { pages, thread }) = self.reader.take() else {
             return Ok(());
         };

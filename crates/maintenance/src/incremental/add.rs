@@ -13,7 +13,7 @@ use bonsaidb_engine::progress::ProgressReporter;
 use bonsaidb_engine::transactions::retention;
 use bonsaidb_local::config::BackupProgress;
 use bonsaidb_local::internal::{self, Omissions, Source};
-use bonsaidb_local::{Error, Storage};
+use bonsaidb_local::{Result, Storage};
 
 use super::archive::{Archive, Damage};
 use super::changed::ChangedKeys;
@@ -31,11 +31,7 @@ const TIER_FANOUT: usize = 8;
 const RUNS_MAX: usize = 64;
 
 /// Adds a backup of all databases.
-pub(super) fn add(
-    storage: &Storage,
-    archive: Archive<'_>,
-    claim: Claim<'_>,
-) -> Result<Manifest, Error> {
+pub(super) fn add(storage: &Storage, archive: Archive<'_>, claim: Claim<'_>) -> Result<Manifest> {
     // Read the catalog before the data, so that a deleted database never gets the id of its successor.
     let entries = storage.catalog_entries().ok();
     let (databases, elsewhere) = Source::list(storage)?;
@@ -124,7 +120,7 @@ impl BackupWriter<'_> {
         source: &Source,
         last: Option<&StoredDatabase>,
         reporter: ProgressReporter<BackupProgress>,
-    ) -> Result<StoredDatabase, Error> {
+    ) -> Result<StoredDatabase> {
         let snapshot = source.snapshot();
         let transaction = snapshot.sequence().as_u64();
         let collections = source.collections().into_iter();
@@ -135,7 +131,7 @@ impl BackupWriter<'_> {
                     source.key_layout(&collection)?.clone(),
                 ))
             })
-            .collect::<Result<BTreeMap<_, _>, Error>>()?;
+            .collect::<Result<BTreeMap<_, _>>>()?;
         // Visit all runs, even after an incomplete one, so that their objects are deduplicated.
         let runs = last.iter().flat_map(|last| &last.runs);
         let are_complete = runs.filter(|run| !self.dedup.trust_run(run)).count() == 0;
@@ -197,7 +193,7 @@ impl BackupWriter<'_> {
         &mut self,
         source: &Source,
         last: &StoredDatabase,
-    ) -> Result<(usize, Option<ChangedKeys>), Error> {
+    ) -> Result<(usize, Option<ChangedKeys>)> {
         let mut damage = None;
         for kept in [runs_to_reuse(&last.runs), last.runs.len()] {
             let runs = &last.runs[..kept];
@@ -224,7 +220,7 @@ impl BackupWriter<'_> {
     }
 
     /// Adds the keys that were damaged during the last backup. Returns whether they fit in memory.
-    fn add_damaged(&self, last: &StoredDatabase, changed: &mut ChangedKeys) -> Result<bool, Error> {
+    fn add_damaged(&self, last: &StoredDatabase, changed: &mut ChangedKeys) -> Result<bool> {
         let Some(run) = &last.damaged else {
             return Ok(true);
         };
@@ -238,7 +234,7 @@ impl BackupWriter<'_> {
     }
 
     /// Returns the last backup's copy of an unreadable database, unless that copy is damaged too.
-    fn carry_forward(&mut self, last: &StoredDatabase) -> Result<Option<StoredDatabase>, Error> {
+    fn carry_forward(&mut self, last: &StoredDatabase) -> Result<Option<StoredDatabase>> {
         if self.has_same_key {
             return Ok(Some(last.clone()));
         }
@@ -249,7 +245,7 @@ impl BackupWriter<'_> {
     }
 
     /// Rewrites a database of the last backup with the current key.
-    fn reencrypt(&mut self, last: &StoredDatabase) -> Result<StoredDatabase, Error> {
+    fn reencrypt(&mut self, last: &StoredDatabase) -> Result<StoredDatabase> {
         let mut merged = MergeReader::of(self.archive, &last.runs, last.has_revisions)?;
         let mut run = RunWriter::new(&mut self.dedup);
         while let Some((key, state)) = merged.next()? {

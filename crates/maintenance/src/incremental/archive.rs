@@ -12,9 +12,9 @@ use bonsaidb_core::document::Revision;
 use bonsaidb_core::schema::{Qualified, SchemaName};
 use bonsaidb_core::{AnyError, hex};
 use bonsaidb_engine::compression;
-use bonsaidb_local::Error;
 use bonsaidb_local::config::Compression;
 use bonsaidb_local::internal::{Container, ObjectStore};
+use bonsaidb_local::{Error, Result};
 use serde::{Deserialize, Serialize};
 
 use super::keyring::Keyring;
@@ -125,13 +125,13 @@ pub(super) struct Archive<'a> {
 
 impl Archive<'_> {
     /// Stores `content`, whose id must be `name`.
-    pub fn store(&self, name: ObjectId, content: &[u8]) -> Result<(), Error> {
+    pub fn store(&self, name: ObjectId, content: &[u8]) -> Result<()> {
         let object = wrap(self.keys, name, content);
         self.objects.store(at(OBJECTS), &name.to_string(), &object)
     }
 
     /// Returns the content of an object.
-    pub fn load(&self, name: ObjectId) -> Result<Vec<u8>, Error> {
+    pub fn load(&self, name: ObjectId) -> Result<Vec<u8>> {
         match self.objects.load(at(OBJECTS), &name.to_string()) {
             Ok(object) => unwrap(self.keys, name, &object),
             // Locations have no common "not found" error.
@@ -141,18 +141,18 @@ impl Archive<'_> {
     }
 
     /// Lists all objects, including partial ones.
-    pub fn names(&self) -> Result<HashSet<ObjectId>, Error> {
+    pub fn names(&self) -> Result<HashSet<ObjectId>> {
         let names = self.objects.stored(at(OBJECTS))?;
         Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
     }
 
     /// Returns the numbers of the backups, in order.
-    pub fn backups(&self) -> Result<Vec<u32>, Error> {
+    pub fn backups(&self) -> Result<Vec<u32>> {
         numbers(self.objects, BACKUPS)
     }
 
     /// Returns the id of a backup's manifest.
-    pub fn manifest(&self, number: u32) -> Result<ObjectId, Error> {
+    pub fn manifest(&self, number: u32) -> Result<ObjectId> {
         let file = name_of(number);
         let name = String::from_utf8(self.objects.load(at(BACKUPS), &file)?);
         let name = name
@@ -162,20 +162,20 @@ impl Archive<'_> {
     }
 
     /// Commits a backup whose objects are all stored.
-    pub fn add(&self, number: u32, manifest: ObjectId) -> Result<(), Error> {
+    pub fn add(&self, number: u32, manifest: ObjectId) -> Result<()> {
         let name = manifest.to_string();
         self.objects
             .store_durably(at(BACKUPS), &name_of(number), name.as_bytes())
     }
 
     /// Removes backups, if the location supports removal.
-    pub fn retain_backups(&self, is_kept: &dyn Fn(u32) -> bool) -> Result<(), Error> {
+    pub fn retain_backups(&self, is_kept: &dyn Fn(u32) -> bool) -> Result<()> {
         let is_kept = |name: &str| number_of(name).is_none_or(is_kept);
         self.objects.retain(at(BACKUPS), &is_kept)
     }
 
     /// Removes objects, if the location supports removal.
-    pub fn retain_objects(&self, is_kept: &dyn Fn(ObjectId) -> bool) -> Result<(), Error> {
+    pub fn retain_objects(&self, is_kept: &dyn Fn(ObjectId) -> bool) -> Result<()> {
         let is_kept = |name: &str| name.parse().map_or(true, is_kept);
         self.objects.retain(at(OBJECTS), &is_kept)
     }
@@ -195,7 +195,7 @@ pub(super) fn at(container: &str) -> Container<'_> {
 }
 
 /// Lists the numbered objects of a container, in order.
-pub(super) fn numbers(objects: &dyn ObjectStore, container: &str) -> Result<Vec<u32>, Error> {
+pub(super) fn numbers(objects: &dyn ObjectStore, container: &str) -> Result<Vec<u32>> {
     let names = objects.stored(at(container))?;
     let mut numbers = names
         .iter()
@@ -239,7 +239,7 @@ fn wrap(keys: &Keyring, name: ObjectId, content: &[u8]) -> Vec<u8> {
 }
 
 /// Decodes and verifies an object.
-fn unwrap(keys: &Keyring, name: ObjectId, object: &[u8]) -> Result<Vec<u8>, Error> {
+fn unwrap(keys: &Keyring, name: ObjectId, object: &[u8]) -> Result<Vec<u8>> {
     let failed = |damage: Damage| failed(name, damage);
     let Some((&form, rest)) = object.strip_prefix(MAGIC).and_then(<[u8]>::split_first) else {
         return Err(failed(Damage::Corrupt));
@@ -265,7 +265,7 @@ fn unwrap(keys: &Keyring, name: ObjectId, object: &[u8]) -> Result<Vec<u8>, Erro
     }
 }
 
-fn decompress(name: ObjectId, bytes: &[u8]) -> Result<Vec<u8>, Error> {
+fn decompress(name: ObjectId, bytes: &[u8]) -> Result<Vec<u8>> {
     let damaged = || failed(name, Damage::Corrupt);
     let (length, block) = bytes.split_first_chunk().ok_or_else(damaged)?;
     let length = usize::try_from(u64::from_le_bytes(*length)).map_err(|_| damaged())?;

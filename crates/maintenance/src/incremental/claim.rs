@@ -12,7 +12,7 @@
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::internal::{Lineage, foreign_backup};
-use bonsaidb_local::{Error, Storage};
+use bonsaidb_local::{Error, Result, Storage};
 
 use super::archive::{Archive, Damage, ObjectId, at, name_of};
 use super::dedup::DedupWriter;
@@ -32,7 +32,7 @@ pub(super) struct Claim<'a> {
 
 impl<'a> Claim<'a> {
     /// Claims the next number, if the storage descends from the last backup.
-    pub fn take(storage: &'a Storage, archive: Archive<'_>) -> Result<Self, Error> {
+    pub fn take(storage: &'a Storage, archive: Archive<'_>) -> Result<Self> {
         let backups = archive.backups()?;
         expect_descendant(storage, archive, &backups)?;
         let (id, last) = (storage.unique_id().to_string(), backups.last().copied());
@@ -57,7 +57,7 @@ impl<'a> Claim<'a> {
     }
 
     /// Fails if another storage has claimed or added a backup meanwhile.
-    fn check(&self, archive: Archive<'_>) -> Result<(), Error> {
+    fn check(&self, archive: Archive<'_>) -> Result<()> {
         // Claims first: a storage removes its own only after it has added the backup.
         let (rival, _) = latest_foreign_claim(archive, &self.storage.unique_id().to_string())?;
         if rival >= self.number || archive.backups()?.last().copied() > self.last {
@@ -72,7 +72,7 @@ impl<'a> Claim<'a> {
         archive: Archive<'_>,
         manifest: &mut Manifest,
         dedup: &mut DedupWriter<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         manifest.is_recorded = true;
         let mut name = manifest.store(dedup)?;
         self.check(archive)?;
@@ -95,7 +95,7 @@ impl<'a> Claim<'a> {
 }
 
 /// Records that the storage descends from a backup. The previous one is retained, in case this one is never committed.
-fn record(storage: &Storage, series: &str, number: u32, name: ObjectId) -> Result<(), Error> {
+fn record(storage: &Storage, series: &str, number: u32, name: ObjectId) -> Result<()> {
     Lineage::update(storage, |lineage| {
         let known = lineage.series.entry(series.to_owned()).or_default();
         known.retain(|other, _| *other < number);
@@ -107,11 +107,7 @@ fn record(storage: &Storage, series: &str, number: u32, name: ObjectId) -> Resul
 }
 
 /// Lets a restored storage continue the repository, even if it was restored from an older backup.
-pub(super) fn record_restore(
-    storage: &Storage,
-    archive: Archive<'_>,
-    series: &str,
-) -> Result<(), Error> {
+pub(super) fn record_restore(storage: &Storage, archive: Archive<'_>, series: &str) -> Result<()> {
     let mut backups = archive.backups()?.into_iter().rev();
     match backups.find_map(|number| Some((number, archive.manifest(number).ok()?))) {
         Some((number, name)) => record(storage, series, number, name),
@@ -124,7 +120,7 @@ pub(super) fn expect_descendant(
     storage: &Storage,
     archive: Archive<'_>,
     backups: &[u32],
-) -> Result<(), Error> {
+) -> Result<()> {
     let lineage = Lineage::read(storage)?;
     for &number in backups.iter().rev() {
         let is_recorded = |name: ObjectId| {
@@ -161,7 +157,7 @@ pub(super) fn expect_descendant(
 }
 
 /// Whether the administration database has the mark of a backup.
-fn has_mark(storage: &Storage, manifest: &Manifest) -> Result<bool, Error> {
+fn has_mark(storage: &Storage, manifest: &Manifest) -> Result<bool> {
     let Some(admin) = manifest
         .databases
         .iter()
@@ -177,7 +173,7 @@ fn has_mark(storage: &Storage, manifest: &Manifest) -> Result<bool, Error> {
 }
 
 /// Returns the greatest claim of any storage but `id`, or the number 0.
-fn latest_foreign_claim(archive: Archive<'_>, id: &str) -> Result<(u32, String), Error> {
+fn latest_foreign_claim(archive: Archive<'_>, id: &str) -> Result<(u32, String)> {
     let claims = archive.objects.stored(at(CLAIMS))?;
     let foreign = claims
         .iter()

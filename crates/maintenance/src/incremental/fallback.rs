@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_engine::changeset::{State, split_key};
-use bonsaidb_local::Error;
+use bonsaidb_local::Result;
 
 use super::archive::{Archive, Damage};
 use super::manifest::StoredDatabase;
@@ -48,7 +48,7 @@ impl<'a> Fallback<'a> {
         &mut self,
         key: &[u8],
         collections: &BTreeMap<String, KeyLayout>,
-    ) -> Result<Option<State<Vec<u8>>>, Error> {
+    ) -> Result<Option<State<Vec<u8>>>> {
         let has_same_ids = split_key(key).is_some_and(|(container, _)| {
             self.collections.get(container) == collections.get(container)
         });
@@ -65,7 +65,7 @@ impl<'a> Fallback<'a> {
     }
 
     /// Seeks to the first key that is not less than `key`.
-    fn advance(&mut self, key: &[u8]) -> Result<(), Error> {
+    fn advance(&mut self, key: &[u8]) -> Result<()> {
         let merged = match &mut self.merged {
             Some(merged) => merged,
             None => self.merged.insert(MergeReader::of(

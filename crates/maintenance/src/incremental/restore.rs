@@ -12,7 +12,7 @@ use bonsaidb_engine::tables::split_row_key;
 use bonsaidb_local::internal::{
     self, AnyBackupLocation, Omissions, RestoreSource, RestoreWriter, restore_all, shard_name,
 };
-use bonsaidb_local::{Error, RestoreOptions, Storage};
+use bonsaidb_local::{Error, RestoreOptions, Result, Storage};
 
 use super::IncrementalBackups;
 use super::archive::Archive;
@@ -26,7 +26,7 @@ pub(super) fn restore(
     archive: Archive<'_>,
     number: u32,
     options: &RestoreOptions,
-) -> Result<(), Error> {
+) -> Result<()> {
     let backup = Manifest::load(archive, number)?;
     restore_databases(storage, archive, backup.databases, options, None)?;
     let mut missing = Omissions::default();
@@ -47,7 +47,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// Those of [`restore_backup`](Self::restore_backup), and [`Error::NoBackup`] if a repository is empty.
     /// [`Error::IncompleteBackup`] if no repository has a database that the newest backup lists on another node, unless
     /// the options select databases. All others are restored then.
-    pub fn restore_together(&self, others: &[Self], options: &RestoreOptions) -> Result<(), Error> {
+    pub fn restore_together(&self, others: &[Self], options: &RestoreOptions) -> Result<()> {
         let last = |archive: Archive<'_>| {
             Manifest::load(archive, archive.backups()?.pop().ok_or(Error::NoBackup)?)
         };
@@ -55,7 +55,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
             .iter()
             .chain([self])
             .map(|repository| Ok((repository, repository.read(last)?)));
-        let mut backups = backups.collect::<Result<Vec<_>, Error>>()?;
+        let mut backups = backups.collect::<Result<Vec<_>>>()?;
         backups.sort_by_key(|(_, backup)| backup.made_at_ms);
         let mut newest = BTreeMap::new();
         let mut last_transactions = BTreeMap::<String, u64>::new();
@@ -128,7 +128,7 @@ pub(super) fn restore_until(
     database: &str,
     transaction: u64,
     name: &str,
-) -> Result<(), Error> {
+) -> Result<()> {
     if internal::has_database(storage, name)? {
         return Err(core::Error::DatabaseNameAlreadyTaken(name.to_owned()).into());
     }
@@ -167,7 +167,7 @@ fn restore_databases(
     databases: Vec<StoredDatabase>,
     options: &RestoreOptions,
     until: Option<u64>,
-) -> Result<(), Error> {
+) -> Result<()> {
     let databases = databases.into_iter().map(|database| RestoreSource {
         schema: database.schema.clone(),
         is_encrypted: database.is_encrypted == Some(true),
@@ -188,7 +188,7 @@ fn fill(
     until: Option<u64>,
     writer: &mut RestoreWriter<'_>,
     missing: &mut Omissions,
-) -> Result<(), Error> {
+) -> Result<()> {
     let schematic = writer.schematic();
     check_keys(database, &schematic)?;
     writer.add_counters(&database.counters);
@@ -241,7 +241,7 @@ fn fill(
 }
 
 /// Refuses a collection whose primary key type has changed incompatibly.
-fn check_keys(database: &StoredDatabase, schematic: &Schematic) -> Result<(), Error> {
+fn check_keys(database: &StoredDatabase, schematic: &Schematic) -> Result<()> {
     for collection in schematic.collections() {
         let wanted = schematic.collection_key_layout(collection);
         let stored = database.collections.get(&collection.encoded());

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use bonsaidb_local::Error;
+use bonsaidb_local::{Error, Result};
 
 use super::archive::{Archive, Damage, ObjectId};
 use super::manifest::Manifest;
@@ -36,7 +36,7 @@ impl UnreadableBackup {
 type RunResults = HashMap<ObjectId, Result<(), UnreadableBackup>>;
 
 /// Reads all backups.
-pub(super) fn verify(archive: Archive<'_>) -> Result<Vec<UnreadableBackup>, Error> {
+pub(super) fn verify(archive: Archive<'_>) -> Result<Vec<UnreadableBackup>> {
     let mut known = RunResults::new();
     let backups = archive.backups()?.into_iter();
     Ok(backups
@@ -59,7 +59,7 @@ fn verify_one(
     Ok(())
 }
 
-fn read(archive: Archive<'_>, run: &Run) -> Result<(), Error> {
+fn read(archive: Archive<'_>, run: &Run) -> Result<()> {
     let mut changes = RunReader::new(archive, run)?;
     while changes.next()?.is_some() {}
     Ok(())

@@ -14,7 +14,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_engine::documents::packed;
 use bonsaidb_engine::recovery_marker::UNFINISHED_RECOVERY_KEY;
 use bonsaidb_engine::tables::META_TABLE;
-use bonsaidb_local::Error;
+use bonsaidb_local::Result;
 use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_local::internal;
 use bonsaidb_store::{self as store, Mark, Store};
@@ -80,13 +80,13 @@ pub struct RecoveredCollection {
 ///
 /// # Errors
 ///
-/// [`Error::Store`] if the database does not exist, its table catalog is lost, or the new file cannot be written;
+/// [`Error::Store`](bonsaidb_local::Error::Store) if the database does not exist, its table catalog is lost, or the new file cannot be written;
 /// the folder errors of [`Storage::open`](bonsaidb_local::Storage::open). The damaged file then stays in place.
 /// After a later interruption, the database does not open until it is recovered again.
 pub fn recover_database(
     configuration: StorageConfiguration,
     database: &str,
-) -> Result<RecoveredDatabase, Error> {
+) -> Result<RecoveredDatabase> {
     if configuration.read_only {
         return Err(store::Error::ReadOnly.into());
     }

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use tokio::net::UnixStream;
 
 use super::{Cluster, Labels, Mode, NodeError, NodeId, PlacementPolicy, Plan, Settings, addresses};
-use crate::Error;
+use crate::Result;
 use crate::service::BoxedStream;
 use crate::unix_socket::CONTROL_SOCKET;
 
@@ -44,7 +44,7 @@ pub enum AdminRequest {
 }
 
 /// Sends a request to the server that has `folder` open.
-pub async fn call<T: DeserializeOwned>(folder: &Path, request: &AdminRequest) -> Result<T, Error> {
+pub async fn call<T: DeserializeOwned>(folder: &Path, request: &AdminRequest) -> Result<T> {
     let Ok(stream) = UnixStream::connect(folder.join(CONTROL_SOCKET)).await else {
         let folder = folder.display();
         let text = format!("no server runs on {folder}: start it with `serve`");

@@ -29,8 +29,8 @@ use bonsaidb_local::AsyncStorage;
 use tokio::sync::{Mutex, SetOnce};
 use tokio::time::sleep;
 
-use crate::Error;
 use crate::hosted::{HOSTED, Hosted};
+use crate::{Error, Result};
 
 pub(crate) type Selector = Option<Arc<dyn SelectNodes>>;
 
@@ -52,7 +52,7 @@ impl Cluster {
         storage: &AsyncStorage,
         selector: Selector,
         keeps_vault_key_elsewhere: bool,
-    ) -> Result<Arc<Self>, Error> {
+    ) -> Result<Arc<Self>> {
         let cluster = Arc::new(Self {
             allows_invitations: AtomicBool::new(!keeps_vault_key_elsewhere),
             selector,
@@ -78,7 +78,7 @@ impl Cluster {
     }
 
     /// Waits until the server's own database is readable, which takes a leader.
-    pub(crate) async fn wait_until_readable(&self, storage: &AsyncStorage) -> Result<(), Error> {
+    pub(crate) async fn wait_until_readable(&self, storage: &AsyncStorage) -> Result<()> {
         let read = || async {
             let hosted = storage.create_database::<Hosted>(HOSTED, true).await?;
             Ok(hosted.last_transaction_id().await?)
@@ -87,9 +87,9 @@ impl Cluster {
     }
 
     /// Repeats a step of a server's start until the cluster is available, or this node stops: a leader can be lost at any moment.
-    pub(crate) async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T, Error>
+    pub(crate) async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T>
     where
-        F: Future<Output = Result<T, Error>>,
+        F: Future<Output = Result<T>>,
     {
         let is_running = || self.node().is_some_and(|node| !node.is_stopped());
         let retries = async {

@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
-use bonsaidb_core::Error;
 use bonsaidb_core::api::ApiName;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{Authentication, HasSession};
 use bonsaidb_core::handle::AsyncStorageHandle;
 use bonsaidb_core::pubsub::{AsyncPubSub, Receiver, Subscriber};
 use bonsaidb_core::request::{Needs, Response, StorageRequest};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::{Control, Envelope, Fault, Login, NewSession, Secret, encode};
 
@@ -69,7 +69,7 @@ impl Connection {
         &self,
         storage: &AsyncStorage,
         request: StorageRequest,
-    ) -> Result<Response, Error> {
+    ) -> Result<Response> {
         match &request {
             StorageRequest::SetPassword(..) => self.check_privacy()?,
             StorageRequest::DeleteDatabase(name) => limits::check_name(name)?,
@@ -87,7 +87,7 @@ impl Connection {
         envelope: &Envelope<'_>,
         storage: &AsyncStorage,
         login: Login,
-    ) -> Result<NewSession, Error> {
+    ) -> Result<NewSession> {
         let _permit = match login {
             Login::Authenticate(_) => None, // It has a limiter of its own.
             _ => Some(self.quota.acquire_worker_for(envelope).await?),
@@ -160,7 +160,7 @@ impl Connection {
         self.server.notify_logged_out(&self.client, session).await;
     }
 
-    pub(super) fn check_privacy(&self) -> Result<(), Error> {
+    pub(super) fn check_privacy(&self) -> Result<()> {
         if self.is_private {
             return Ok(());
         }
@@ -174,7 +174,7 @@ impl Connection {
         id: u32,
         storage: &AsyncStorage,
         name: &str,
-    ) -> Result<Receiver, Error> {
+    ) -> Result<Receiver> {
         limits::check_length(name)?;
         Needs::CREATE_SUBSCRIBER.check(storage.session(), name)?;
         limits::check_name(name)?;
@@ -187,7 +187,7 @@ impl Connection {
     }
 
     /// A subscriber acts for the session that created it.
-    fn subscriber(&self, id: u32) -> Result<bonsaidb_local::Subscriber, Error> {
+    fn subscriber(&self, id: u32) -> Result<bonsaidb_local::Subscriber> {
         let subscriber = self.lock().subscribers.get(&id).cloned();
         subscriber.ok_or_else(|| Error::expired("the subscriber no longer exists"))
     }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::{Error, Result};
 use bonsaidb_wire::{HttpResponse, encode};
 use tokio::time::sleep;
 
@@ -17,7 +17,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Connection {
     /// Serves a tunneled HTTP request whose response is not streamed.
-    pub(super) async fn serve_http(&self, session: u64, request: &[u8]) -> Result<Vec<u8>, Error> {
+    pub(super) async fn serve_http(&self, session: u64, request: &[u8]) -> Result<Vec<u8>> {
         let (mut response, Body::Whole(body)) = self.respond(session, request, false).await? else {
             return Err(Error::protocol("this request reads"));
         };
@@ -31,7 +31,7 @@ impl Connection {
         id: u32,
         session: u64,
         request: &[u8],
-    ) -> Result<Vec<u8>, Error> {
+    ) -> Result<Vec<u8>> {
         let (head, body) = self.respond(session, request, true).await?;
         self.channel.push(id, encode(&head)?).await?;
         match body {
@@ -57,7 +57,7 @@ impl Connection {
         session: u64,
         request: &[u8],
         is_read: bool,
-    ) -> Result<(HttpResponse, Body), Error> {
+    ) -> Result<(HttpResponse, Body)> {
         let text = "this server has no JSON API: its program must call `server.enable_json_api()`";
         let gateway = self
             .server
@@ -85,11 +85,7 @@ impl Connection {
     }
 
     /// Returns the next chunk of a body. An endless stream does not delay a shutdown.
-    async fn next_chunk(
-        &self,
-        id: u32,
-        parts: &mut dyn BodyStream,
-    ) -> Result<Option<Vec<u8>>, Error> {
+    async fn next_chunk(&self, id: u32, parts: &mut dyn BodyStream) -> Result<Option<Vec<u8>>> {
         self.channel
             .await_credit(id, super::channel::STALL_TIMEOUT)
             .await?;

@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::connection::Session;
-use bonsaidb_core::{Error, networking};
+use bonsaidb_core::{Error, Result, networking};
 use bonsaidb_wire::Envelope;
 use tokio::sync::{Notify, Semaphore};
 
@@ -59,7 +59,7 @@ impl ConnectionQuota {
     }
 
     /// Marks the connection as proven without a login.
-    pub fn prove_anonymous(&self) -> Result<(), Error> {
+    pub fn prove_anonymous(&self) -> Result<()> {
         if !self.is_proven() {
             let _ = self.address_permit.set(self.address.admit_connection()?);
             self.prove();
@@ -67,7 +67,7 @@ impl ConnectionQuota {
         Ok(())
     }
 
-    pub fn prove_by_login(&self, session: &Session) -> Result<(), Error> {
+    pub fn prove_by_login(&self, session: &Session) -> Result<()> {
         if session.identity().is_some() && self.identity_permit.get().is_none() {
             let quota = self.server.quotas.of(Principal::of(session.identity()));
             let _ = self.identity_permit.set(quota.admit_connection()?);
@@ -102,7 +102,7 @@ impl ConnectionQuota {
     pub async fn acquire_worker_for<'a>(
         &'a self,
         envelope: &Envelope<'_>,
-    ) -> Result<impl Sized + Send + use<'a>, Error> {
+    ) -> Result<impl Sized + Send + use<'a>> {
         let deadline = Instant::now() + Duration::from_millis(envelope.timeout_ms.into());
         let permit = self.acquire_worker().await;
         if Instant::now() > deadline {

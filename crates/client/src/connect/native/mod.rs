@@ -15,16 +15,13 @@ use bonsaidb_wire::tls::Certificate;
 use url::Url;
 
 use super::{Connect, Stream, race};
-use crate::Error;
+use crate::{Error, Result};
 
 /// A pinned certificate, which replaces the system's trust store.
 pub(crate) type PinnedCertificate = Certificate;
 
 /// Returns the connector for a URL.
-pub(crate) fn connector(
-    url: &Url,
-    pinned: Option<&PinnedCertificate>,
-) -> Result<Arc<dyn Connect>, Error> {
+pub(crate) fn connector(url: &Url, pinned: Option<&PinnedCertificate>) -> Result<Arc<dyn Connect>> {
     match url.scheme() {
         "bonsaidb" => Ok(Arc::new(quic::Quic::new(url, pinned)?)),
         #[cfg(feature = "websockets")]
@@ -44,9 +41,9 @@ pub(crate) fn connector(
 }
 
 /// Connects to the first address of a host that responds.
-async fn to_host<T, A>(host: &str, port: u16, connect: impl Fn(SocketAddr) -> A) -> Result<T, Error>
+async fn to_host<T, A>(host: &str, port: u16, connect: impl Fn(SocketAddr) -> A) -> Result<T>
 where
-    A: Future<Output = Result<T, Error>>,
+    A: Future<Output = Result<T>>,
 {
     let addresses = tokio::net::lookup_host((host, port)).await;
     let unknown =
@@ -61,7 +58,7 @@ where
 }
 
 /// Returns the host of a URL, or fails if it has none.
-fn host(url: &Url) -> Result<String, Error> {
+fn host(url: &Url) -> Result<String> {
     let host = url.host_str().filter(|host| !host.is_empty());
     let host = host.ok_or_else(|| Error::InvalidUrl(format!("{url} names no host")))?;
     let bare = host
