@@ -76,10 +76,7 @@ macro_rules! impl_sensitive {
 
             const LENGTH: Option<usize> = None;
 
-            fn describe<Visitor>(visitor: &mut Visitor)
-            where
-                Visitor: KeyVisitor,
-            {
+            fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
                 <$inner>::describe(visitor);
             }
 

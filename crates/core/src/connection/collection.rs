@@ -30,11 +30,7 @@ impl<Cn, Cl> Clone for AsyncCollection<'_, Cn, Cl> {
 }
 
 #[twin(optional)]
-impl<'a, Cn, Cl> AsyncCollection<'a, Cn, Cl>
-where
-    Cn: AsyncConnection,
-    Cl: schema::Collection,
-{
+impl<'a, Cn: AsyncConnection, Cl: schema::Collection> AsyncCollection<'a, Cn, Cl> {
     pub(crate) const fn new(connection: &'a Cn) -> Self {
         Self {
             connection,

@@ -45,11 +45,7 @@ pub struct AsyncView<'a, Cn, V: SerializedView, Key: ?Sized> {
 }
 
 #[twin(optional)]
-impl<'a, Cn, V> AsyncView<'a, Cn, V, V::Key>
-where
-    V: SerializedView,
-    Cn: AsyncLowLevelConnection,
-{
+impl<'a, Cn: AsyncLowLevelConnection, V: SerializedView> AsyncView<'a, Cn, V, V::Key> {
     pub(crate) const fn new(connection: &'a Cn) -> Self {
         Self {
             connection,

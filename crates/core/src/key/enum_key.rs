@@ -36,10 +36,7 @@ where
 
     const LENGTH: Option<usize> = None;
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         visitor.visit_type(KeyKind::Unsigned);
     }
 

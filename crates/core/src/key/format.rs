@@ -20,10 +20,7 @@ fn not_decodable(error: impl AnyError) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, error)
 }
 
-impl<T> Format<'_, T> for KeyFormat
-where
-    T: KeyEncoding<T>,
-{
+impl<T: KeyEncoding<T>> Format<'_, T> for KeyFormat {
     type Error = io::Error;
 
     fn serialized_size(&self, _value: &T) -> Result<Option<usize>, Self::Error> {
@@ -41,19 +38,13 @@ where
     }
 }
 
-impl<'a, T> BorrowedDeserializer<'a, T> for KeyFormat
-where
-    T: Key<'a>,
-{
+impl<'a, T: Key<'a>> BorrowedDeserializer<'a, T> for KeyFormat {
     fn deserialize_borrowed(&self, data: &'a [u8]) -> Result<T, Self::Error> {
         T::from_ord_bytes(ByteSource::Borrowed(data)).map_err(not_decodable)
     }
 }
 
-impl<T> OwnedDeserializer<T> for KeyFormat
-where
-    T: for<'a> Key<'a> + 'static,
-{
+impl<T: for<'a> Key<'a> + 'static> OwnedDeserializer<T> for KeyFormat {
     fn deserialize_owned(&self, data: &[u8]) -> Result<T, Self::Error> {
         T::from_ord_bytes(ByteSource::Ephemeral(data)).map_err(not_decodable)
     }

@@ -58,10 +58,7 @@ macro_rules! impl_non_zero_key {
 
             const LENGTH: Option<usize> = <$integer as KeyEncoding>::LENGTH;
 
-            fn describe<Visitor>(visitor: &mut Visitor)
-            where
-                Visitor: KeyVisitor,
-            {
+            fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
                 <$integer>::describe(visitor);
             }
 

@@ -11,10 +11,7 @@ const SOME: u8 = 1;
 /// A padded `None` up to this length needs no allocation.
 static ZEROS: [u8; 64] = [0; 64];
 
-impl<'k, T> Key<'k> for Option<T>
-where
-    T: Key<'k>,
-{
+impl<'k, T: Key<'k>> Key<'k> for Option<T> {
     const CAN_OWN_BYTES: bool = T::CAN_OWN_BYTES;
 
     fn from_ord_bytes<'e>(bytes: ByteSource<'k, 'e>) -> Result<Self, Self::Error> {
@@ -33,11 +30,7 @@ where
     }
 }
 
-impl<T, K> KeyEncoding<Option<K>> for Option<T>
-where
-    T: KeyEncoding<K>,
-    K: KeyEncoding<K>,
-{
+impl<T: KeyEncoding<K>, K: KeyEncoding<K>> KeyEncoding<Option<K>> for Option<T> {
     type Error = T::Error;
 
     // The key type's length, not `T`'s: the decoder knows only the key type.
@@ -46,10 +39,7 @@ where
         None => None,
     };
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         visitor.visit_composite(CompositeKind::Option, 1);
         T::describe(visitor);
     }

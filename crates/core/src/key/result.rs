@@ -46,10 +46,7 @@ where
 
     const LENGTH: Option<usize> = None;
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         visitor.visit_composite(CompositeKind::Result, 2);
         TBorrowed::describe(visitor);
         EBorrowed::describe(visitor);

@@ -15,10 +15,7 @@ pub enum ByteSource<'borrowed, 'ephemeral> {
     Owned(Vec<u8>),
 }
 
-impl<'borrowed, 'ephemeral> ByteSource<'borrowed, 'ephemeral>
-where
-    'borrowed: 'ephemeral,
-{
+impl<'borrowed: 'ephemeral, 'ephemeral> ByteSource<'borrowed, 'ephemeral> {
     /// Returns the bytes for the longer lifetime. Copies them if they are ephemeral.
     #[must_use]
     pub fn into_borrowed(self) -> Cow<'borrowed, [u8]> {

@@ -103,10 +103,7 @@ impl KeyEncoding for Timestamp {
 
     const LENGTH: Option<usize> = Some(12);
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         visitor.visit_composite(
             CompositeKind::Struct(Cow::Borrowed("std::time::Timestamp")),
             2,

@@ -154,10 +154,7 @@ where
 
     const LENGTH: Option<usize> = <K as KeyEncoding<K>>::LENGTH;
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         KE::describe(visitor);
     }
 

@@ -68,10 +68,7 @@ macro_rules! impl_tuple_key {
 
             const LENGTH: Option<usize> = sum_of_lengths(&[$($field::LENGTH),+]);
 
-            fn describe<Visitor>(visitor: &mut Visitor)
-            where
-                Visitor: KeyVisitor,
-            {
+            fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
                 visitor.visit_composite(CompositeKind::Tuple, $count);
                 $($field::describe(visitor);)+
             }

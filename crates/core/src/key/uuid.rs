@@ -20,10 +20,7 @@ impl KeyEncoding for Uuid {
 
     const LENGTH: Option<usize> = Some(16);
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         visitor.visit_composite(CompositeKind::Struct(Cow::Borrowed("uuid::Uuid")), 1);
         visitor.visit_type(KeyKind::Bytes);
     }

@@ -95,10 +95,7 @@ macro_rules! impl_tuple_v1_key {
 
             const LENGTH: Option<usize> = sum_of_lengths(&[$($field::LENGTH),+]);
 
-            fn describe<Visitor>(visitor: &mut Visitor)
-            where
-                Visitor: KeyVisitor,
-            {
+            fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
                 visitor.visit_composite(CompositeKind::Tuple, $count);
                 $($field::describe(visitor);)+
             }
@@ -129,10 +126,7 @@ impl_tuple_v1_key!(8: A.0 a, B.1 b, C.2 c, D.3 d, E.4 e, F.5 f, G.6 g, H.7 h);
 #[deprecated = "cannot be part of a composite key; use the option itself"]
 pub struct OptionKeyV1<T>(pub Option<T>);
 
-impl<'k, T> Key<'k> for OptionKeyV1<T>
-where
-    T: Key<'k>,
-{
+impl<'k, T: Key<'k>> Key<'k> for OptionKeyV1<T> {
     const CAN_OWN_BYTES: bool = T::CAN_OWN_BYTES;
 
     fn from_ord_bytes<'e>(bytes: ByteSource<'k, 'e>) -> Result<Self, Self::Error> {
@@ -152,19 +146,12 @@ where
     }
 }
 
-impl<T, K> KeyEncoding<OptionKeyV1<K>> for OptionKeyV1<T>
-where
-    T: KeyEncoding<K>,
-    K: KeyEncoding<K>,
-{
+impl<T: KeyEncoding<K>, K: KeyEncoding<K>> KeyEncoding<OptionKeyV1<K>> for OptionKeyV1<T> {
     type Error = T::Error;
 
     const LENGTH: Option<usize> = T::LENGTH;
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         visitor.visit_composite(CompositeKind::Option, 1);
         T::describe(visitor);
     }

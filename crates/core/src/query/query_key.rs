@@ -100,10 +100,7 @@ impl SerializedQueryKey {
     }
 }
 
-fn encode<KOwned, KBorrowed>(key: &KBorrowed) -> Result<Bytes>
-where
-    KBorrowed: KeyEncoding<KOwned> + ?Sized,
-{
+fn encode<KOwned, KBorrowed: KeyEncoding<KOwned> + ?Sized>(key: &KBorrowed) -> Result<Bytes> {
     let bytes = key.as_ord_bytes().map_err(Error::key_serialization)?;
     Ok(Bytes(bytes.into_owned()))
 }

@@ -60,10 +60,7 @@ impl CompositeKeyEncoder<DenyNullBytes> {
     }
 }
 
-impl<NullHandling> CompositeKeyEncoder<NullHandling>
-where
-    NullHandling: CompositeKeyNullHandler,
-{
+impl<NullHandling: CompositeKeyNullHandler> CompositeKeyEncoder<NullHandling> {
     /// Appends `value` as a field of type `K`.
     ///
     /// # Errors

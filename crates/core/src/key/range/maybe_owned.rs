@@ -16,11 +16,7 @@ pub enum MaybeOwned<'a, TOwned, TBorrowed: ?Sized = TOwned> {
     Borrowed(&'a TBorrowed),
 }
 
-impl<TOwned, TBorrowed> Clone for MaybeOwned<'_, TOwned, TBorrowed>
-where
-    TOwned: Clone,
-    TBorrowed: ?Sized,
-{
+impl<TOwned: Clone, TBorrowed: ?Sized> Clone for MaybeOwned<'_, TOwned, TBorrowed> {
     fn clone(&self) -> Self {
         match self {
             Self::Owned(value) => Self::Owned(value.clone()),
@@ -29,11 +25,7 @@ where
     }
 }
 
-impl<TOwned, TBorrowed> Deref for MaybeOwned<'_, TOwned, TBorrowed>
-where
-    TOwned: Borrow<TBorrowed>,
-    TBorrowed: ?Sized,
-{
+impl<TOwned: Borrow<TBorrowed>, TBorrowed: ?Sized> Deref for MaybeOwned<'_, TOwned, TBorrowed> {
     type Target = TBorrowed;
 
     fn deref(&self) -> &Self::Target {
@@ -134,10 +126,7 @@ where
 
     const LENGTH: Option<usize> = TBorrowed::LENGTH;
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         TBorrowed::describe(visitor);
     }
 

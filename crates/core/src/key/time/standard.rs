@@ -31,10 +31,7 @@ fn decode(bytes: &[u8]) -> Result<Duration, TimeError> {
         .ok_or(TimeError::InvalidValue)
 }
 
-fn describe<Visitor>(name: &'static str, visitor: &mut Visitor)
-where
-    Visitor: KeyVisitor,
-{
+fn describe<Visitor: KeyVisitor>(name: &'static str, visitor: &mut Visitor) {
     visitor.visit_composite(CompositeKind::Struct(Cow::Borrowed(name)), 1);
     visitor.visit_type(KeyKind::Unsigned);
 }
@@ -52,10 +49,7 @@ impl KeyEncoding for Duration {
 
     const LENGTH: Option<usize> = None;
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         describe("std::time::Duration", visitor);
     }
 
@@ -83,10 +77,7 @@ impl KeyEncoding for SystemTime {
 
     const LENGTH: Option<usize> = None;
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         describe("std::time::SystemTime", visitor);
     }
 

@@ -8,19 +8,13 @@ use std::io::{self, ErrorKind, Write};
 use ordered_varint::Variable;
 
 /// Encodes `value`.
-pub(in crate::key) fn encode<T>(value: &T) -> io::Result<Cow<'static, [u8]>>
-where
-    T: Variable,
-{
+pub(in crate::key) fn encode<T: Variable>(value: &T) -> io::Result<Cow<'static, [u8]>> {
     value.to_variable_vec().map(Cow::Owned)
 }
 
 /// Decodes all of `bytes`. Fails with `InvalidData` if they are not the canonical encoding, and with `UnexpectedEof` if
 /// they are truncated.
-pub(in crate::key) fn decode<T>(bytes: &[u8]) -> io::Result<T>
-where
-    T: Variable,
-{
+pub(in crate::key) fn decode<T: Variable>(bytes: &[u8]) -> io::Result<T> {
     let value = T::decode_variable(bytes)?;
     let mut expected = Expected(bytes);
     value.encode_variable(&mut expected)?;

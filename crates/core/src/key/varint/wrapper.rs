@@ -43,10 +43,7 @@ pub struct VarInt<T>(pub T)
 where
     T: VariableInteger;
 
-impl<'k, T> Key<'k> for VarInt<T>
-where
-    T: VariableInteger,
-{
+impl<'k, T: VariableInteger> Key<'k> for VarInt<T> {
     const CAN_OWN_BYTES: bool = false;
 
     fn from_ord_bytes<'e>(bytes: ByteSource<'k, 'e>) -> Result<Self, Self::Error> {
@@ -54,18 +51,12 @@ where
     }
 }
 
-impl<T> KeyEncoding for VarInt<T>
-where
-    T: VariableInteger,
-{
+impl<T: VariableInteger> KeyEncoding for VarInt<T> {
     type Error = io::Error;
 
     const LENGTH: Option<usize> = None;
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         visitor.visit_composite(
             CompositeKind::Struct(Cow::Borrowed("bonsaidb::core::key::VarInt")),
             1,
@@ -82,28 +73,19 @@ where
     }
 }
 
-impl<T> Display for VarInt<T>
-where
-    T: VariableInteger,
-{
+impl<T: VariableInteger> Display for VarInt<T> {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         Display::fmt(&self.0, f)
     }
 }
 
-impl<T> From<T> for VarInt<T>
-where
-    T: VariableInteger,
-{
+impl<T: VariableInteger> From<T> for VarInt<T> {
     fn from(value: T) -> Self {
         Self(value)
     }
 }
 
-impl<T> Deref for VarInt<T>
-where
-    T: VariableInteger,
-{
+impl<T: VariableInteger> Deref for VarInt<T> {
     type Target = T;
 
     fn deref(&self) -> &Self::Target {
@@ -111,19 +93,13 @@ where
     }
 }
 
-impl<T> DerefMut for VarInt<T>
-where
-    T: VariableInteger,
-{
+impl<T: VariableInteger> DerefMut for VarInt<T> {
     fn deref_mut(&mut self) -> &mut Self::Target {
         &mut self.0
     }
 }
 
-impl<T> Not for VarInt<T>
-where
-    T: VariableInteger + Not<Output = T>,
-{
+impl<T: VariableInteger + Not<Output = T>> Not for VarInt<T> {
     type Output = Self;
 
     fn not(self) -> Self::Output {
@@ -133,10 +109,7 @@ where
 
 macro_rules! impl_operators {
     ($($operator:ident::$method:ident),+ $(,)?) => {$(
-        impl<T> $operator<T> for VarInt<T>
-        where
-            T: VariableInteger + $operator<Output = T>,
-        {
+        impl<T: VariableInteger + $operator<Output = T>> $operator<T> for VarInt<T> {
             type Output = Self;
 
             fn $method(self, rhs: T) -> Self::Output {

@@ -27,60 +27,57 @@ use crate::key::{ByteSource, CompositeKind, Key, KeyEncoding, KeyLayout, KeyVisi
 #[serde(transparent, bound = "")]
 pub struct LimitedResolutionDuration<Resolution: TimeResolution>(Resolution::Representation);
 
-impl<Resolution> LimitedResolutionDuration<Resolution>
-where
-    Resolution: TimeResolution,
-{
+impl<R: TimeResolution> LimitedResolutionDuration<R> {
     /// Returns a duration of this many units.
-    pub const fn new(representation: Resolution::Representation) -> Self {
+    pub const fn new(representation: R::Representation) -> Self {
         Self(representation)
     }
 
     /// Returns the number of units.
-    pub const fn representation(&self) -> Resolution::Representation {
+    pub const fn representation(&self) -> R::Representation {
         self.0
     }
 }
 
 // Derives would put the bounds on the resolution instead of its representation.
 
-impl<Resolution: TimeResolution> Clone for LimitedResolutionDuration<Resolution> {
+impl<R: TimeResolution> Clone for LimitedResolutionDuration<R> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<Resolution: TimeResolution> Copy for LimitedResolutionDuration<Resolution> {}
+impl<R: TimeResolution> Copy for LimitedResolutionDuration<R> {}
 
-impl<Resolution: TimeResolution> Default for LimitedResolutionDuration<Resolution> {
+impl<R: TimeResolution> Default for LimitedResolutionDuration<R> {
     fn default() -> Self {
-        Self(Resolution::Representation::default())
+        Self(R::Representation::default())
     }
 }
 
 crate::by_key::ord_by!([R: TimeResolution] LimitedResolutionDuration<R>, |this| this.0);
 
-impl<Resolution: TimeResolution> Debug for LimitedResolutionDuration<Resolution> {
+impl<R: TimeResolution> Debug for LimitedResolutionDuration<R> {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         Display::fmt(self, f)
     }
 }
 
-impl<Resolution: TimeResolution> Display for LimitedResolutionDuration<Resolution> {
+impl<R: TimeResolution> Display for LimitedResolutionDuration<R> {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}{}", self.0, Resolution::FORMAT_SUFFIX)
+        write!(f, "{}{}", self.0, R::FORMAT_SUFFIX)
     }
 }
 
-impl<Resolution: TimeResolution> TryFrom<SignedDuration> for LimitedResolutionDuration<Resolution> {
+impl<R: TimeResolution> TryFrom<SignedDuration> for LimitedResolutionDuration<R> {
     type Error = TimeError;
 
     fn try_from(duration: SignedDuration) -> Result<Self, Self::Error> {
-        Resolution::duration_to_repr(duration).map(Self)
+        R::duration_to_repr(duration).map(Self)
     }
 }
 
-impl<Resolution: TimeResolution> TryFrom<Duration> for LimitedResolutionDuration<Resolution> {
+impl<R: TimeResolution> TryFrom<Duration> for LimitedResolutionDuration<R> {
     type Error = TimeError;
 
     fn try_from(duration: Duration) -> Result<Self, Self::Error> {
@@ -88,18 +85,18 @@ impl<Resolution: TimeResolution> TryFrom<Duration> for LimitedResolutionDuration
     }
 }
 
-impl<Resolution: TimeResolution> TryFrom<LimitedResolutionDuration<Resolution>> for SignedDuration {
+impl<R: TimeResolution> TryFrom<LimitedResolutionDuration<R>> for SignedDuration {
     type Error = TimeError;
 
-    fn try_from(duration: LimitedResolutionDuration<Resolution>) -> Result<Self, Self::Error> {
-        Resolution::repr_to_duration(duration.0)
+    fn try_from(duration: LimitedResolutionDuration<R>) -> Result<Self, Self::Error> {
+        R::repr_to_duration(duration.0)
     }
 }
 
-impl<Resolution: TimeResolution> TryFrom<LimitedResolutionDuration<Resolution>> for Duration {
+impl<R: TimeResolution> TryFrom<LimitedResolutionDuration<R>> for Duration {
     type Error = TimeError;
 
-    fn try_from(duration: LimitedResolutionDuration<Resolution>) -> Result<Self, Self::Error> {
+    fn try_from(duration: LimitedResolutionDuration<R>) -> Result<Self, Self::Error> {
         match SignedDuration::try_from(duration)? {
             SignedDuration::Positive(duration) => Ok(duration),
             SignedDuration::Negative(_) => Err(TimeError::DeltaNotRepresentable),
@@ -108,13 +105,8 @@ impl<Resolution: TimeResolution> TryFrom<LimitedResolutionDuration<Resolution>> 
 }
 
 /// The sum, or `None` if it does not fit or there is nothing to add.
-impl<Resolution: TimeResolution> Sum<LimitedResolutionDuration<Resolution>>
-    for Option<LimitedResolutionDuration<Resolution>>
-{
-    fn sum<I>(mut iter: I) -> Self
-    where
-        I: Iterator<Item = LimitedResolutionDuration<Resolution>>,
-    {
+impl<R: TimeResolution> Sum<LimitedResolutionDuration<R>> for Option<LimitedResolutionDuration<R>> {
+    fn sum<I: Iterator<Item = LimitedResolutionDuration<R>>>(mut iter: I) -> Self {
         let first = SignedDuration::try_from(iter.next()?).ok()?;
         let sum = iter.try_fold(first, |sum, duration| {
             sum.checked_add(SignedDuration::try_from(duration).ok()?)
@@ -126,19 +118,14 @@ impl<Resolution: TimeResolution> Sum<LimitedResolutionDuration<Resolution>>
 /// # Panics
 ///
 /// Panics if the sum does not fit or there is nothing to add.
-impl<Resolution: TimeResolution> Sum<LimitedResolutionDuration<Resolution>>
-    for LimitedResolutionDuration<Resolution>
-{
-    fn sum<I>(iter: I) -> Self
-    where
-        I: Iterator<Item = LimitedResolutionDuration<Resolution>>,
-    {
+impl<R: TimeResolution> Sum<LimitedResolutionDuration<R>> for LimitedResolutionDuration<R> {
+    fn sum<I: Iterator<Item = LimitedResolutionDuration<R>>>(iter: I) -> Self {
         iter.sum::<Option<Self>>()
             .expect("the sum of durations is empty or does not fit")
     }
 }
 
-impl<'k, Resolution: TimeResolution> Key<'k> for LimitedResolutionDuration<Resolution> {
+impl<'k, R: TimeResolution> Key<'k> for LimitedResolutionDuration<R> {
     const CAN_OWN_BYTES: bool = false;
 
     fn from_ord_bytes<'e>(bytes: ByteSource<'k, 'e>) -> Result<Self, Self::Error> {
@@ -146,22 +133,19 @@ impl<'k, Resolution: TimeResolution> Key<'k> for LimitedResolutionDuration<Resol
     }
 }
 
-impl<Resolution: TimeResolution> KeyEncoding for LimitedResolutionDuration<Resolution> {
+impl<R: TimeResolution> KeyEncoding for LimitedResolutionDuration<R> {
     type Error = TimeError;
 
     const LENGTH: Option<usize> = None;
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         let name = "bonsaidb::core::key::time::LimitedResolutionDuration";
         visitor.visit_composite(CompositeKind::Struct(Cow::Borrowed(name)), 1);
-        Resolution::Representation::describe(visitor);
+        R::Representation::describe(visitor);
     }
 
     fn layout() -> KeyLayout {
-        layout::<Resolution>(None)
+        layout::<R>(None)
     }
 
     fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {

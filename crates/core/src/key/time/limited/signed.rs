@@ -47,10 +47,7 @@ impl SignedDuration {
 
 /// The sum, or `None` if it does not fit or there is nothing to add.
 impl Sum<SignedDuration> for Option<SignedDuration> {
-    fn sum<I>(mut iter: I) -> Self
-    where
-        I: Iterator<Item = SignedDuration>,
-    {
+    fn sum<I: Iterator<Item = SignedDuration>>(mut iter: I) -> Self {
         let first = iter.next()?;
         iter.try_fold(first, SignedDuration::checked_add)
     }
@@ -60,10 +57,7 @@ impl Sum<SignedDuration> for Option<SignedDuration> {
 ///
 /// Panics if the sum does not fit or there is nothing to add.
 impl Sum<SignedDuration> for SignedDuration {
-    fn sum<I>(iter: I) -> Self
-    where
-        I: Iterator<Item = SignedDuration>,
-    {
+    fn sum<I: Iterator<Item = SignedDuration>>(iter: I) -> Self {
         iter.sum::<Option<Self>>()
             .expect("the sum of durations is empty or does not fit")
     }

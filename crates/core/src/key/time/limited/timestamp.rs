@@ -36,11 +36,7 @@ pub struct LimitedResolutionTimestamp<Resolution: TimeResolution, Epoch: TimeEpo
     PhantomData<Epoch>,
 );
 
-impl<Resolution, Epoch> LimitedResolutionTimestamp<Resolution, Epoch>
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
-{
+impl<R: TimeResolution, E: TimeEpoch> LimitedResolutionTimestamp<R, E> {
     /// Returns the current time.
     ///
     /// # Panics
@@ -74,12 +70,12 @@ where
     }
 
     /// Returns the number of units since the epoch.
-    pub const fn representation(&self) -> Resolution::Representation {
+    pub const fn representation(&self) -> R::Representation {
         self.0.representation()
     }
 
     /// Returns the timestamp this many units after the epoch.
-    pub const fn from_representation(representation: Resolution::Representation) -> Self {
+    pub const fn from_representation(representation: R::Representation) -> Self {
         Self(LimitedResolutionDuration::new(representation), PhantomData)
     }
 
@@ -106,7 +102,7 @@ where
 
     fn from_signed_duration_since_unix_epoch(duration: SignedDuration) -> Result<Self, TimeError> {
         duration
-            .checked_add(SignedDuration::Negative(Epoch::epoch_offset()))
+            .checked_add(SignedDuration::Negative(E::epoch_offset()))
             .ok_or(TimeError::DeltaNotRepresentable)?
             .try_into()
             .map(|since_epoch| Self(since_epoch, PhantomData))
@@ -114,16 +110,12 @@ where
 
     fn signed_duration_since_unix_epoch(self) -> Result<SignedDuration, TimeError> {
         SignedDuration::try_from(self.0)?
-            .checked_add(SignedDuration::Positive(Epoch::epoch_offset()))
+            .checked_add(SignedDuration::Positive(E::epoch_offset()))
             .ok_or(TimeError::DeltaNotRepresentable)
     }
 }
 
-impl<Resolution, Epoch> AnyTimestamp for LimitedResolutionTimestamp<Resolution, Epoch>
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
-{
+impl<R: TimeResolution, E: TimeEpoch> AnyTimestamp for LimitedResolutionTimestamp<R, E> {
     fn duration_since_unix_epoch(&self) -> Result<Duration, TimeError> {
         match self.signed_duration_since_unix_epoch()? {
             SignedDuration::Positive(duration) => Ok(duration),
@@ -132,11 +124,7 @@ where
     }
 }
 
-impl<Resolution, Epoch> Display for LimitedResolutionTimestamp<Resolution, Epoch>
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
-{
+impl<R: TimeResolution, E: TimeEpoch> Display for LimitedResolutionTimestamp<R, E> {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         match self.to_timestamp_string() {
             Ok(text) => f.write_str(&text),
@@ -145,11 +133,7 @@ where
     }
 }
 
-impl<Resolution, Epoch> Debug for LimitedResolutionTimestamp<Resolution, Epoch>
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
-{
+impl<R: TimeResolution, E: TimeEpoch> Debug for LimitedResolutionTimestamp<R, E> {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
         write!(f, "LimitedResolutionTimestamp({self})")
     }
@@ -157,11 +141,7 @@ where
 
 /// Parses seconds since the Unix epoch, with an optional fraction of up to nine digits, and truncates to the
 /// resolution.
-impl<Resolution, Epoch> FromStr for LimitedResolutionTimestamp<Resolution, Epoch>
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
-{
+impl<R: TimeResolution, E: TimeEpoch> FromStr for LimitedResolutionTimestamp<R, E> {
     type Err = TimeError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -170,33 +150,23 @@ where
     }
 }
 
-impl<Resolution, Epoch> From<LimitedResolutionDuration<Resolution>>
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
+impl<R: TimeResolution, E: TimeEpoch> From<LimitedResolutionDuration<R>>
+    for LimitedResolutionTimestamp<R, E>
 {
-    fn from(since_epoch: LimitedResolutionDuration<Resolution>) -> Self {
+    fn from(since_epoch: LimitedResolutionDuration<R>) -> Self {
         Self(since_epoch, PhantomData)
     }
 }
 
-impl<Resolution, Epoch> From<LimitedResolutionTimestamp<Resolution, Epoch>>
-    for LimitedResolutionDuration<Resolution>
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
+impl<R: TimeResolution, E: TimeEpoch> From<LimitedResolutionTimestamp<R, E>>
+    for LimitedResolutionDuration<R>
 {
-    fn from(timestamp: LimitedResolutionTimestamp<Resolution, Epoch>) -> Self {
+    fn from(timestamp: LimitedResolutionTimestamp<R, E>) -> Self {
         timestamp.0
     }
 }
 
-impl<Resolution, Epoch> TryFrom<SystemTime> for LimitedResolutionTimestamp<Resolution, Epoch>
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
-{
+impl<R: TimeResolution, E: TimeEpoch> TryFrom<SystemTime> for LimitedResolutionTimestamp<R, E> {
     type Error = TimeError;
 
     fn try_from(time: SystemTime) -> Result<Self, Self::Error> {
@@ -204,16 +174,10 @@ where
     }
 }
 
-impl<Resolution, Epoch> TryFrom<LimitedResolutionTimestamp<Resolution, Epoch>> for SystemTime
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
-{
+impl<R: TimeResolution, E: TimeEpoch> TryFrom<LimitedResolutionTimestamp<R, E>> for SystemTime {
     type Error = TimeError;
 
-    fn try_from(
-        timestamp: LimitedResolutionTimestamp<Resolution, Epoch>,
-    ) -> Result<Self, Self::Error> {
+    fn try_from(timestamp: LimitedResolutionTimestamp<R, E>) -> Result<Self, Self::Error> {
         match timestamp.signed_duration_since_unix_epoch()? {
             SignedDuration::Positive(after) => UNIX_EPOCH.checked_add(after),
             SignedDuration::Negative(before) => UNIX_EPOCH.checked_sub(before),
@@ -222,11 +186,7 @@ where
     }
 }
 
-impl<'k, Resolution, Epoch> Key<'k> for LimitedResolutionTimestamp<Resolution, Epoch>
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
-{
+impl<'k, R: TimeResolution, E: TimeEpoch> Key<'k> for LimitedResolutionTimestamp<R, E> {
     const CAN_OWN_BYTES: bool = false;
 
     fn from_ord_bytes<'e>(bytes: ByteSource<'k, 'e>) -> Result<Self, Self::Error> {
@@ -234,27 +194,20 @@ where
     }
 }
 
-impl<Resolution, Epoch> KeyEncoding for LimitedResolutionTimestamp<Resolution, Epoch>
-where
-    Resolution: TimeResolution,
-    Epoch: TimeEpoch,
-{
+impl<R: TimeResolution, E: TimeEpoch> KeyEncoding for LimitedResolutionTimestamp<R, E> {
     type Error = TimeError;
 
     const LENGTH: Option<usize> = None;
 
-    fn describe<Visitor>(visitor: &mut Visitor)
-    where
-        Visitor: KeyVisitor,
-    {
+    fn describe<Visitor: KeyVisitor>(visitor: &mut Visitor) {
         let name = "bonsaidb::core::key::time::LimitedResolutionTimestamp";
         visitor.visit_composite(CompositeKind::Struct(Cow::Borrowed(name)), 1);
-        visitor.visit_composite_attribute("epoch", Epoch::epoch_offset().as_nanos());
-        Resolution::Representation::describe(visitor);
+        visitor.visit_composite_attribute("epoch", E::epoch_offset().as_nanos());
+        R::Representation::describe(visitor);
     }
 
     fn layout() -> KeyLayout {
-        layout::<Resolution>(Some(Epoch::epoch_offset()))
+        layout::<R>(Some(E::epoch_offset()))
     }
 
     fn as_ord_bytes(&self) -> Result<Cow<'_, [u8]>, Self::Error> {
@@ -264,22 +217,15 @@ where
 
 // Derives would put the bounds on the resolution and the epoch.
 
-impl<Resolution: TimeResolution, Epoch: TimeEpoch> Clone
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-{
+impl<R: TimeResolution, E: TimeEpoch> Clone for LimitedResolutionTimestamp<R, E> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<Resolution: TimeResolution, Epoch: TimeEpoch> Copy
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-{
-}
+impl<R: TimeResolution, E: TimeEpoch> Copy for LimitedResolutionTimestamp<R, E> {}
 
-impl<Resolution: TimeResolution, Epoch: TimeEpoch> Default
-    for LimitedResolutionTimestamp<Resolution, Epoch>
-{
+impl<R: TimeResolution, E: TimeEpoch> Default for LimitedResolutionTimestamp<R, E> {
     fn default() -> Self {
         Self(LimitedResolutionDuration::default(), PhantomData)
     }
