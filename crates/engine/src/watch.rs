@@ -63,7 +63,6 @@ impl Watch {
     }
 
     /// Returns the progress so far.
-    #[must_use]
     pub fn position(&self) -> Position {
         lock(&self.0.position).clone()
     }

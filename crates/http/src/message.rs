@@ -45,7 +45,6 @@ pub struct Request {
 
 impl Request {
     /// Returns a request for the path with these segments, which it percent-encodes.
-    #[must_use]
     pub fn new<'a>(method: Method, names: impl IntoIterator<Item = &'a str>) -> Self {
         let mut target = String::new();
         for name in names {

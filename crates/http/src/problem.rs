@@ -32,7 +32,6 @@ pub struct Problem {
 
 impl Problem {
     /// Returns an error of a `kind` that never changes, such as `no-such-path`.
-    #[must_use]
     pub fn new(status: u16, kind: &str, detail: impl Into<String>) -> Self {
         Self {
             kind: format!("urn:bonsaidb:{kind}"),
@@ -45,7 +44,6 @@ impl Problem {
     }
 
     /// Returns the problem for a custom API's own `error`, which is JSON.
-    #[must_use]
     pub fn of_api(detail: impl Into<String>, error: &[u8]) -> Self {
         let error = serde_json::from_slice(error).ok().map(Box::new);
         Self {

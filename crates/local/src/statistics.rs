@@ -125,7 +125,6 @@ impl Storage {
     }
 
     /// Returns the numbers of logins since the storage was opened.
-    #[must_use]
     pub fn logins(&self) -> Logins {
         *lock(&self.state.auth.logins)
     }

@@ -33,13 +33,11 @@ impl<B: Backend> ConnectedClient<B> {
     }
 
     /// Returns the client's address.
-    #[must_use]
     pub fn address(&self) -> &SocketAddr {
         self.client.address()
     }
 
     /// Returns the client's transport.
-    #[must_use]
     pub fn transport(&self) -> &Transport {
         self.client.transport()
     }
@@ -77,7 +75,6 @@ impl<B: Backend> ConnectedClient<B> {
     }
 
     /// Returns all sessions of the client, including the anonymous one.
-    #[must_use]
     pub fn all_sessions<C: FromIterator<Session>>(&self) -> C {
         self.client.all_sessions().into_iter().collect()
     }

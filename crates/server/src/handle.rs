@@ -184,7 +184,6 @@ impl ServerHandle {
     }
 
     /// Returns the names of the custom APIs.
-    #[must_use]
     pub fn api_names(&self) -> &[ApiName] {
         self.hooks.api_names()
     }

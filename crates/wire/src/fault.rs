@@ -24,7 +24,6 @@ const API: u16 = 0;
 
 impl Fault {
     /// Wraps the error of a custom API.
-    #[must_use]
     pub fn of_api(name: ApiName, error: Bytes) -> Self {
         let text = format!("api `{name}` returned an application error");
         let response = error;

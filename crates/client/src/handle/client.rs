@@ -82,7 +82,6 @@ impl AsyncClient {
     }
 
     /// Returns the permissions that the session had at its login, or `None` without a session.
-    #[must_use]
     pub fn effective_permissions(&self) -> Option<Permissions> {
         let session = self.session.as_ref().filter(|session| session.is_live())?;
         Some(session.session.permissions.clone())

@@ -35,7 +35,6 @@ impl AsyncRemoteDatabase {
     }
 
     /// Returns the name of the database.
-    #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }

@@ -27,7 +27,6 @@ pub struct AuthenticationToken {
 
 impl AuthenticationToken {
     /// Returns when the token expires, as the time since 1970, or `None` if it is valid until it is deleted.
-    #[must_use]
     pub fn expiry(&self) -> Option<Duration> {
         verifier::expiry(&self.token).map(Duration::from_secs)
     }
@@ -39,7 +38,6 @@ impl AuthenticationToken {
     }
 
     /// Returns the verifier of the secret: the text that is stored.
-    #[must_use]
     pub fn verifier(&self) -> String {
         verifier::text(&self.token)
     }

@@ -19,7 +19,6 @@ impl Error {
 
     /// Returns the stored document's header if this is a
     /// [`DocumentConflict`](Self::DocumentConflict) in `Collection`.
-    #[must_use]
     pub fn conflicting_document<Collection: catalog::Collection>(&self) -> Option<Header> {
         match self {
             Self::DocumentConflict(collection, header)

@@ -29,7 +29,6 @@ struct Counters {
 
 impl Queue {
     /// Returns a queue that holds at most `bytes_max` bytes.
-    #[must_use]
     pub fn new(bytes_max: usize) -> Self {
         Self::counting_in(bytes_max, &Arc::default())
     }

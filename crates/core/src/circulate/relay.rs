@@ -77,7 +77,6 @@ impl Relay {
     }
 
     /// Returns a subscriber without topics.
-    #[must_use]
     pub fn create_subscriber(&self) -> Subscriber {
         let bytes_max = self.0.queue_bytes_max.unwrap_or(usize::MAX);
         let queue = Queue::counting_in(bytes_max, &self.0.lost);
@@ -219,7 +218,6 @@ impl Relay {
 
 impl Subscriber {
     /// Returns the subscriber's id, which is unique within its relay.
-    #[must_use]
     pub fn id(&self) -> u64 {
         self.0.id
     }
@@ -274,13 +272,11 @@ impl Subscriber {
     }
 
     /// Returns the receiving end of the queue.
-    #[must_use]
     pub fn receiver(&self) -> &flume::Receiver<Message> {
         &self.0.messages
     }
 
     #[doc(hidden)]
-    #[must_use]
     pub fn backlog(&self) -> &Backlog {
         &self.0.backlog
     }

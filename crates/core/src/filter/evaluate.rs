@@ -18,13 +18,11 @@ type Evaluated<T> = Result<T, BudgetExceeded>;
 
 impl Budget {
     /// Returns a budget of `steps`.
-    #[must_use]
     pub const fn new(steps: usize) -> Self {
         Self(steps)
     }
 
     /// Returns the usual budget: 32 passes over the document, and a million steps.
-    #[must_use]
     pub const fn for_document(document: Json<'_>) -> Self {
         Self(
             document

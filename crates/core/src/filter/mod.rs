@@ -102,7 +102,6 @@ pub enum Literal {
 
 impl Filter {
     /// Returns the paths that the filter reads, from the document's root. List elements have the index 0.
-    #[must_use]
     pub fn paths(&self) -> Vec<Vec<Segment>> {
         match self {
             Self::And(all) | Self::Or(all) => all.iter().flat_map(Self::paths).collect(),

@@ -39,7 +39,6 @@ impl Timestamp {
     /// # Panics
     ///
     /// Panics if the clock shows a time before 1970.
-    #[must_use]
     pub fn now() -> Self {
         Self::from(clock::now())
     }

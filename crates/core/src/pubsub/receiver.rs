@@ -129,7 +129,6 @@ impl Receiver {
     }
 
     /// Returns the number of messages that this subscriber has lost to a full queue.
-    #[must_use]
     pub fn lost(&self) -> u64 {
         self.backlog.as_ref().map_or(0, Backlog::lost)
     }

@@ -27,7 +27,6 @@ pub struct ViewQuery {
 
 impl ViewQuery {
     /// Returns the query for all mappings that match `key`, ascending.
-    #[must_use]
     pub fn new(
         view: &ViewName,
         key: Option<SerializedQueryKey>,

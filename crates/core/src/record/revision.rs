@@ -18,7 +18,6 @@ pub struct Revision {
 
 impl Revision {
     /// Returns the first revision of a document of these contents.
-    #[must_use]
     pub fn new(contents: &[u8]) -> Self {
         Self::with_id(0, contents)
     }

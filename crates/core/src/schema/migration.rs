@@ -38,7 +38,6 @@ pub struct Migrated<PrimaryKey> {
 
 impl<PrimaryKey> Migrated<PrimaryKey> {
     /// Returns the number of documents examined.
-    #[must_use]
     pub const fn documents(&self) -> u64 {
         self.converted + self.current + self.unreadable
     }

@@ -24,7 +24,6 @@ impl DocumentId {
 
 impl Operation {
     /// Returns the id of the document, unless the database is to assign one.
-    #[must_use]
     pub const fn document_id(&self) -> Option<&DocumentId> {
         match &self.command {
             Command::Insert { id, .. } => id.as_ref(),

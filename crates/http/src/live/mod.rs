@@ -118,13 +118,11 @@ impl Live {
     }
 
     /// Returns the number of evaluations so far.
-    #[must_use]
     pub fn evaluations(&self) -> u64 {
         self.0.evaluations.load(Ordering::Relaxed)
     }
 
     /// Returns the number of groups.
-    #[must_use]
     pub fn groups(&self) -> usize {
         lock(&self.0.groups).len()
     }

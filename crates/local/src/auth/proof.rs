@@ -51,7 +51,6 @@ impl Proof {
     }
 
     /// Returns a proof that is valid while `user` has the password with the fingerprint `hash`.
-    #[must_use]
     pub fn of_password_fingerprint(user: u64, hash: u128) -> Self {
         let next = hash;
         Self {

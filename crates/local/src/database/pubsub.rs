@@ -32,7 +32,6 @@ pub struct Subscriber {
 
 impl Subscriber {
     /// Returns the id of the subscriber, which is unique within its database.
-    #[must_use]
     pub fn id(&self) -> u64 {
         self.inner.id()
     }

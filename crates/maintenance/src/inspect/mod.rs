@@ -136,7 +136,6 @@ pub enum Contents {
 
 impl Contents {
     /// Decodes a value, or document contents without their version prefix.
-    #[must_use]
     pub fn read(bytes: &[u8]) -> Self {
         json::from_pot(bytes).map_or_else(|| Self::Other(bytes.to_vec()), Self::Pot)
     }

@@ -14,14 +14,12 @@ use crate::{Backend, CustomServer, Error, Result};
 
 impl<B: Backend> CustomServer<B> {
     /// Returns the name of the host that the certificate is for.
-    #[must_use]
     pub fn primary_domain(&self) -> &str {
         self.state().certificates.host()
     }
 
     /// Returns the path to which [`install_self_signed_certificate`](Self::install_self_signed_certificate) exports the
     /// certificate, in DER format.
-    #[must_use]
     pub fn pinned_certificate_path(&self) -> PathBuf {
         self.state().certificates.pinned.clone()
     }

@@ -101,7 +101,6 @@ impl<B: Backend> CustomServer<B> {
     }
 
     /// Returns the backend.
-    #[must_use]
     pub fn backend(&self) -> &B {
         &self.backend
     }
@@ -139,19 +138,16 @@ impl<B: Backend> CustomServer<B> {
     }
 
     #[doc(hidden)]
-    #[must_use]
     pub const fn handle(&self) -> &ServerHandle {
         &self.handle
     }
 
     #[doc(hidden)]
-    #[must_use]
     pub fn state(&self) -> &ServerState {
         &self.handle.state
     }
 
     /// Returns the clients that are connected.
-    #[must_use]
     pub fn connected_clients(&self) -> Vec<ConnectedClient<B>> {
         let clients = self.state().clients.all();
         clients.iter().map(ConnectedClient::new).collect()

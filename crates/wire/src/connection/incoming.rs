@@ -24,7 +24,6 @@ pub(super) struct PartialBody {
 impl Connection {
     /// Returns the bytes buffered for incomplete frames and bodies.
     #[doc(hidden)] // for tests
-    #[must_use]
     pub fn held_bytes(&self) -> usize {
         let partial = self.partial.values().map(|one| one.body.len());
         self.received.len() + partial.sum::<usize>()

@@ -68,7 +68,6 @@ pub struct Limits {
 
 impl Limits {
     /// Returns the defaults.
-    #[must_use]
     pub const fn new(side: Side) -> Self {
         Self {
             body_bytes: match side {
@@ -226,7 +225,6 @@ impl OpenRequest {
 
 impl Connection {
     /// Begins a connection at the time `now`, with a hello.
-    #[must_use]
     pub fn new(side: Side, identity: Identity, limits: Limits, now: Duration) -> Self {
         let mut ready = Vec::new();
         let sizes = [limits.body_bytes, limits.requests, limits.request_credit];
@@ -311,7 +309,6 @@ impl Connection {
     }
 
     /// Returns the time of the next [`tick`](Self::tick).
-    #[must_use]
     pub fn deadline(&self) -> Duration {
         self.keep_alive.deadline(self.in_flight > 0)
     }

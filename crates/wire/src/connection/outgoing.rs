@@ -34,7 +34,6 @@ impl Connection {
     }
 
     /// Returns the total length of the queued bodies, in bytes.
-    #[must_use]
     pub const fn unsent_bytes(&self) -> usize {
         self.outgoing_bytes
     }
@@ -124,7 +123,6 @@ impl Connection {
     }
 
     /// Returns the client's limit on a response or a push, in bytes.
-    #[must_use]
     pub fn response_bytes_max(&self) -> usize {
         self.peer.map_or(0, |peer| peer.body_bytes as usize)
     }

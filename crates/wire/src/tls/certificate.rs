@@ -28,20 +28,17 @@ impl Certificate {
     }
 
     /// Wraps the bytes of a certificate without validation.
-    #[must_use]
     pub fn unchecked_from_der(certificate: impl Into<Vec<u8>>) -> Self {
         Self(certificate.into())
     }
 
     /// Returns the names of the hosts that it is for.
-    #[must_use]
     pub fn domains(&self) -> Vec<String> {
         let fields = Fields::read(&self.0).ok();
         fields.and_then(|one| one.domains).unwrap_or_default()
     }
 
     /// Returns the validity period, or `None` if it cannot be parsed. Times before 1970 are clamped.
-    #[must_use]
     pub fn validity(&self) -> Option<Range<SystemTime>> {
         Some(Fields::read(&self.0).ok()?.validity)
     }

@@ -36,7 +36,6 @@ impl CertificateChain {
     /// # Panics
     ///
     /// Panics if there is none.
-    #[must_use]
     pub fn unchecked_from_certificates(certificates: impl Into<Vec<Certificate>>) -> Self {
         let certificates = certificates.into();
         assert!(!certificates.is_empty(), "there is no certificate");
@@ -44,7 +43,6 @@ impl CertificateChain {
     }
 
     /// Returns the certificate of the server.
-    #[must_use]
     pub fn end_entity_certificate(&self) -> &Certificate {
         &self.0[0]
     }

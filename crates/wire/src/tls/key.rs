@@ -34,14 +34,12 @@ impl PrivateKey {
     }
 
     /// Wraps the bytes of a key without validation.
-    #[must_use]
     pub fn unchecked_from_der(key: impl Into<Vec<u8>>) -> Self {
         Self(Zeroizing::new(key.into()))
     }
 
     /// Returns the bytes, for servers, which store them.
     #[doc(hidden)]
-    #[must_use]
     pub fn secret_der(&self) -> &[u8] {
         &self.0
     }

@@ -20,7 +20,6 @@ impl KeyPair {
     ///
     /// Panics if the name is not in ASCII, or the system has no random numbers. [`try_self_signed`](Self::try_self_signed)
     /// does not.
-    #[must_use]
     pub fn new_self_signed(name: impl Into<String>) -> Self {
         Self::try_self_signed(name).unwrap_or_else(|error| panic!("{error}"))
     }
@@ -67,7 +66,6 @@ impl KeyPair {
     }
 
     /// Pairs a certificate chain with its key without validation.
-    #[must_use]
     pub const fn unchecked_from_parts(
         certificates: CertificateChain,
         private_key: PrivateKey,
@@ -92,25 +90,21 @@ impl KeyPair {
     }
 
     /// Returns the certificate chain.
-    #[must_use]
     pub const fn certificate_chain(&self) -> &CertificateChain {
         &self.certificates
     }
 
     /// Returns the certificate of the server.
-    #[must_use]
     pub fn end_entity_certificate(&self) -> &Certificate {
         self.certificates.end_entity_certificate()
     }
 
     /// Returns the private key.
-    #[must_use]
     pub const fn private_key(&self) -> &PrivateKey {
         &self.private_key
     }
 
     /// Returns both.
-    #[must_use]
     pub const fn parts(&self) -> (&CertificateChain, &PrivateKey) {
         (&self.certificates, &self.private_key)
     }

@@ -42,7 +42,6 @@ impl Permissions {
     /// Returns the union of `permissions`.
     ///
     /// If several of them configure the same key for the same resource, the last one is kept.
-    #[must_use]
     pub fn merged<'a>(permissions: impl IntoIterator<Item = &'a Self>) -> Self {
         let all = permissions
             .into_iter()

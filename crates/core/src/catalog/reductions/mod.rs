@@ -91,7 +91,6 @@ impl Count {
     pub const ONE: Self = Self(1);
 
     /// Returns the number.
-    #[must_use]
     pub const fn get(self) -> u64 {
         self.0
     }

@@ -199,14 +199,12 @@ impl Average {
     }
 
     /// Returns the mean, unless there are no values.
-    #[must_use]
     #[allow(clippy::cast_precision_loss)]
     pub fn get(&self) -> Option<f64> {
         (self.1 > 0).then(|| self.0.0 / self.1 as f64)
     }
 
     /// Returns the number of values.
-    #[must_use]
     pub const fn count(&self) -> u64 {
         self.1
     }

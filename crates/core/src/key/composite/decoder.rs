@@ -18,7 +18,6 @@ pub struct CompositeKeyDecoder<'key, 'ephemeral, NullHandling = EscapeNullBytes>
 
 impl<'key, 'ephemeral> CompositeKeyDecoder<'key, 'ephemeral, EscapeNullBytes> {
     /// Returns a decoder of a key that the default encoder wrote.
-    #[must_use]
     pub fn default_for(bytes: ByteSource<'key, 'ephemeral>) -> Self {
         Self::new(bytes, EscapeNullBytes)
     }
@@ -26,7 +25,6 @@ impl<'key, 'ephemeral> CompositeKeyDecoder<'key, 'ephemeral, EscapeNullBytes> {
 
 impl<'key, 'ephemeral> CompositeKeyDecoder<'key, 'ephemeral, AllowNullBytes> {
     /// Returns a decoder of a key whose encoder allowed null bytes.
-    #[must_use]
     pub fn allowing_null_bytes(bytes: ByteSource<'key, 'ephemeral>) -> Self {
         Self::new(bytes, AllowNullBytes)
     }
@@ -34,7 +32,6 @@ impl<'key, 'ephemeral> CompositeKeyDecoder<'key, 'ephemeral, AllowNullBytes> {
 
 impl<'key, 'ephemeral> CompositeKeyDecoder<'key, 'ephemeral, DenyNullBytes> {
     /// Returns a decoder of a key whose encoder denied null bytes.
-    #[must_use]
     pub fn denying_null_bytes(bytes: ByteSource<'key, 'ephemeral>) -> Self {
         Self::new(bytes, DenyNullBytes)
     }

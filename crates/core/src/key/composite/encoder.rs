@@ -40,7 +40,6 @@ impl Default for CompositeKeyEncoder<EscapeNullBytes> {
 
 impl CompositeKeyEncoder<AllowNullBytes> {
     /// Returns an encoder that allows null bytes. Its output equals that of the default encoder.
-    #[must_use]
     pub const fn allowing_null_bytes() -> Self {
         Self {
             bytes: Vec::new(),
@@ -51,7 +50,6 @@ impl CompositeKeyEncoder<AllowNullBytes> {
 
 impl CompositeKeyEncoder<DenyNullBytes> {
     /// Returns an encoder that rejects variable-length fields which contain null bytes.
-    #[must_use]
     pub const fn denying_null_bytes() -> Self {
         Self {
             bytes: Vec::new(),
@@ -119,7 +117,6 @@ impl<NullHandling: CompositeKeyNullHandler> CompositeKeyEncoder<NullHandling> {
     }
 
     /// Returns the key.
-    #[must_use]
     pub fn finish(self) -> Vec<u8> {
         self.bytes
     }

@@ -39,7 +39,6 @@ impl<T, F: FnMut(&T) -> bool> Iterator for Filtered<Stream<T>, F> {
 #[bonsaidb_macros::twin(optional)]
 impl<T, F> Filtered<AsyncStream<T>, F> {
     /// Returns the page token of the last item examined. See [`AsyncStream::token`].
-    #[must_use]
     pub fn token(&self) -> String {
         self.stream.token()
     }

@@ -130,7 +130,6 @@ impl<T> AsyncStream<T> {
     ///
     /// Before the first item, it is the token that the stream started with, which may be empty. A token reveals a
     /// document id and a mapping's key. It grants no access beyond the list or query that it is passed to.
-    #[must_use]
     pub fn token(&self) -> String {
         self.items.token()
     }

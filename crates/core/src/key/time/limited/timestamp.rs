@@ -42,7 +42,6 @@ impl<R: TimeResolution, E: TimeEpoch> LimitedResolutionTimestamp<R, E> {
     /// # Panics
     ///
     /// Panics if the clock shows a time that this type cannot represent.
-    #[must_use]
     pub fn now() -> Self {
         Self::try_from(clock::now()).expect("the current time should be representable")
     }
