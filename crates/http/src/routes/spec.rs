@@ -47,20 +47,23 @@ pub enum Presence {
     Optional,
 }
 
-const fn parameter(
-    name: &'static str,
-    value: &'static str,
-    description: &'static str,
-) -> Parameter {
-    Parameter {
-        name,
-        value,
-        description,
-        presence: Presence::Optional,
-    }
+/// Builds an array of parameters from rows of `presence name = example, description;`.
+macro_rules! parameters {
+    ($($presence:ident $name:literal = $value:literal, $description:literal;)+) => {
+        [$(Parameter { presence: Presence::$presence, ..Parameter::optional($name, $value, $description) }),+]
+    };
 }
 
 impl Parameter {
+    const fn optional(name: &'static str, value: &'static str, description: &'static str) -> Self {
+        Self {
+            name,
+            value,
+            description,
+            presence: Presence::Optional,
+        }
+    }
+
     pub fn example(&self) -> Value {
         shape::parse(self.value).map_or(Value::Null, |shape| shape::example(&shape))
     }
@@ -68,10 +71,6 @@ impl Parameter {
     /// Whether it may be given several times.
     pub fn is_list(&self) -> bool {
         self.value.starts_with('[')
-    }
-
-    const fn used(self, presence: Presence) -> Self {
-        Self { presence, ..self }
     }
 }
 
@@ -88,145 +87,101 @@ pub const DEFAULT_SPEC: RouteSpec = RouteSpec {
     errors: &[],
 };
 
-pub const BRIEF: &[Parameter] = &[parameter(
-    "brief",
-    "true",
-    "Skip the document counts, which are slow for large collections",
-)];
+pub const BRIEF: &[Parameter] = &parameters! {
+    Optional "brief" = "true", "Without counting documents, which takes a while if there are many";
+};
 
-pub const CONFIRM: &[Parameter] = &[parameter(
-    "confirm",
-    r#""notes""#,
-    "The name of the database, as a confirmation",
-)
-.used(Presence::Required)];
+pub const CONFIRM: &[Parameter] = &parameters! {
+    Required "confirm" = r#""notes""#, "The name of the database again, so that no shortened path deletes it";
+};
 
-pub static NAME: Parameter = parameter(
+pub static NAME: Parameter = Parameter::optional(
     "name",
     r#""..""#,
     "The last path segment, if the path has `-` as its placeholder. Clients and proxies rewrite names such as `..` or `a/b` in a path",
 );
 
 /// A range of keys or ids.
-pub const RANGE: &[Parameter] = &[
-    parameter("key", r#""42""#, "Match exactly this key"),
-    parameter("prefix", r#""4""#, "The key prefix: text, or whole fields"),
-    parameter("from", r#""10""#, "The first key"),
-    parameter("to", r#""99""#, "The last key, which is included"),
-];
+pub const RANGE: &[Parameter] = &parameters! {
+    Optional "key" = r#""42""#, "The only key";
+    Optional "prefix" = r#""4""#, "The key prefix: text, or whole fields";
+    Optional "from" = r#""10""#, "The first key";
+    Optional "to" = r#""99""#, "The last key, which is included";
+};
 
 /// Pagination.
-pub const PAGE: &[Parameter] = &[
-    parameter("desc", "true", "In descending order"),
-    parameter(
-        "limit",
-        "100",
-        "The maximum number of items: 100 unless set, up to 1000 in a page",
-    ),
-    parameter(
-        "after",
-        r#""000000000000002a""#,
-        "The field `after` of the previous page",
-    ),
-];
+pub const PAGE: &[Parameter] = &parameters! {
+    Optional "desc" = "true", "In descending order";
+    Optional "limit" = "100", "The maximum number of items: 100 unless set, up to 1000 in a page";
+    Optional "after" = r#""000000000000002a""#, "The field `after` of the previous page";
+};
 
-pub const FILTER: &[Parameter] = &[
-    parameter(
-        "where",
-        r#""color == 'green'""#,
-        "A filter that documents have to match",
-    ),
-    parameter("count", "true", "Return only the count"),
-];
+pub const FILTER: &[Parameter] = &parameters! {
+    Optional "where" = r#""color == 'green'""#, "A filter that documents have to match";
+    Optional "count" = "true", "Return only the count";
+};
 
-pub const OF_VIEW: &[Parameter] = &[
-    parameter("docs", "true", "Include the documents"),
-    parameter("reduce", "true", "Return the reduced value of all mappings"),
-    parameter("group", "true", "Return the reduced value of each key"),
-    parameter(
-        "skip_unreadable",
-        "true",
-        "Succeed although the view lacks documents that could not be read",
-    ),
-    parameter(
-        "stale",
-        "true",
-        "Read the view as it is, although it may lack the latest changes",
-    ),
-];
+pub const OF_VIEW: &[Parameter] = &parameters! {
+    Optional "docs" = "true", "With the documents";
+    Optional "reduce" = "true", "Return the reduced value of all mappings";
+    Optional "group" = "true", "Return the reduced value of each key";
+    Optional "skip_unreadable" = "true", "Succeed although the view lacks documents that could not be read";
+    Optional "stale" = "true", "Read the view as it is, although it may lack the latest changes";
+};
 
 /// The options of an NDJSON import.
-pub const IMPORT: &[Parameter] = &[
-    parameter(
-        "existing",
-        r#"{"|": ["fail", "skip", "replace"]}"#,
-        "The policy for existing ids in an NDJSON import",
-    ),
-    parameter(
-        "renumber",
-        "true",
-        "Give the documents in the lines new ids, whatever their `id` or `_id` is",
-    ),
-];
+pub const IMPORT: &[Parameter] = &parameters! {
+    Optional "existing" = r#"{"|": ["fail", "skip", "replace"]}"#, "The policy for existing ids in an NDJSON import";
+    Optional "renumber" = "true", "Give the documents in the lines new ids, whatever their `id` or `_id` is";
+};
 
-pub const NAMESPACE: &[Parameter] = &[parameter("ns", r#""names""#, "The namespace of the key")];
+pub const NAMESPACE: &[Parameter] = &parameters! {
+    Optional "ns" = r#""names""#, "The namespace of the key";
+};
 
-pub const TIME_TO_LIVE: &[Parameter] = &[parameter("ttl", "60", "The time to live, in seconds")];
+pub const TIME_TO_LIVE: &[Parameter] = &parameters! {
+    Optional "ttl" = "60", "After how many seconds the key is deleted";
+};
 
-pub const KEYS: &[Parameter] = &[
-    parameter(
-        "values",
-        "true",
-        "Include values, and their time to live in seconds",
-    ),
-    parameter("prefix", r#""gr""#, "The key prefix"),
-    parameter("limit", "1000", "The maximum number of items"),
-    parameter("after", r#""greeting""#, "The exclusive start key"),
-];
+pub const KEYS: &[Parameter] = &parameters! {
+    Optional "values" = "true", "With values, and the seconds until they expire";
+    Optional "prefix" = r#""gr""#, "The key prefix";
+    Optional "limit" = "1000", "The maximum number of items";
+    Optional "after" = r#""greeting""#, "The exclusive start key";
+};
 
-pub const FEED: &[Parameter] = &[
-    parameter(
-        "changes",
-        r#"["notes"]"#,
-        "A collection whose changes are streamed",
-    )
-    .used(Presence::InExample),
-    parameter("topics", r#"["chat"]"#, "A topic to subscribe to"),
-    parameter(
-        "after",
-        "7",
-        "The transaction after which changes begin: the last one unless set",
-    ),
-];
+pub const FEED: &[Parameter] = &parameters! {
+    InExample "changes" = r#"["notes"]"#, "A collection whose changes are streamed";
+    Optional "topics" = r#"["chat"]"#, "A topic to subscribe to";
+    Optional "after" = "7", "The transaction after which changes begin: the last one unless set";
+};
 
-pub const PERMISSION_CHECK: &[Parameter] = &[
-    parameter("user", r#""ada""#, "The name of the user").used(Presence::Required),
-    parameter("action", r#""Database.Document.Get""#, "The action").used(Presence::Required),
-    parameter("resource", r#""bonsaidb.notes.notes""#, "The resource").used(Presence::Required),
-];
+pub const PERMISSION_CHECK: &[Parameter] = &parameters! {
+    Required "user" = r#""ada""#, "The name of the user";
+    Required "action" = r#""Database.Document.Get""#, "The action";
+    Required "resource" = r#""bonsaidb.notes.notes""#, "The resource";
+};
 
-pub const COOKIE: &[Parameter] = &[parameter(
-    "cookie",
-    "true",
-    "Set a session cookie instead of returning a token",
-)];
+pub const COOKIE: &[Parameter] = &parameters! {
+    Optional "cookie" = "true", "Set a session cookie instead of returning a token";
+};
 
-pub const LAST_EVENT: Parameter = parameter(
+pub const LAST_EVENT: Parameter = Parameter::optional(
     "Last-Event-ID",
     "7",
     "The last transaction that was seen before the connection was lost",
 );
-pub const IF_MATCH: Parameter = parameter(
+pub const IF_MATCH: Parameter = Parameter::optional(
     "If-Match",
     r#""\"3\"""#,
     "Only if the document has this revision; its number is enough",
 );
-pub const IF_CHANGED: Parameter = parameter(
+pub const IF_CHANGED: Parameter = Parameter::optional(
     "If-None-Match",
     r#""\"3-9f0c\"""#,
     "Return 304 if the document still has this revision",
 );
-pub const IF_NONE_MATCH: Parameter = parameter(
+pub const IF_NONE_MATCH: Parameter = Parameter::optional(
     "If-None-Match",
     r#"{"|": ["*"]}"#,
     "Only if it does not exist yet",
