@@ -1,4 +1,4 @@
-//! The setters of configuration builders.
+//! The setters of builders.
 
 /// Defines methods that take `self`, assign one field, and return `self`.
 ///

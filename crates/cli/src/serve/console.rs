@@ -69,7 +69,7 @@ impl Console {
         // Without a terminal, standard error is a log that others may read.
         match file.filter(|_| !io::stderr().is_terminal()) {
             Some(file) => {
-                write_private(&file, &link)?;
+                bonsaidb_local::write_secret(&file, |file| writeln!(file, "{link}"))?;
                 eprintln!(
                     "To become the first administrator, open the link in the file {}. It works once, for 30 minutes.",
                     file.display()
@@ -81,14 +81,6 @@ impl Console {
         }
         Ok(())
     }
-}
-
-/// Writes a line to a new file that only its owner can read.
-fn write_private(path: &Path, line: &str) -> io::Result<()> {
-    let mut options = fs::File::options();
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    writeln!(options.write(true).create_new(true).open(path)?, "{line}")
 }
 
 #[cfg(test)]

@@ -36,27 +36,18 @@ pub struct PlacementPolicy {
 }
 
 impl PlacementPolicy {
-    /// Sets [`replicas`](Self::replicas).
-    pub fn with_replicas(mut self, count: usize) -> Self {
-        self.replicas = Some(Replicas::Count(count));
-        self
+    bonsaidb_core::setters! {
+        /// Sets [`replicas`](Self::replicas).
+        pub fn with_replicas(count: usize) { replicas = Some(Replicas::Count(count)) }
+        /// Sets [`nodes`](Self::nodes).
+        pub fn with_nodes(nodes: impl IntoIterator<Item = NodeId>) { nodes = Vec::from_iter(nodes) }
+        /// Sets [`mode`](Self::mode).
+        pub fn with_mode(mode: Mode) { mode = Some(mode) }
     }
 
     /// Adds to [`labels`](Self::labels).
     pub fn with_label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.insert(name.into(), value.into());
-        self
-    }
-
-    /// Sets [`nodes`](Self::nodes).
-    pub fn with_nodes(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Self {
-        self.nodes = Vec::from_iter(nodes);
-        self
-    }
-
-    /// Sets [`mode`](Self::mode).
-    pub fn with_mode(mut self, mode: Mode) -> Self {
-        self.mode = Some(mode);
         self
     }
 

@@ -66,13 +66,13 @@ impl SerializedCollection for AuthenticationToken {
 #[cfg(feature = "token-authentication")]
 mod login {
     use super::{AuthenticationToken, Duration, SensitiveString, TimestampAsNanoseconds, verifier};
-    use crate::Error;
     use crate::auth::challenge::{self, is_equal, request_hash};
     use crate::connection::{
         AsyncConnection, Connection, IdentityReference, TokenChallengeAlgorithm,
     };
     use crate::document::CollectionDocument;
     use crate::schema::SerializedCollection;
+    use crate::{Error, Result};
 
     /// The alphabet of secrets: 64 characters, for six random bits each.
     const CHARACTERS: &[u8; 64] =

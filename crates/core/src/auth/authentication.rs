@@ -8,7 +8,6 @@ pub use proof::*;
 
 /// A method of authentication.
 #[derive(Action, Clone, Copy, Debug, Serialize, Deserialize)]
-#[action(actionable = crate::actionable)]
 pub enum AuthenticationMethod {
     /// With a token.
     Token,

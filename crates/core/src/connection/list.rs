@@ -56,22 +56,13 @@ where
         }
     }
 
-    /// Sorts by ascending id.
-    pub const fn ascending(mut self) -> Self {
-        self.sort = Sort::Ascending;
-        self
-    }
-
-    /// Sorts by descending id.
-    pub const fn descending(mut self) -> Self {
-        self.sort = Sort::Descending;
-        self
-    }
-
-    /// Returns at most `maximum_results` documents.
-    pub const fn limit(mut self, maximum_results: u32) -> Self {
-        self.limit = Some(maximum_results);
-        self
+    crate::setters! {
+        /// Sorts by ascending id.
+        pub const fn ascending() { sort = Sort::Ascending }
+        /// Sorts by descending id.
+        pub const fn descending() { sort = Sort::Descending }
+        /// Returns at most `maximum_results` documents.
+        pub const fn limit(maximum_results: u32) { limit = Some(maximum_results) }
     }
 
     /// Resumes after the last document of an earlier list in the same order, given its

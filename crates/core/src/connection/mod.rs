@@ -14,6 +14,12 @@ mod stream;
 mod unpaged;
 mod view;
 
+#[cfg(feature = "async")]
+pub use self::{
+    changes::AsyncChanges, collection::AsyncCollection, connection::AsyncConnection,
+    list::AsyncList, low_level::AsyncLowLevelConnection, storage::AsyncStorageConnection,
+    view::AsyncView,
+};
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 pub use crate::auth::Authentication;
 #[cfg(feature = "token-authentication")]
@@ -31,27 +37,13 @@ pub use crate::query::{
 };
 #[cfg(feature = "async")]
 pub use crate::query::{AsyncPages, AsyncStream};
-#[cfg(feature = "async")]
-pub use changes::AsyncChanges;
 pub use changes::Changes;
-#[cfg(feature = "async")]
-pub use collection::AsyncCollection;
 pub use collection::Collection;
-#[cfg(feature = "async")]
-pub use connection::AsyncConnection;
 pub use connection::Connection;
-#[cfg(feature = "async")]
-pub use list::AsyncList;
 pub use list::List;
-#[cfg(feature = "async")]
-pub use low_level::AsyncLowLevelConnection;
 pub use low_level::{GroupedReductions, LowLevelConnection};
-#[cfg(feature = "async")]
-pub use storage::AsyncStorageConnection;
 pub use storage::StorageConnection;
 pub(crate) use stream::collection_document;
-#[cfg(feature = "async")]
-pub use view::AsyncView;
 pub use view::View;
 
 /// The mappings that a query returns, under their former path.

@@ -134,35 +134,18 @@ where
         self.filtered::<V::Key>(QueryKey::Start(start.map_err(Error::key_serialization)))
     }
 
-    /// Sets the staleness allowed for a lazy view.
-    pub const fn with_access_policy(mut self, policy: AccessPolicy) -> Self {
-        self.access_policy = policy;
-        self
-    }
-
-    /// Sorts by ascending key.
-    pub const fn ascending(mut self) -> Self {
-        self.sort = Sort::Ascending;
-        self
-    }
-
-    /// Sorts by descending key.
-    pub const fn descending(mut self) -> Self {
-        self.sort = Sort::Descending;
-        self
-    }
-
-    /// Limits the query to its first `maximum_results` mappings, whether it returns, counts, reduces or deletes them.
-    /// For [`reduce_grouped`](Self::reduce_grouped), the limit counts keys.
-    pub const fn limit(mut self, maximum_results: u32) -> Self {
-        self.limit = Some(maximum_results);
-        self
-    }
-
-    /// Ignores documents that the view could not index. By default, they fail the query with [`Error::IncompleteView`].
-    pub const fn skip_unreadable(mut self) -> Self {
-        self.skip_unreadable = true;
-        self
+    crate::setters! {
+        /// Sets the staleness allowed for a lazy view.
+        pub const fn with_access_policy(policy: AccessPolicy) { access_policy = policy }
+        /// Sorts by ascending key.
+        pub const fn ascending() { sort = Sort::Ascending }
+        /// Sorts by descending key.
+        pub const fn descending() { sort = Sort::Descending }
+        /// Limits the query to its first `maximum_results` mappings, whether it returns, counts, reduces or deletes them.
+        /// For [`reduce_grouped`](Self::reduce_grouped), the limit counts keys.
+        pub const fn limit(maximum_results: u32) { limit = Some(maximum_results) }
+        /// Ignores documents that the view could not index. By default, they fail the query with [`Error::IncompleteView`].
+        pub const fn skip_unreadable() { skip_unreadable = true }
     }
 
     /// Returns whether the `_by_name` operations can express the query. They are faster than a paged read.

@@ -55,28 +55,15 @@ impl<T> Default for Range<T> {
 }
 
 impl<T> Range<T> {
-    /// Makes the range start after `excluded_start`.
-    pub fn after(mut self, excluded_start: T) -> Self {
-        self.start = Bound::Excluded(excluded_start);
-        self
-    }
-
-    /// Makes the range start with `included_start`.
-    pub fn start_at(mut self, included_start: T) -> Self {
-        self.start = Bound::Included(included_start);
-        self
-    }
-
-    /// Makes the range end before `excluded_end`.
-    pub fn before(mut self, excluded_end: T) -> Self {
-        self.end = Bound::Excluded(excluded_end);
-        self
-    }
-
-    /// Makes the range end with `included_end`.
-    pub fn end_at(mut self, included_end: T) -> Self {
-        self.end = Bound::Included(included_end);
-        self
+    crate::setters! {
+        /// Makes the range start after `excluded_start`.
+        pub fn after(excluded_start: T) { start = Bound::Excluded(excluded_start) }
+        /// Makes the range start with `included_start`.
+        pub fn start_at(included_start: T) { start = Bound::Included(included_start) }
+        /// Makes the range end before `excluded_end`.
+        pub fn before(excluded_end: T) { end = Bound::Excluded(excluded_end) }
+        /// Makes the range end with `included_end`.
+        pub fn end_at(included_end: T) { end = Bound::Included(included_end) }
     }
 
     /// Applies `map` to both bounds.

@@ -69,22 +69,15 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
         self
     }
 
-    /// Keeps an existing key's expiration, or its lack of one. This overrides the other expiration options.
-    pub const fn keep_existing_expiration(mut self) -> Self {
-        self.keep_existing_expiration = true;
-        self
-    }
-
-    /// Changes nothing unless the key exists. Overrides [`only_if_vacant`](Self::only_if_vacant).
-    pub const fn only_if_exists(mut self) -> Self {
-        self.check = Some(KeyCheck::OnlyIfPresent);
-        self
-    }
-
-    /// Changes nothing if the key exists. Overrides [`only_if_exists`](Self::only_if_exists).
-    pub const fn only_if_vacant(mut self) -> Self {
-        self.check = Some(KeyCheck::OnlyIfVacant);
-        self
+    crate::setters! {
+        /// Keeps an existing key's expiration, or its lack of one. This overrides the other expiration options.
+        pub const fn keep_existing_expiration() { keep_existing_expiration = true }
+        /// Changes nothing unless the key exists. Overrides [`only_if_vacant`](Self::only_if_vacant).
+        pub const fn only_if_exists() { check = Some(KeyCheck::OnlyIfPresent) }
+        /// Changes nothing if the key exists. Overrides [`only_if_exists`](Self::only_if_exists).
+        pub const fn only_if_vacant() { check = Some(KeyCheck::OnlyIfVacant) }
+        /// Changes nothing unless the key holds this number or these bytes. Numbers must also have the same type.
+        pub fn only_if_value(expected: impl Into<Value>) { expected = Some(Ok(expected.into())) }
     }
 
     /// Changes nothing unless the key has this value, as [`set_key`](AsyncKeyValue::set_key) stored it:
@@ -101,12 +94,6 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     /// @blocking ```
     pub fn only_if_equal<Expected: Serialize + ?Sized>(mut self, expected: &Expected) -> Self {
         self.expected = Some(Value::serialized(expected));
-        self
-    }
-
-    /// Changes nothing unless the key holds this number or these bytes. Numbers must also have the same type.
-    pub fn only_if_value(mut self, expected: impl Into<Value>) -> Self {
-        self.expected = Some(Ok(expected.into()));
         self
     }
 

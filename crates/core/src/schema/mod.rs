@@ -11,6 +11,8 @@ mod operations;
 mod serialized;
 pub mod view;
 
+#[cfg(feature = "async")]
+pub use self::{entry::AsyncEntry, list::AsyncList, migration::AsyncMigration};
 pub use crate::catalog::{
     Collection, CollectionSummary, DefaultSerialization, Schema, SchemaSummary, Schematic, View,
     ViewSummary, reductions, versions,
@@ -27,14 +29,8 @@ pub use crate::names::{
 pub use crate::record::natural_id_cache as checked;
 pub use crate::record::{Nameable, NamedReference};
 pub use bonsaidb_macros::{Collection, Schema, View, ViewSchema};
-#[cfg(feature = "async")]
-pub use entry::AsyncEntry;
 pub use entry::{Entry, EntryInsert, EntryUpdate};
-#[cfg(feature = "async")]
-pub use list::AsyncList;
 pub use list::List;
-#[cfg(feature = "async")]
-pub use migration::AsyncMigration;
 pub use migration::{Migrated, Migration};
 pub use named::NamedCollection;
 pub use serialized::SerializedCollection;

@@ -39,11 +39,7 @@ impl Exposition {
     /// Begins a metric. Its samples follow.
     pub fn begin(&mut self, metric: Metric) -> Samples<'_> {
         let Metric { name, kind, help } = metric;
-        let kind = match kind {
-            Kind::Counter => "counter",
-            Kind::Gauge => "gauge",
-            Kind::Histogram => "histogram",
-        };
+        let kind = format!("{kind:?}").to_lowercase();
         self.write(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}\n"));
         Samples {
             exposition: self,

@@ -25,9 +25,8 @@ impl Location {
     ///
     /// Those of [`Storage::backup`].
     pub fn backup(&self, storage: &Storage) -> Result<()> {
-        match self {
-            Self::Path { path } => storage.backup(&DynLocation::open(path)?),
-        }
+        let Self::Path { path } = self;
+        storage.backup(&DynLocation::open(path)?)
     }
 
     /// Restores the databases of a backup.
@@ -36,9 +35,8 @@ impl Location {
     ///
     /// Those of [`Storage::restore`].
     pub fn restore(&self, storage: &Storage) -> Result<()> {
-        match self {
-            Self::Path { path } => storage.restore(&DynLocation::open(path)?),
-        }
+        let Self::Path { path } = self;
+        storage.restore(&DynLocation::open(path)?)
     }
 
     /// Copies all databases to the location.
@@ -47,9 +45,8 @@ impl Location {
     ///
     /// Those of [`Storage::backup`].
     pub async fn backup_async(&self, storage: &AsyncStorage) -> Result<()> {
-        match self {
-            Self::Path { path } => storage.backup(DynLocation::open(path)?).await,
-        }
+        let Self::Path { path } = self;
+        storage.backup(DynLocation::open(path)?).await
     }
 
     /// Restores the databases of a backup.
@@ -58,8 +55,7 @@ impl Location {
     ///
     /// Those of [`Storage::restore`].
     pub async fn restore_async(&self, storage: &AsyncStorage) -> Result<()> {
-        match self {
-            Self::Path { path } => storage.restore(DynLocation::open(path)?).await,
-        }
+        let Self::Path { path } = self;
+        storage.restore(DynLocation::open(path)?).await
     }
 }

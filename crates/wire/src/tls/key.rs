@@ -22,14 +22,9 @@ impl PrivateKey {
     /// [`error::PrivateKey`] if they are something else.
     pub fn from_der(key: impl Into<Vec<u8>>) -> Result<Self, error::PrivateKey> {
         let key = Self::unchecked_from_der(key);
-        match key.parse() {
-            Ok(parsed) => {
-                let signs = any_supported_type(&parsed).map(|_| ());
-                signs.map_err(|error| error.to_string())
-            }
-            Err(error) => Err(error.to_owned()),
-        }
-        .map_err(|error| error::PrivateKey { error })?;
+        let failed = |error: String| error::PrivateKey { error };
+        let parsed = key.parse().map_err(|error| failed(error.to_owned()))?;
+        any_supported_type(&parsed).map_err(|error| failed(error.to_string()))?;
         Ok(key)
     }
 

@@ -10,7 +10,6 @@ use crate::permissions::Action;
 
 /// Any built-in action.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
-#[action(actionable = crate::actionable)]
 pub enum BonsaiAction {
     /// An action on the storage or server.
     Server(ServerAction),
@@ -20,7 +19,6 @@ pub enum BonsaiAction {
 
 /// An action on a storage or server as a whole.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
-#[action(actionable = crate::actionable)]
 pub enum ServerAction {
     /// Connecting over a network. Checked against [`bonsaidb_resource_name`].
     Connect,
@@ -51,7 +49,6 @@ pub enum ServerAction {
 
 /// An action on a database.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
-#[action(actionable = crate::actionable)]
 pub enum DatabaseAction {
     /// Compacting files. Checked against [`database_resource_name`], [`collection_resource_name`] or
     /// [`kv_resource_name`], whatever is compacted.
@@ -70,7 +67,6 @@ pub enum DatabaseAction {
 
 /// An action on documents.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
-#[action(actionable = crate::actionable)]
 pub enum DocumentAction {
     /// Reading a document, or checking its revision. Checked against [`document_resource_name`].
     Get,
@@ -92,7 +88,6 @@ pub enum DocumentAction {
 
 /// An action on a view. Checked against [`view_resource_name`].
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
-#[action(actionable = crate::actionable)]
 pub enum ViewAction {
     /// Querying mappings.
     Query,
@@ -104,7 +99,6 @@ pub enum ViewAction {
 
 /// An action on the log of executed transactions. Checked against [`database_resource_name`].
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
-#[action(actionable = crate::actionable)]
 pub enum TransactionAction {
     /// Listing executed transactions.
     ListExecuted,
@@ -114,7 +108,6 @@ pub enum TransactionAction {
 
 /// A pub/sub action.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
-#[action(actionable = crate::actionable)]
 pub enum PubSubAction {
     /// Creating a subscriber. Checked against [`database_resource_name`].
     CreateSuscriber,
@@ -128,7 +121,6 @@ pub enum PubSubAction {
 
 /// An action on the key-value store.
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
-#[action(actionable = crate::actionable)]
 pub enum KeyValueAction {
     /// Reading or writing a key. Checked against [`keyvalue_key_resource_name`].
     ExecuteOperation,
@@ -136,7 +128,6 @@ pub enum KeyValueAction {
 
 /// A use of an encryption key. Checked against [`encryption_key_resource_name`].
 #[derive(Action, Serialize, Deserialize, Clone, Copy, Debug)]
-#[action(actionable = crate::actionable)]
 pub enum EncryptionKeyAction {
     /// Encrypting with the key.
     Encrypt,
