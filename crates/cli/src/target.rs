@@ -150,7 +150,7 @@ impl Address {
         }
         failure(
             UNREACHABLE,
-            format!("no server answers at {}: {error}", self.url),
+            format!("no server responds at {}: {error}", self.url),
         )
     }
 }

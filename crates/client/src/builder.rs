@@ -5,7 +5,6 @@ mod browser;
 #[cfg(not(target_family = "wasm"))]
 mod native;
 
-use std::fmt::{self, Debug};
 use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;

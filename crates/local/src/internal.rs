@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::StorageConnection;
-use bonsaidb_engine::progress::{BackupProgress, ProgressReporter};
 use bonsaidb_store::{Database, Folder, Options};
 
 pub use crate::backup::lineage::{Lineage, epoch, foreign_backup};
@@ -13,7 +12,6 @@ pub use crate::backup::location::{AnyBackupLocation, Container, ObjectStore};
 pub use crate::backup::omissions::Omissions;
 pub use crate::backup::restore::{RestoreSource, RestoreWriter, restore_all};
 pub use crate::backup::source::{PAGE_BYTES, Source};
-use crate::backup_locks::LocationGuard;
 use crate::config::StorageConfiguration;
 use crate::folder::LockedFolder;
 pub use crate::shards::name as shard_name;

@@ -30,19 +30,26 @@ mod detached;
 mod error;
 mod format;
 mod gateway;
+#[doc(hidden)]
 mod handle;
 mod hosted;
 mod listen;
 mod login_limiter;
+#[doc(hidden)]
 mod metrics;
+#[doc(hidden)]
 mod quota;
 mod registry;
 mod server;
 mod service;
+#[doc(hidden)]
 mod sessions;
+#[doc(hidden)]
 mod shutdown;
 mod signals;
+#[doc(hidden)]
 mod state;
+#[doc(hidden)]
 mod sync;
 #[cfg(unix)]
 mod unix_socket;

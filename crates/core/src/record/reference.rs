@@ -5,9 +5,9 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
+use crate::Result;
 use crate::key::Key;
 use crate::record::{BorrowedDocument, DocumentId};
-use crate::{Error, Result};
 
 /// A document named by its name, its encoded id or its primary key.
 #[derive(Clone, Eq, PartialEq, Debug, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ pub trait Nameable<'a, Id> {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization` if a primary key cannot be encoded.
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization` if a primary key cannot be encoded.
     fn name(self) -> Result<NamedReference<'a, Id>>;
 }
 

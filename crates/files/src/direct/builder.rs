@@ -1,7 +1,5 @@
 //! The builder that creates a file in the database, with its path, metadata and initial contents.
 
-use std::fmt::{self, Debug};
-
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncConnection, Connection};
 use bonsaidb_core::document::{CollectionDocument, DocumentId, Header};

@@ -1,7 +1,5 @@
 //! [`File`]: a blocking or async handle to a stored file, to read, append to, truncate, move or delete it.
 
-use std::fmt::{self, Debug};
-
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncConnection, Connection};
 use bonsaidb_core::document::CollectionDocument;

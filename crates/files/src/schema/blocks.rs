@@ -6,7 +6,6 @@ use std::marker::PhantomData;
 
 use bonsaidb_core::Result;
 use bonsaidb_core::document::{BorrowedDocument, Emit};
-use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::view::map::Mappings;
 use bonsaidb_core::schema::{
     Collection, CollectionName, DefaultViewSerialization, MapReduce, Name, Schematic, View,

@@ -6,10 +6,9 @@ use std::marker::PhantomData;
 use bonsaidb_core::Result;
 use bonsaidb_core::document::{CollectionDocument, Emit};
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
-use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{
-    Collection, CollectionMapReduce, CollectionName, DefaultSerialization,
-    DefaultViewSerialization, Name, Schematic, View, ViewMapResult, ViewSchema,
+    Collection, CollectionMapReduce, CollectionName, DefaultSerialization, Schematic, View,
+    ViewMapResult, ViewSchema,
 };
 use serde::{Deserialize, Serialize};
 

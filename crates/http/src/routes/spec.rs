@@ -88,11 +88,11 @@ pub const DEFAULT_SPEC: RouteSpec = RouteSpec {
 };
 
 pub const BRIEF: &[Parameter] = &parameters! {
-    Optional "brief" = "true", "Without counting documents, which takes a while if there are many";
+    Optional "brief" = "true", "Skip the document counts, which are slow for large collections";
 };
 
 pub const CONFIRM: &[Parameter] = &parameters! {
-    Required "confirm" = r#""notes""#, "The name of the database again, so that no shortened path deletes it";
+    Required "confirm" = r#""notes""#, "The name of the database, as a confirmation";
 };
 
 pub static NAME: Parameter = Parameter::optional(
@@ -103,7 +103,7 @@ pub static NAME: Parameter = Parameter::optional(
 
 /// A range of keys or ids.
 pub const RANGE: &[Parameter] = &parameters! {
-    Optional "key" = r#""42""#, "The only key";
+    Optional "key" = r#""42""#, "Match exactly this key";
     Optional "prefix" = r#""4""#, "The key prefix: text, or whole fields";
     Optional "from" = r#""10""#, "The first key";
     Optional "to" = r#""99""#, "The last key, which is included";
@@ -122,7 +122,7 @@ pub const FILTER: &[Parameter] = &parameters! {
 };
 
 pub const OF_VIEW: &[Parameter] = &parameters! {
-    Optional "docs" = "true", "With the documents";
+    Optional "docs" = "true", "Include the documents";
     Optional "reduce" = "true", "Return the reduced value of all mappings";
     Optional "group" = "true", "Return the reduced value of each key";
     Optional "skip_unreadable" = "true", "Succeed although the view lacks documents that could not be read";
@@ -140,11 +140,11 @@ pub const NAMESPACE: &[Parameter] = &parameters! {
 };
 
 pub const TIME_TO_LIVE: &[Parameter] = &parameters! {
-    Optional "ttl" = "60", "After how many seconds the key is deleted";
+    Optional "ttl" = "60", "The time to live, in seconds";
 };
 
 pub const KEYS: &[Parameter] = &parameters! {
-    Optional "values" = "true", "With values, and the seconds until they expire";
+    Optional "values" = "true", "Include values, and their time to live in seconds";
     Optional "prefix" = r#""gr""#, "The key prefix";
     Optional "limit" = "1000", "The maximum number of items";
     Optional "after" = r#""greeting""#, "The exclusive start key";

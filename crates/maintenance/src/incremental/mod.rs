@@ -27,7 +27,7 @@ mod verify;
 use std::time::SystemTime;
 
 use archive::Archive;
-use bonsaidb_local::internal::{self, AnyBackupLocation};
+use bonsaidb_local::internal::AnyBackupLocation;
 use bonsaidb_local::{Error, RestoreOptions, Result, Storage};
 use keyring::Keyring;
 use manifest::Manifest;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 
 use crate::backend::BackendResult;
-use crate::{Backend, BackendError, CustomServer, Error, Result};
+use crate::{Backend, CustomServer, Error, Result};
 
 /// Commands for the certificate of a server.
 #[derive(Subcommand, Debug)]

@@ -14,7 +14,7 @@ use clap::Parser;
 pub use self::log::Log;
 
 use crate::backend::BackendResult;
-use crate::{Backend, BackendError, CustomServer, NoBackend, ServerConfiguration};
+use crate::{Backend, CustomServer, NoBackend, ServerConfiguration};
 
 /// Commands for a server.
 #[derive(Parser, Debug)]

@@ -22,8 +22,7 @@ use crate::backend::BackendResult;
 use crate::certificates::Origin;
 use crate::service::{AnyTcpService, BoxedStream};
 use crate::{
-    Backend, BackendError, BonsaiListenConfig, CustomServer, Error, NoBackend, Result, Server,
-    TcpService,
+    Backend, BonsaiListenConfig, CustomServer, Error, NoBackend, Result, Server, TcpService,
 };
 
 /// The default client port.

@@ -23,8 +23,7 @@ use crate::connected_client::encode_message;
 use crate::handle::ServerHandle;
 use crate::state::{Options, ServerState};
 use crate::{
-    Backend, BackendError, ConnectedClient, NoBackend, Result, ServerConfiguration, ServerDatabase,
-    signals,
+    Backend, ConnectedClient, NoBackend, Result, ServerConfiguration, ServerDatabase, signals,
 };
 
 /// A storage that clients reach over a network. Clones are handles to the same server.

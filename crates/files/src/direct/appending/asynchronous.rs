@@ -1,6 +1,5 @@
 //! The buffered file writer for Tokio's `AsyncWrite`.
 
-use std::fmt::{self, Debug};
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;

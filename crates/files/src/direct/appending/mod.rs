@@ -3,7 +3,6 @@
 #[cfg(feature = "async")]
 mod asynchronous;
 
-use std::fmt::{self, Debug};
 use std::io::{self, Write};
 
 use bonsaidb_core::connection::Connection;
