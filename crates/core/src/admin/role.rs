@@ -47,7 +47,7 @@ impl Role {
     /// # Errors
     ///
     /// [`Error::InvalidCredentials`](crate::Error::InvalidCredentials) if there is no such role, [`Error::PermissionDenied`](crate::Error::PermissionDenied).
-    #[strip(Send)]
+    #[only(async)] // the blocking form does not require `Send`
     pub async fn assume_identity_async<'name, Storage: AsyncStorageConnection>(
         name_or_id: impl Nameable<'name, u64> + Send,
         storage: &Storage,
@@ -55,6 +55,18 @@ impl Role {
         storage
             .assume_identity(IdentityReference::role(name_or_id)?)
             .await
+    }
+
+    /// Returns a connection to `storage` that acts for the role.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidCredentials`](crate::Error::InvalidCredentials) if there is no such role, [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    pub fn assume_identity<'name, Storage: StorageConnection>(
+        name_or_id: impl Nameable<'name, u64>,
+        storage: &Storage,
+    ) -> Result<Storage::Authenticated> {
+        storage.assume_identity(IdentityReference::role(name_or_id)?)
     }
 
     /// Returns the union of `inherit_permissions` and the permissions of the role's groups.

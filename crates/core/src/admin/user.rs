@@ -46,7 +46,7 @@ impl User {
     /// # Errors
     ///
     /// [`Error::InvalidCredentials`](crate::Error::InvalidCredentials) if there is no such user, [`Error::PermissionDenied`](crate::Error::PermissionDenied).
-    #[strip(Send)]
+    #[only(async)] // the blocking form does not require `Send`
     pub async fn assume_identity_async<'name, Storage: AsyncStorageConnection>(
         name_or_id: impl Nameable<'name, u64> + Send,
         storage: &Storage,
@@ -54,6 +54,18 @@ impl User {
         storage
             .assume_identity(IdentityReference::user(name_or_id)?)
             .await
+    }
+
+    /// Returns a connection to `storage` that acts for the user.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidCredentials`](crate::Error::InvalidCredentials) if there is no such user, [`Error::PermissionDenied`](crate::Error::PermissionDenied).
+    pub fn assume_identity<'name, Storage: StorageConnection>(
+        name_or_id: impl Nameable<'name, u64>,
+        storage: &Storage,
+    ) -> Result<Storage::Authenticated> {
+        storage.assume_identity(IdentityReference::user(name_or_id)?)
     }
 
     /// Returns the union of `inherit_permissions` and the permissions of the user's groups and roles.
