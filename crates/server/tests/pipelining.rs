@@ -30,7 +30,7 @@ async fn open(folder: &Arc<FaultyFolder>, path: &Path) -> Server {
 }
 
 /// Has 16 writers on one connection insert until the disk fails. Returns the acknowledged notes, and those that survive a restart.
-async fn acknowledged_and_stored(faults: Faults) -> (Vec<u32>, Vec<u32>) {
+async fn acknowledged_and_stored(faults: Faults, seed: u64) -> (Vec<u32>, Vec<u32>) {
     let (folder, path) = (Arc::new(FaultyFolder::new(0)), tempfile::tempdir().unwrap());
     let server = open(&folder, path.path()).await;
     for name in DATABASES {
@@ -81,7 +81,7 @@ async fn acknowledged_and_stored(faults: Faults) -> (Vec<u32>, Vec<u32>) {
     std::fs::remove_file(&socket).ok();
     bonsaidb_testkit::disk::copy_folder(path.path(), copy.path()).unwrap();
     let (server, mut stored) = (
-        open(&Arc::new(folder.restart(1)), copy.path()).await,
+        open(&Arc::new(folder.restart(seed)), copy.path()).await,
         Vec::new(),
     );
     for name in DATABASES {
@@ -96,13 +96,16 @@ async fn acknowledged_and_stored(faults: Faults) -> (Vec<u32>, Vec<u32>) {
 
 #[tokio::test]
 async fn acknowledged_writes_survive_a_power_loss() {
-    let faults = Faults {
-        power_off_at_sync: Some(8),
-        ..Faults::default()
-    };
-    let (mut lost, stored) = acknowledged_and_stored(faults).await;
-    lost.retain(|number| !stored.contains(number));
-    assert_eq!(lost, [0; 0]);
+    // The seed decides which unsynced bytes survive.
+    for seed in 0..6 {
+        let faults = Faults {
+            power_off_at_sync: Some(3 + seed),
+            ..Faults::default()
+        };
+        let (mut lost, stored) = acknowledged_and_stored(faults, seed).await;
+        lost.retain(|number| !stored.contains(number));
+        assert_eq!(lost, [0; 0]);
+    }
 }
 
 #[tokio::test]
@@ -111,6 +114,6 @@ async fn on_a_full_disk_exactly_the_acknowledged_writes_are_stored() {
         room_bytes: Some(100_000),
         ..Faults::default()
     };
-    let (acknowledged, stored) = acknowledged_and_stored(faults).await;
+    let (acknowledged, stored) = acknowledged_and_stored(faults, 0).await;
     assert_eq!(acknowledged, stored);
 }
