@@ -74,7 +74,7 @@ impl BackupsCommand {
                 )
             }
             Self::List { folder } => {
-                let backups = IncrementalBackups::new(storage, existing(&folder)?).list()?;
+                let backups = IncrementalBackups::new(storage, open_existing(&folder)?).list()?;
                 if backups.is_empty() {
                     return Err(Error::NoBackup);
                 }
@@ -91,7 +91,7 @@ impl BackupsCommand {
                 Ok(())
             }
             Self::Verify { folder } => {
-                let repository = IncrementalBackups::new(storage, existing(&folder)?);
+                let repository = IncrementalBackups::new(storage, open_existing(&folder)?);
                 let count = repository.list()?.len();
                 if count == 0 {
                     return Err(Error::NoBackup);
@@ -116,7 +116,7 @@ impl BackupsCommand {
                 until,
                 name,
             } => {
-                let repository = IncrementalBackups::new(storage, existing(&folder)?);
+                let repository = IncrementalBackups::new(storage, open_existing(&folder)?);
                 if let (Some(database), Some(until), Some(name)) = (&only, until, &name) {
                     return repository.restore_until(database, until, name);
                 }
@@ -128,9 +128,9 @@ impl BackupsCommand {
                     }
                 }
                 if !with.is_empty() {
-                    let others = with
-                        .into_iter()
-                        .map(|folder| Ok(IncrementalBackups::new(storage, existing(&folder)?)));
+                    let others = with.into_iter().map(|folder| {
+                        Ok(IncrementalBackups::new(storage, open_existing(&folder)?))
+                    });
                     return repository
                         .restore_together(&others.collect::<Result<Vec<_>, Error>>()?, &options);
                 }
@@ -169,8 +169,8 @@ fn add(
     keep: Option<NonZeroUsize>,
 ) -> Result<(), Error> {
     let added = repository.add();
-    let is_there = matches!(added, Ok(_) | Err(Error::IncompleteBackup { .. }));
-    if let Some(count) = keep.filter(|_| is_there) {
+    let was_added = matches!(added, Ok(_) | Err(Error::IncompleteBackup { .. }));
+    if let Some(count) = keep.filter(|_| was_added) {
         for unreadable in repository.keep_last(count.get())? {
             eprintln!("{unreadable}");
         }
@@ -180,7 +180,7 @@ fn add(
 }
 
 /// Opens a location, but refuses a missing folder.
-fn existing(folder: &std::path::Path) -> Result<DynLocation, Error> {
+fn open_existing(folder: &std::path::Path) -> Result<DynLocation, Error> {
     if folder.is_dir() || DynLocation::is_url(folder) {
         return DynLocation::open(folder);
     }

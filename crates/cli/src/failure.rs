@@ -31,10 +31,10 @@ pub(crate) fn failure(status: u8, text: impl Into<String>) -> anyhow::Error {
 /// An error response of the JSON API.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", .0.detail)]
-pub(crate) struct Refused(pub Problem);
+pub(crate) struct ApiError(pub Problem);
 
 /// Maps an HTTP status to an exit status.
-const fn of_status(status: u16) -> u8 {
+const fn from_http_status(status: u16) -> u8 {
     match status {
         404 => NOT_FOUND,
         409 | 412 => CONFLICT,
@@ -94,10 +94,10 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
         if let Some(failure) = cause.downcast_ref::<Failure>() {
             return Some(failure.status);
         }
-        if let Some(Refused(problem)) = cause.downcast_ref() {
+        if let Some(ApiError(problem)) = cause.downcast_ref() {
             return Some(match problem.status {
                 400 => USAGE,
-                status => of_status(status),
+                status => from_http_status(status),
             });
         }
         let error = match cause.downcast_ref() {
@@ -107,7 +107,7 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
             Some(error) => return error.folder_in_use().map(|_| UNREACHABLE),
             None => cause.downcast_ref::<core::Error>()?,
         };
-        Some(of_status(Problem::from(error.clone()).status))
+        Some(from_http_status(Problem::from(error.clone()).status))
     });
     ExitCode::from(status.unwrap_or(1))
 }

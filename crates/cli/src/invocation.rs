@@ -66,7 +66,7 @@ impl Invocation {
         if url.is_some() {
             login = login.or_from_environment()?;
         } else if certificate.is_some() {
-            return Err(no_certificate_needed());
+            return Err(certificate_without_url());
         }
         let address = url.map(|url| Address { url, certificate });
         Ok(Self { address, login })
@@ -188,7 +188,7 @@ pub fn read_certificate(path: Option<&Path>) -> Result<Option<Certificate>> {
     certificate.with_context(|| format!("{} is not a certificate", path.display()))
 }
 
-pub(crate) fn no_certificate_needed() -> anyhow::Error {
+pub(crate) fn certificate_without_url() -> anyhow::Error {
     failure(
         USAGE,
         "`--pinned-certificate` is for a server that is named by its address",

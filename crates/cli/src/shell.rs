@@ -35,13 +35,13 @@ impl Completer for Completions {
     ) -> rustyline::Result<(usize, Vec<String>)> {
         let before = &line[..position];
         let start = before.rfind(' ').map_or(0, |space| space + 1);
-        let begun = &before[start..];
+        let prefix = &before[start..];
         let words = if start == 0 {
             &self.commands
         } else {
             &self.names
         };
-        let words = words.iter().filter(|word| word.starts_with(begun));
+        let words = words.iter().filter(|word| word.starts_with(prefix));
         Ok((start, words.map(|word| format!("{word} ")).collect()))
     }
 }

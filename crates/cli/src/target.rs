@@ -19,7 +19,7 @@ use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::read_password_from_stdin;
 use bonsaidb_server::HOSTED;
 
-use crate::failure::{Refused, UNREACHABLE, failure};
+use crate::failure::{ApiError, UNREACHABLE, failure};
 
 /// The environment variable with the secret for `--token`.
 const TOKEN_SECRET: &str = "BONSAIDB_TOKEN_SECRET";
@@ -200,7 +200,7 @@ impl Target {
         let body = collect_body(response.body).await?;
         let problem = serde_json::from_slice::<Problem>(&body);
         let unknown = || failure(1, String::from_utf8_lossy(&body));
-        Err(problem.map_or_else(|_| unknown(), |problem| Refused(problem).into()))
+        Err(problem.map_or_else(|_| unknown(), |problem| ApiError(problem).into()))
     }
 
     /// Sends a request, and parses the response.
@@ -269,10 +269,10 @@ pub(crate) fn get<'a>(names: impl IntoIterator<Item = &'a str>) -> Request {
 pub(crate) async fn collect_body(body: Body) -> Result<Vec<u8>, Error> {
     match body {
         Body::Whole(body) => Ok(body),
-        Body::Stream(mut parts) => {
+        Body::Stream(mut chunks) => {
             let mut body = Vec::new();
-            while let Some(part) = parts.next().await? {
-                body.extend_from_slice(&part);
+            while let Some(chunk) = chunks.next().await? {
+                body.extend_from_slice(&chunk);
             }
             Ok(body)
         }

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::epoch::{EpochId, Lineage};
 use crate::member::GroupMembers;
 use crate::mesh::{decode, encode};
-use crate::placement::{FailoverRecord, Layout, Listing, NodeRecord, Placement};
+use crate::placement::{DatabaseRecord, FailoverRecord, Layout, NodeRecord, Placement};
 use crate::{Mode, NodeId, Result, Settings};
 
 /// The group id of `_admin`. Other groups have the catalog ids of their databases.
@@ -37,7 +37,7 @@ pub(crate) struct Catalog {
     pub layout: Layout,
     pub ids: HashMap<String, u64>,
     /// Databases that are older than the cluster have none.
-    pub origins: BTreeMap<u64, Origin>,
+    pub origins: BTreeMap<u64, BootstrapConfig>,
     /// Deleted databases that still have a row.
     pub orphans: Vec<u64>,
     /// Whether all running groups agree with this catalog. A lease requires that, but does not wait for file
@@ -86,7 +86,9 @@ impl Catalog {
             }
             let (name, placement) = (entry.name, placement.unwrap_or_default());
             catalog.ids.insert(name.clone(), id);
-            layout.databases.insert(id, Listing { name, placement });
+            layout
+                .databases
+                .insert(id, DatabaseRecord { name, placement });
         }
         catalog.orphans = placements.into_keys().collect();
         Ok(catalog)
@@ -123,15 +125,15 @@ impl Catalog {
 
 /// The bootstrap configuration of a group. The catalog stores it, followed by the initial placement.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Origin {
+pub(crate) struct BootstrapConfig {
     pub epoch: EpochId,
-    pub founders: GroupMembers,
-    /// The node with the initial data. Without one, the group starts empty on all founders.
+    pub initial_members: GroupMembers,
+    /// The node with the initial data. Without one, the group starts empty on all initial members.
     pub source: Option<NodeId>,
     pub is_encrypted: bool,
 }
 
-impl Origin {
+impl BootstrapConfig {
     pub fn encode(&self, placement: &Placement) -> io::Result<Vec<u8>> {
         let mut bytes = encode(self)?;
         if *placement != Placement::default() {

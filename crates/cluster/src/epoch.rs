@@ -1,10 +1,10 @@
 //! Epochs: the fencing numbers that shut out old leaders after an operator forces a failover, and the record of where
 //! each failover forked the Raft logs. A forced failover of the whole cluster starts a new *epoch*, and that of one
-//! database a new *generation*. Each starts from the data of one node, its *founder*.
+//! database a new *generation*. Each starts from the data of one node, its *source*.
 //!
 //! Invariants, which the model of forced failover checks:
 //! 1. Nodes of different epochs exchange only heartbeats. The lower one adopts the higher epoch.
-//! 2. A node keeps its log in a new epoch only if that is a prefix of the founder's.
+//! 2. A node keeps its log in a new epoch only if that is a prefix of the source's.
 //! 3. A node does not campaign until it has an entry of its epoch: older entries name obsolete voters.
 
 use std::collections::BTreeMap;
@@ -18,12 +18,12 @@ use crate::NodeId;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct EpochId {
     pub number: u32,
-    pub founder: NodeId,
+    pub source: NodeId,
 }
 
 impl From<EpochId> for (u32, u64) {
     fn from(id: EpochId) -> Self {
-        (id.number, id.founder)
+        (id.number, id.source)
     }
 }
 
@@ -37,7 +37,7 @@ impl EpochId {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Epoch {
     pub id: EpochId,
-    /// The founder's position in each group.
+    /// The source's position in each group.
     pub forks: BTreeMap<u64, Fork>,
 }
 
@@ -59,7 +59,7 @@ impl Fork {
     }
 
     /// The marker for a group that continues unchanged in the new epoch.
-    pub fn kept(first_term: u64) -> Self {
+    pub fn unforked(first_term: u64) -> Self {
         Self {
             term: first_term,
             index: u64::MAX,
@@ -67,12 +67,12 @@ impl Fork {
         }
     }
 
-    pub fn is_kept(&self) -> bool {
+    pub fn is_unforked(&self) -> bool {
         self.index == u64::MAX
     }
 
-    /// Whether a log that ends with `last` is sure to be a prefix of the founder's.
-    pub fn has(&self, last: EntryId) -> bool {
+    /// Whether a log that ends with `last` is sure to be a prefix of the source's.
+    pub fn contains(&self, last: EntryId) -> bool {
         last.term == self.term && last.index.as_u64() <= self.index
     }
 }
@@ -106,18 +106,18 @@ impl Lineage {
     }
 
     /// Returns this lineage with one more epoch, whose forks are not known yet.
-    pub fn next(&self, founder: NodeId) -> Self {
+    pub fn next(&self, source: NodeId) -> Self {
         let number = self.0.last().map_or(0, |last| last.id.number + 1);
         let mut next = self.clone();
         next.0.push(Epoch {
-            id: EpochId { number, founder },
+            id: EpochId { number, source },
             forks: BTreeMap::new(),
         });
         next
     }
 
     /// Whether a log of `former` that ends with `last` is sure to be a prefix of the log of this lineage.
-    pub fn continues(&self, former: &Self, group: u64, last: EntryId) -> bool {
+    pub fn extends_log(&self, former: &Self, group: u64, last: EntryId) -> bool {
         let [.., parent, epoch] = &self.0[..] else {
             return false;
         };
@@ -125,21 +125,21 @@ impl Lineage {
             && epoch
                 .forks
                 .get(&group)
-                .is_some_and(|fork| !fork.is_kept() && fork.has(last))
+                .is_some_and(|fork| !fork.is_unforked() && fork.contains(last))
     }
 
     /// The first term of a group, unless it had a failover of its own since.
     pub fn first_term(&self, group: u64) -> u64 {
-        let kept = self
+        let unforked = self
             .0
             .last()
             .and_then(|epoch| epoch.forks.get(&group))
-            .filter(|fork| fork.is_kept());
-        kept.map_or(self.id().first_term(), |fork| fork.term)
+            .filter(|fork| fork.is_unforked());
+        unforked.map_or(self.id().first_term(), |fork| fork.term)
     }
 
     /// Whether a group of `former` that has reached `term` on this node continues unchanged.
-    pub fn keeps(&self, former: &Self, group: u64, term: u64) -> bool {
+    pub fn is_unaffected(&self, former: &Self, group: u64, term: u64) -> bool {
         // Concurrent epochs use the same terms.
         let mut pairs = self.0.iter().zip(&former.0);
         pairs.any(|(one, other)| one.id == other.id && u64::from(one.id.number) == term >> 32)
@@ -151,8 +151,9 @@ impl Lineage {
     pub fn common_transaction(&self, other: &Self, group: u64) -> u64 {
         let pairs = self.0.iter().zip(&other.0);
         let common = pairs.take_while(|(one, other)| one.id == other.id).count();
-        let apart = self.0[common..].iter().chain(&other.0[common..]);
-        let forks = apart.map(|epoch| epoch.forks.get(&group).map_or(0, |fork| fork.transaction));
+        let divergent = self.0[common..].iter().chain(&other.0[common..]);
+        let forks =
+            divergent.map(|epoch| epoch.forks.get(&group).map_or(0, |fork| fork.transaction));
         forks.min().unwrap_or_default()
     }
 }
@@ -161,8 +162,8 @@ impl Lineage {
 mod tests {
     use super::*;
 
-    fn forked(from: &Lineage, founder: NodeId, index: u64) -> Lineage {
-        let mut next = from.next(founder);
+    fn forked(from: &Lineage, source: NodeId, index: u64) -> Lineage {
+        let mut next = from.next(source);
         let fork = Fork {
             term: 2,
             index,
@@ -173,18 +174,18 @@ mod tests {
     }
 
     #[test]
-    fn only_a_prefix_of_the_founders_log_is_kept() {
+    fn only_a_prefix_of_the_sources_log_is_kept() {
         let first = Lineage::default().next(1);
         let (second, rival) = (forked(&first, 3, 10), forked(&first, 2, 8));
         let at = |term, index: u64| EntryId {
             term,
             index: index.into(),
         };
-        assert!(second.continues(&first, 7, at(2, 10)));
-        assert!(!second.continues(&first, 7, at(2, 11)));
-        assert!(!second.continues(&first, 7, at(1, 9)));
-        assert!(!second.continues(&first, 8, at(2, 1)));
-        assert!(second.id() > rival.id() && !second.continues(&rival, 7, at(2, 8)));
+        assert!(second.extends_log(&first, 7, at(2, 10)));
+        assert!(!second.extends_log(&first, 7, at(2, 11)));
+        assert!(!second.extends_log(&first, 7, at(1, 9)));
+        assert!(!second.extends_log(&first, 8, at(2, 1)));
+        assert!(second.id() > rival.id() && !second.extends_log(&rival, 7, at(2, 8)));
         assert_eq!(second.common_transaction(&first, 7), 10);
         assert_eq!(second.common_transaction(&rival, 7), 8);
     }

@@ -34,7 +34,7 @@ pub(crate) struct Leases {
     /// The last grant to each node.
     granted: Mutex<BTreeMap<NodeId, Instant>>,
     /// A term in which this node leads, and a time after which no earlier leader has granted a lease.
-    tenure: Mutex<Option<(u64, Instant)>>,
+    leader_since: Mutex<Option<(u64, Instant)>>,
 }
 
 impl Leases {
@@ -43,7 +43,7 @@ impl Leases {
     }
 
     /// Shortens a deadline if this node has long been isolated, so that requests fail fast.
-    pub fn limit(&self, deadline: Instant) -> Instant {
+    pub fn cap_deadline(&self, deadline: Instant) -> Instant {
         let is_long_isolated =
             lock(&self.isolated_since).is_some_and(|at| at.elapsed() > ISOLATED_AFTER);
         if is_long_isolated {
@@ -58,10 +58,10 @@ impl Leases {
     }
 
     /// The time at which all current leases of `node` have expired.
-    fn end(&self, node: NodeId, term: u64) -> Instant {
-        let mut tenure = lock(&self.tenure);
-        tenure.take_if(|(known, _)| *known != term);
-        let (_, since) = *tenure.get_or_insert_with(|| (term, Instant::now()));
+    fn expires_at(&self, node: NodeId, term: u64) -> Instant {
+        let mut leader_since = lock(&self.leader_since);
+        leader_since.take_if(|(known, _)| *known != term);
+        let (_, since) = *leader_since.get_or_insert_with(|| (term, Instant::now()));
         let granted = lock(&self.granted).get(&node).copied();
         granted.map_or(since, |granted| granted.max(since)) + LEASE + LEASE / 10
     }
@@ -88,7 +88,7 @@ impl Leases {
             .into_keys()
             .filter(|node| *node != self.node.id);
         let applied = others.map(|node| {
-            timeout_at(self.end(node, term).into(), async move {
+            timeout_at(self.expires_at(node, term).into(), async move {
                 while self
                     .node
                     .call::<()>(node, &PeerRequest::Apply(index))

@@ -56,18 +56,18 @@ impl fmt::Display for Mode {
 pub(crate) fn voters(
     mode: Option<Mode>,
     leader: NodeId,
-    present: &BTreeSet<NodeId>,
+    current: &BTreeSet<NodeId>,
     ready: &BTreeSet<NodeId>,
 ) -> BTreeSet<NodeId> {
-    let others = present
+    let others = current
         .intersection(ready)
-        .chain(present.difference(ready))
-        .chain(ready.difference(present));
+        .chain(current.difference(ready))
+        .chain(ready.difference(current));
     let others = others.copied().filter(|node| *node != leader);
     let candidates = std::iter::once(leader).chain(others).collect::<Vec<_>>();
     let count = match (mode, candidates.len()) {
         (Some(Mode::Leader), _) | (None, ..3) => 1,
-        (Some(Mode::Quorum), ..3) => present.len().max(1),
+        (Some(Mode::Quorum), ..3) => current.len().max(1),
         (_, count) => (count - 1 + count % 2).min(VOTERS_MAX),
     };
     candidates.into_iter().take(count).collect()
@@ -120,9 +120,9 @@ mod tests {
 
     #[test]
     fn the_voter_count_is_odd_and_current_voters_are_preferred() {
-        let voters = |mode, ready: &[NodeId], present: &[NodeId]| {
+        let voters = |mode, ready: &[NodeId], current: &[NodeId]| {
             let set = |nodes: &[NodeId]| nodes.iter().copied().collect();
-            Vec::from_iter(super::voters(mode, present[0], &set(present), &set(ready)))
+            Vec::from_iter(super::voters(mode, current[0], &set(current), &set(ready)))
         };
         assert_eq!(voters(None, &[1], &[1]), [1]);
         assert_eq!(voters(None, &[1, 2], &[2, 1]), [2]);

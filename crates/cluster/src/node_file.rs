@@ -21,13 +21,13 @@ use crate::{Error, Member};
 use crate::{Result, random};
 
 /// The file in the folder of the storage.
-const NAME: &str = "cluster-node";
+const FILE_NAME: &str = "cluster-node";
 /// The magic bytes.
-const FORMAT: &[u8] = b"bonsaidb-node/3\n";
+const MAGIC: &[u8] = b"bonsaidb-node/3\n";
 /// The same with an encrypted key.
-const FORMAT_SEALED: &[u8] = b"bonsaidb-node/4\n";
+const MAGIC_SEALED: &[u8] = b"bonsaidb-node/4\n";
 /// The previous format, which lacks `left`. An appended zero decodes as an empty map.
-const FORMAT_2: &[u8] = b"bonsaidb-node/2\n";
+const MAGIC_V2: &[u8] = b"bonsaidb-node/2\n";
 /// The whole content of the file in a quarantine folder.
 const QUARANTINE_MARKER: &[u8] = b"set aside\n";
 
@@ -76,7 +76,7 @@ pub(crate) enum Transition {
 /// Whether a storage is part of a cluster.
 #[must_use]
 pub fn is_node(folder: &Path) -> bool {
-    folder.join(NAME).exists()
+    folder.join(FILE_NAME).exists()
 }
 
 impl NodeState {
@@ -84,9 +84,9 @@ impl NodeState {
         self.groups.contains(&group) || self.left.contains_key(&group)
     }
 
-    pub fn retain_groups(&mut self, stays: impl Fn(u64) -> bool) {
-        self.groups.retain(|group| stays(*group));
-        self.left.retain(|group, _| stays(*group));
+    pub fn retain_groups(&mut self, keep: impl Fn(u64) -> bool) {
+        self.groups.retain(|group| keep(*group));
+        self.left.retain(|group, _| keep(*group));
     }
 
     /// Replaces the members, unless newer ones are known.
@@ -131,7 +131,7 @@ impl NodeFile {
     }
 
     /// Encrypts the key in a file that was written without a vault, if there is one now.
-    pub fn protect(&mut self, storage: &Storage) -> Result<()> {
+    pub fn encrypt_key(&mut self, storage: &Storage) -> Result<()> {
         if self.sealed_key.is_none()
             && let Some(sealed) = seal(storage, &self.identity)?
         {
@@ -144,16 +144,16 @@ impl NodeFile {
     pub fn write(&self, folder: &Path) -> io::Result<()> {
         let (certificate, plain) = self.identity.to_bytes();
         let (format, key) = match &self.sealed_key {
-            Some(sealed) => (FORMAT_SEALED, sealed),
-            None => (FORMAT, &plain),
+            Some(sealed) => (MAGIC_SEALED, sealed),
+            None => (MAGIC, &plain),
         };
         let stored = encode(&((certificate, key), &self.state))?;
         let bytes = [format, digest(&SHA256, &stored).as_ref(), &stored].concat();
-        write_secret(&folder.join(NAME), |file| file.write_all(&bytes))
+        write_secret(&folder.join(FILE_NAME), |file| file.write_all(&bytes))
     }
 
     pub fn read(storage: &Storage) -> io::Result<Option<Self>> {
-        let path = storage.path().join(NAME);
+        let path = storage.path().join(FILE_NAME);
         let unusable = |what| {
             let text = format!(
                 "{} {what}: `cluster remove` this node, and join with a new folder",
@@ -178,9 +178,9 @@ impl NodeFile {
             read => read?,
         };
         let stored = bytes
-            .strip_prefix(FORMAT)
-            .or(bytes.strip_prefix(FORMAT_SEALED))
-            .or(bytes.strip_prefix(FORMAT_2))
+            .strip_prefix(MAGIC)
+            .or(bytes.strip_prefix(MAGIC_SEALED))
+            .or(bytes.strip_prefix(MAGIC_V2))
             .and_then(|rest| rest.split_at_checked(SHA256_OUTPUT_LEN));
         let stored = stored.filter(|(hash, stored)| digest(&SHA256, stored).as_ref() == *hash);
         let Some(Ok(((certificate, key), state))) = stored
@@ -188,7 +188,7 @@ impl NodeFile {
         else {
             return Err(unusable("is damaged, or of another version"));
         };
-        let sealed_key = bytes.starts_with(FORMAT_SEALED).then(|| key.clone());
+        let sealed_key = bytes.starts_with(MAGIC_SEALED).then(|| key.clone());
         let key = match &sealed_key {
             Some(sealed) => unseal(storage, sealed).ok_or_else(|| {
                 let path = path.display();
@@ -231,7 +231,9 @@ pub(crate) async fn check_address(address: &str) -> Result<()> {
 
 /// Marks a folder so that offline commands read it like a stopped node, and no server starts on it.
 pub(crate) fn mark_as_quarantined(folder: &Path) -> io::Result<()> {
-    write_secret(&folder.join(NAME), |file| file.write_all(QUARANTINE_MARKER))
+    write_secret(&folder.join(FILE_NAME), |file| {
+        file.write_all(QUARANTINE_MARKER)
+    })
 }
 
 fn cipher(secret: &[u8]) -> Option<LessSafeKey> {
@@ -301,7 +303,7 @@ mod tests {
     fn files_of_formats_2_and_3_open_and_get_their_key_encrypted() {
         let folder = tempfile::tempdir().unwrap();
         let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
-        let (path, identity) = (folder.path().join(NAME), Identity::generate().unwrap());
+        let (path, identity) = (folder.path().join(FILE_NAME), Identity::generate().unwrap());
         // The address; no members, removed nodes, epochs or transition; group 7.
         let state = b"\x03a:1\0\0\0\0\0\0\0\x01\x07";
         for (format, left) in [
@@ -312,8 +314,8 @@ mod tests {
             let bytes = [&format[..], digest(&SHA256, &stored).as_ref(), &stored].concat();
             fs::write(&path, bytes).unwrap();
             let read = || NodeFile::read(&storage).unwrap().unwrap();
-            read().protect(&storage).unwrap();
-            assert!(fs::read(&path).unwrap().starts_with(FORMAT_SEALED));
+            read().encrypt_key(&storage).unwrap();
+            assert!(fs::read(&path).unwrap().starts_with(MAGIC_SEALED));
             let file = read();
             assert_eq!(file.identity.to_bytes(), identity.to_bytes());
             assert_eq!(file.state.address, "a:1");

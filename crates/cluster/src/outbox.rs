@@ -8,21 +8,21 @@ use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::transaction::WriteToken;
 use serde::{Deserialize, Serialize};
 
-const WAITING_BYTES_MAX: usize = 16 << 20;
+const QUEUE_BYTES_MAX: usize = 16 << 20;
 const BATCH_BYTES: usize = 256 << 10;
 /// The limits of loss counters by topic. Beyond them, losses are counted for the whole database.
 const LOST_TOPICS_MAX: usize = 1_024;
 const LOST_TOPIC_BYTES_MAX: usize = 1_024;
 
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Published {
+pub(crate) struct PubSubMessage {
     pub database: String,
     pub topics: Vec<Vec<u8>>,
     pub payload: Bytes,
     pub token: Option<WriteToken>,
 }
 
-impl Published {
+impl PubSubMessage {
     fn bytes(&self) -> usize {
         let topics = self
             .topics
@@ -39,20 +39,20 @@ type Lost = BTreeMap<(String, Option<Vec<u8>>), u64>;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Batch {
     /// Each with its age.
-    pub messages: Vec<(Duration, Arc<Published>)>,
+    pub messages: Vec<(Duration, Arc<PubSubMessage>)>,
     pub lost: Lost,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
-    waiting: VecDeque<(Instant, Arc<Published>)>,
+    queue: VecDeque<(Instant, Arc<PubSubMessage>)>,
     bytes: usize,
     lost: Lost,
 }
 
 impl Outbox {
-    pub fn push(&mut self, message: Arc<Published>) {
-        while self.bytes + message.bytes() > WAITING_BYTES_MAX
+    pub fn push(&mut self, message: Arc<PubSubMessage>) {
+        while self.bytes + message.bytes() > QUEUE_BYTES_MAX
             && let Some((_, dropped)) = self.pop()
         {
             for topic in &dropped.topics {
@@ -63,11 +63,11 @@ impl Outbox {
             }
         }
         self.bytes += message.bytes();
-        self.waiting.push_back((Instant::now(), message));
+        self.queue.push_back((Instant::now(), message));
     }
 
-    fn pop(&mut self) -> Option<(Duration, Arc<Published>)> {
-        let (at, message) = self.waiting.pop_front()?;
+    fn pop(&mut self) -> Option<(Duration, Arc<PubSubMessage>)> {
+        let (at, message) = self.queue.pop_front()?;
         self.bytes -= message.bytes();
         Some((at.elapsed(), message))
     }
@@ -91,7 +91,7 @@ mod tests {
     fn the_oldest_messages_are_dropped_and_counted() {
         let mut outbox = Outbox::default();
         for number in 0..20 {
-            outbox.push(Arc::new(Published {
+            outbox.push(Arc::new(PubSubMessage {
                 database: "a".to_owned(),
                 topics: vec![vec![1]],
                 payload: vec![number; 1 << 20].into(),

@@ -25,7 +25,7 @@ pub(crate) struct Heartbeat {
     #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
     pub status: NodeStatus,
     /// The receiver's incarnation, and the version of its roster that the sender has.
-    pub has: (u64, u64),
+    pub roster_version: (u64, u64),
     /// In a response: the changes since that version.
     #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
     pub changes: RosterDelta,
@@ -41,7 +41,7 @@ fn from_names<'a, D: Deserializer<'a>, T: DeserializeOwned>(from: D) -> Result<T
 }
 
 struct PeerState {
-    at: Instant,
+    seen_at: Instant,
     heartbeat: Heartbeat,
     roster: Roster,
     is_up: bool,
@@ -73,12 +73,12 @@ impl PeerTable {
     }
 
     /// The time that a node has been down, counted from `started` if it was never seen.
-    pub fn missing_for(&self, node: NodeId, started: Instant) -> Option<Duration> {
+    pub fn downtime(&self, node: NodeId, started: Instant) -> Option<Duration> {
         let peers = lock(&self.0);
         peers
             .get(&node)
-            .map_or(Some(started), |peer| (!peer.is_up).then_some(peer.at))
-            .map(|at| at.elapsed())
+            .map_or(Some(started), |peer| (!peer.is_up).then_some(peer.seen_at))
+            .map(|seen_at| seen_at.elapsed())
     }
 
     /// Whether any live peer lacks a lease of this epoch.
@@ -88,7 +88,7 @@ impl PeerTable {
             .is_empty()
     }
 
-    pub fn fit(&self) -> Nodes {
+    pub fn eligible(&self) -> Nodes {
         self.up(|peer| peer.heartbeat.status.is_eligible)
     }
 
@@ -96,9 +96,9 @@ impl PeerTable {
     pub fn with_replica(
         &self,
         database: &str,
-        is_wanted: impl Fn(&ReplicaStatus) -> bool,
+        predicate: impl Fn(&ReplicaStatus) -> bool,
     ) -> Nodes {
-        self.up(|peer| peer.roster.get(database).is_some_and(&is_wanted))
+        self.up(|peer| peer.roster.get(database).is_some_and(&predicate))
     }
 
     /// The live peers that claim to lead a database.
@@ -106,10 +106,10 @@ impl PeerTable {
         self.with_replica(database, |replica| replica.is_leading)
     }
 
-    fn up(&self, is_wanted: impl Fn(&PeerState) -> bool) -> Nodes {
+    fn up(&self, predicate: impl Fn(&PeerState) -> bool) -> Nodes {
         lock(&self.0)
             .iter()
-            .filter(|(_, peer)| peer.is_up && is_wanted(peer))
+            .filter(|(_, peer)| peer.is_up && predicate(peer))
             .map(|(node, _)| *node)
             .collect()
     }
@@ -130,7 +130,7 @@ impl PeerTable {
     pub fn mark_down(&self, node: NodeId, since: Instant) -> bool {
         lock(&self.0)
             .get_mut(&node)
-            .is_some_and(|peer| peer.at < since && std::mem::take(&mut peer.is_up))
+            .is_some_and(|peer| peer.seen_at < since && std::mem::take(&mut peer.is_up))
     }
 
     /// Records a heartbeat. Returns whether its sender has restarted.
@@ -154,15 +154,15 @@ impl PeerTable {
         let same_incarnation = peers
             .get_mut(&heartbeat.node)
             .filter(|peer| peer.heartbeat.incarnation == heartbeat.incarnation);
-        let was_fit = |peer: &&mut PeerState| peer.is_up && peer.heartbeat.status.is_eligible;
+        let was_eligible = |peer: &&mut PeerState| peer.is_up && peer.heartbeat.status.is_eligible;
         heartbeat.status.is_eligible &=
-            is_response || same_incarnation.as_ref().is_some_and(was_fit);
+            is_response || same_incarnation.as_ref().is_some_and(was_eligible);
         let mut roster = same_incarnation
             .map(|peer| std::mem::take(&mut peer.roster))
             .unwrap_or_default();
         roster.apply(std::mem::take(&mut heartbeat.changes));
         let peer = PeerState {
-            at: Instant::now(),
+            seen_at: Instant::now(),
             heartbeat,
             roster,
             is_up: true,
@@ -175,7 +175,7 @@ impl PeerTable {
             .get(&node)
             .map_or_else(NodeStatus::default, |peer| NodeStatus {
                 is_up: peer.is_up,
-                heartbeat_age: Some(peer.at.elapsed()),
+                heartbeat_age: Some(peer.seen_at.elapsed()),
                 replicas: peer.roster.all(),
                 ..peer.heartbeat.status.clone()
             })
@@ -199,7 +199,7 @@ mod tests {
                 is_eligible: true,
                 ..NodeStatus::default()
             },
-            has: (0, 0),
+            roster_version: (0, 0),
             changes: RosterDelta::default(),
         };
         let peers = PeerTable::default();
@@ -210,7 +210,7 @@ mod tests {
             (2, false, false),
         ] {
             peers.insert(heartbeat(incarnation), is_response);
-            assert_eq!(peers.fit().contains(&1), is_eligible);
+            assert_eq!(peers.eligible().contains(&1), is_eligible);
         }
     }
 

@@ -73,14 +73,14 @@ pub(crate) enum Change {
     Remove(NodeId),
     Promote(NodeId),
     Mode(Mode),
-    Decide(Decision),
+    Layout(LayoutChange),
     /// A forced failover of those of these databases that have no quorum.
     FailOver(Vec<String>),
 }
 
 /// A change of the layout.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) enum Decision {
+pub(crate) enum LayoutChange {
     Policy(String, PlacementPolicy),
     Labels(NodeId, Labels),
     Settings(Settings),
@@ -95,7 +95,7 @@ pub(crate) enum Decision {
 pub(crate) struct Delivery {
     pub from: NodeId,
     pub incarnation: u64,
-    pub number: u64,
+    pub sequence: u64,
     /// The time spent on failed attempts.
     pub delay: Duration,
     pub batch: Batch,

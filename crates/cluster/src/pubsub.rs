@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use crate::local_node::LocalNode;
-use crate::outbox::{Batch, Outbox, Published};
+use crate::outbox::{Batch, Outbox, PubSubMessage};
 use crate::peers::PeerTable;
 use crate::protocol::{Delivery, PeerRequest};
 use crate::tasks::POLL_INTERVAL;
@@ -60,7 +60,7 @@ impl PubSub {
         }
     }
 
-    pub fn broadcast(&self, message: Published) {
+    pub fn broadcast(&self, message: PubSubMessage) {
         self.deliver(&message);
         let message = Arc::new(message);
         let mut outboxes = lock(&self.outboxes);
@@ -77,7 +77,7 @@ impl PubSub {
         self.published.notify_waiters();
     }
 
-    fn deliver(&self, message: &Published) {
+    fn deliver(&self, message: &PubSubMessage) {
         if message.token.is_none_or(|token| self.is_new(token))
             && let Some(relay) = self.node.storage.relay(&message.database)
         {
@@ -87,13 +87,13 @@ impl PubSub {
 
     /// Sends the outbox of a peer, until the task is aborted.
     pub async fn send_messages(&self, node: NodeId) {
-        for number in 1.. {
+        for sequence in 1.. {
             let batch = self.next_batch(node).await;
             let taken = Instant::now();
             let mut delivery = Delivery {
                 from: self.node.id,
                 incarnation: self.node.incarnation,
-                number,
+                sequence,
                 delay: Duration::ZERO,
                 batch,
             };
@@ -113,10 +113,10 @@ impl PubSub {
     pub fn receive(&self, delivery: &Delivery) {
         let mut received = lock(&self.received);
         let last = received.entry(delivery.from).or_default();
-        if last.0 == delivery.incarnation && last.1 >= delivery.number {
+        if last.0 == delivery.incarnation && last.1 >= delivery.sequence {
             return;
         }
-        *last = (delivery.incarnation, delivery.number);
+        *last = (delivery.incarnation, delivery.sequence);
         // Skips messages from before this node's start, which precede all its subscribers.
         let uptime = self.node.started.elapsed().saturating_sub(delivery.delay);
         let mut messages = delivery

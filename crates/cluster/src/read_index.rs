@@ -31,10 +31,10 @@ impl ReadIndex {
     pub async fn confirm(&self, running: &RunningGroup, since: Instant) -> Result<()> {
         let barrier = &running.barrier;
         let _guard = barrier.lock().await;
-        while barrier.passed() <= Some(since) {
+        while barrier.confirmed_at() <= Some(since) {
             let begun = Instant::now();
             if self.reach_read_index(running).await.is_ok() {
-                barrier.pass(begun);
+                barrier.confirm(begun);
             } else if std::ptr::eq(&raw const *self.groups.group(running.id)?, running) {
                 sleep(RETRY_INTERVAL).await;
             } else {

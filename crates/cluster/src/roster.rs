@@ -45,9 +45,9 @@ impl Roster {
         }
     }
 
-    pub fn retain(&mut self, stays: impl Fn(&str) -> bool) {
+    pub fn retain(&mut self, keep: impl Fn(&str) -> bool) {
         let count = self.replicas.len();
-        self.replicas.retain(|name, _| stays(name));
+        self.replicas.retain(|name, _| keep(name));
         if self.replicas.len() < count {
             self.version += 1;
             self.removed_at = self.version;

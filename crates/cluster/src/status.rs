@@ -168,10 +168,10 @@ impl Status {
     /// The node from which a database would continue after a [forced failover](crate::Node::force_failover) to the
     /// reporting node. `None` if it would be unaffected.
     pub fn source_of(&self, database: &str) -> Option<NodeId> {
-        let has_it = self
+        let has_replica = self
             .replica(self.node, database)
             .is_some_and(|replica| replica.last > 0);
-        if self.leader.is_none() && self.placements.get(database)?.follows_cluster && has_it {
+        if self.leader.is_none() && self.placements.get(database)?.follows_cluster && has_replica {
             return Some(self.node);
         }
         Some(self.newest_of(database)?.0).filter(|_| !self.has_quorum(database))
@@ -209,11 +209,11 @@ impl Status {
 
     /// The number of databases that still depend on a node, without `_admin`.
     pub fn databases_left_on(&self, node: NodeId) -> usize {
-        let has_part = |(name, database): &(&String, &DatabaseStatus)| {
+        let needs_node = |(name, database): &(&String, &DatabaseStatus)| {
             // Without a leader, the node may have the only replica.
-            let is_member = self
-                .leader_of(name)
-                .is_none_or(|(_, led)| led.is_changing || led.lag.contains_key(&node));
+            let is_member = self.leader_of(name).is_none_or(|(_, on_leader)| {
+                on_leader.is_changing || on_leader.lag.contains_key(&node)
+            });
             is_member
                 || database.goal.nodes.contains(&node)
                 || self.replicas_of(name).any(|(holder, _)| holder == node)
@@ -221,7 +221,7 @@ impl Status {
         self.placements
             .iter()
             .filter(|(name, _)| *name != ADMIN_DATABASE_NAME)
-            .filter(has_part)
+            .filter(needs_node)
             .count()
     }
 
@@ -276,7 +276,7 @@ impl Status {
                 "{id:016x} cannot write, or has lost its files: see its log and its disk"
             ));
         }
-        let Some((leader, led)) = self.leader.and(self.leader_of(database)) else {
+        let Some((leader, on_leader)) = self.leader.and(self.leader_of(database)) else {
             let is_possible = self.leader.is_none()
                 || self.has_quorum(database)
                 || self.nodes.values().all(|node| node.is_up);
@@ -301,20 +301,21 @@ impl Status {
                 Some(replica) if replica.applied > 0 => {
                     return Some(format!(
                         "{id:016x} builds views and catches up, at entry {} of {}",
-                        replica.applied, led.applied
+                        replica.applied, on_leader.applied
                     ));
                 }
                 _ => return Some(format!("copying to {id:016x}")),
             }
         }
-        let nodes = led.lag.keys().copied().collect::<Nodes>();
+        let nodes = on_leader.lag.keys().copied().collect::<Nodes>();
         let former = self
             .replicas_of(database)
             .find(|(node, _)| !nodes.contains(node));
-        let is_changing = led.is_changing || self.is_changing && database == ADMIN_DATABASE_NAME;
+        let is_changing =
+            on_leader.is_changing || self.is_changing && database == ADMIN_DATABASE_NAME;
         let actual = GroupState {
             leader,
-            voters: led.voters.clone(),
+            voters: on_leader.voters.clone(),
             ready: &nodes & &up,
             empty: Nodes::new(),
             is_changing,
@@ -336,8 +337,8 @@ impl Status {
     pub fn is_placed(&self, database: &str) -> bool {
         let both = self.placements.get(database).zip(self.leader_of(database));
         self.has_quorum(database)
-            && both.is_some_and(|(one, (_, led))| {
-                led.lag.keys().eq(&one.goal.nodes) && led.voters == one.goal.voters
+            && both.is_some_and(|(one, (_, on_leader))| {
+                on_leader.lag.keys().eq(&one.goal.nodes) && on_leader.voters == one.goal.voters
             })
     }
 

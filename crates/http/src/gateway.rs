@@ -115,13 +115,13 @@ fn authorized_route(
             "the path and the query are limited to 64 KiB",
         ));
     }
-    let (route, names) = routes::find(method, target.split('?').next().unwrap_or_default())?;
+    let (route, params) = routes::find(method, target.split('?').next().unwrap_or_default())?;
     if let Some(session) = storage.session() {
         let [database, collection] =
-            ["{database}", "{collection}"].map(|name| route.named(&names, name));
+            ["{database}", "{collection}"].map(|name| route.path_param(&params, name));
         route.needs.check(session, database, collection)?;
     }
-    Ok((route, names))
+    Ok((route, params))
 }
 
 /// The limits are the same on every transport.
@@ -175,7 +175,7 @@ async fn handle(
     access: Access<'_>,
     request: &Request,
 ) -> Result<Response, Problem> {
-    let (route, mut names) = authorized_route(storage, request.method, &request.target)?;
+    let (route, mut params) = authorized_route(storage, request.method, &request.target)?;
     if !access.is_local {
         check_sizes(route, request)?;
     }
@@ -187,7 +187,7 @@ async fn handle(
     )?;
     query.check(&route.parameters().map(|one| (one.name, one.is_list())))?;
     route.check_preconditions(request)?;
-    match (query.take("name"), names.last_mut()) {
+    match (query.take("name"), params.last_mut()) {
         (Some(name), Some(last)) if last == "-" => *last = name,
         (Some(_), _) => return Err(Problem::invalid("with `name`, the path ends in `/-`")),
         // Clients normalize a path that ends in `/.` to this.
@@ -204,11 +204,11 @@ async fn handle(
         storage,
         access,
         request,
-        names,
+        params,
     };
     context.check_database()?;
     if request.accepts_events() && request.method == Method::Get && route.path != events::PATH {
-        return live::listen(access.live, storage, request, route.path, &context.names).await;
+        return live::listen(access.live, storage, request, route.path, &context.params).await;
     }
     let response = (route.handle)(context, &mut query).await?;
     // An unused parameter is an error, and is never ignored.

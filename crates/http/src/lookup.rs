@@ -26,18 +26,18 @@ pub struct Collection {
 }
 
 /// Returns whether `text` is this name. The authority `private` is optional.
-fn is_called(name: &CollectionName, text: &str) -> bool {
+fn matches_name(name: &CollectionName, text: &str) -> bool {
     name.to_string() == text || (*name == CollectionName::private(text.to_owned()))
 }
 
 /// The maximum number of alternatives that a 404 lists.
-pub const OTHERS_MAX: u32 = 20;
+pub const ALTERNATIVES_MAX: u32 = 20;
 
 /// Returns a 404 that lists the existing `names`.
 pub fn not_found(what: &str, text: &str, names: impl Iterator<Item = String>) -> Problem {
     let mut names = names.map(|name| format!("`{name}`")).collect::<Vec<_>>();
     names.sort();
-    let shown = names.len().min(OTHERS_MAX as usize);
+    let shown = names.len().min(ALTERNATIVES_MAX as usize);
     let rest = if shown < names.len() { ", .." } else { "" };
     let others = match &names[..shown] {
         [] => "there are none".to_owned(),
@@ -48,7 +48,7 @@ pub fn not_found(what: &str, text: &str, names: impl Iterator<Item = String>) ->
 }
 
 /// Returns a name without the authority `private`.
-pub fn short(name: &CollectionName) -> String {
+pub fn short_name(name: &CollectionName) -> String {
     let text = name.to_string();
     let private = text.strip_prefix("private.").map(str::to_owned);
     private.unwrap_or(text)
@@ -57,8 +57,10 @@ pub fn short(name: &CollectionName) -> String {
 impl Collection {
     pub fn find(database: &AsyncDatabase, text: &str) -> Result<Self> {
         let schematic = database.schematic();
-        let name = schematic.collections().find(|name| is_called(name, text));
-        let missing = || not_found("collection", text, schematic.collections().map(short));
+        let name = schematic
+            .collections()
+            .find(|name| matches_name(name, text));
+        let missing = || not_found("collection", text, schematic.collections().map(short_name));
         Ok(Self::of(schematic, name.ok_or_else(missing)?))
     }
 
@@ -90,8 +92,8 @@ impl Collection {
     /// Appends a document as JSON, through its type if that is known.
     pub fn write(&self, contents: &[u8], json: &mut Vec<u8>) -> Result<(), Error> {
         run_cpu_bound(contents.len(), || {
-            if let Some(by_type) = self.json {
-                return by_type.write(contents, json);
+            if let Some(codec) = self.json {
+                return codec.write(contents, json);
             }
             let (_, contents) = versions::split(contents);
             let value = Contents::read(contents).json();
@@ -100,8 +102,8 @@ impl Collection {
     }
 
     pub fn read(&self, json: &[u8]) -> Result<FromJson> {
-        let by_type = self.by_type()?;
-        run_cpu_bound(json.len(), || by_type.read(json)).map_err(|error| {
+        let codec = self.codec()?;
+        run_cpu_bound(json.len(), || codec.read(json)).map_err(|error| {
     let mut problem = Problem::from(error);
     if json.trim_ascii_start().starts_with(b"[") {
         problem.detail += "; several documents are sent in lines, with the content type `application/x-ndjson`";
@@ -112,21 +114,20 @@ impl Collection {
 
     /// Returns stored contents after a merge patch.
     pub fn patch(&self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>> {
-        let by_type = self.by_type()?;
+        let codec = self.codec()?;
         Ok(run_cpu_bound(contents.len() + patch.len(), || {
-            by_type.patch(contents, patch)
+            codec.patch(contents, patch)
         })?)
     }
 
     /// Fails if the type is known, and lacks a field of the filter.
     pub fn check_filter(&self, filter: &Filter) -> Result<(), Error> {
-        self.json
-            .map_or(Ok(()), |by_type| by_type.check_filter(filter))
+        self.json.map_or(Ok(()), |codec| codec.check_filter(filter))
     }
 
-    fn by_type(&self) -> Result<JsonDocuments> {
+    fn codec(&self) -> Result<JsonDocuments> {
         self.json.ok_or_else(|| {
-let name = short(&self.name);
+let name = short_name(&self.name);
 let detail = format!("documents of `{name}` can be written only by a program that has their type, with serde's traits");
 Problem::new(405, "type-unknown", detail)
 })
@@ -173,7 +174,7 @@ impl View {
 }
 
 /// Returns whether `text` is a revision's number, or a prefix of its full form `3-9f0c…`.
-pub fn is_revision(revision: Revision, text: &str) -> bool {
+pub fn matches_revision(revision: Revision, text: &str) -> bool {
     let whole = revision.to_string();
     if text.contains('-') {
         whole.starts_with(text)

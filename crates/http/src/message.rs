@@ -147,7 +147,7 @@ impl Response {
     }
 
     /// Returns 204 No Content.
-    pub(crate) const fn done() -> Self {
+    pub(crate) const fn no_content() -> Self {
         Self {
             status: 204,
             headers: Vec::new(),
@@ -156,10 +156,10 @@ impl Response {
     }
 
     /// Returns 304 Not Modified.
-    pub(crate) fn unchanged() -> Self {
+    pub(crate) fn not_modified() -> Self {
         Self {
             status: 304,
-            ..Self::done()
+            ..Self::no_content()
         }
     }
 

@@ -36,7 +36,7 @@ impl Problem {
         Self {
             kind: format!("urn:bonsaidb:{kind}"),
             status,
-            detail: shortened(detail.into()),
+            detail: truncate(detail.into()),
             revision: None,
             line: None,
             error: None,
@@ -102,7 +102,7 @@ impl From<local::Error> for Problem {
 }
 
 /// Cuts a detail that repeats long input.
-fn shortened(mut detail: String) -> String {
+fn truncate(mut detail: String) -> String {
     const CHARACTERS_MAX: usize = 2_000;
     if let Some((end, _)) = detail.char_indices().nth(CHARACTERS_MAX) {
         detail.replace_range(end.., "…");

@@ -21,17 +21,17 @@ pub struct RequestContext<'a> {
     pub access: Access<'a>,
     pub request: &'a Request,
     /// The decoded path parameters, in order.
-    pub names: Vec<String>,
+    pub params: Vec<String>,
 }
 
 impl RequestContext<'_> {
-    pub fn name(&self, index: usize) -> &str {
-        self.names.get(index).map_or("", String::as_str)
+    pub fn param(&self, index: usize) -> &str {
+        self.params.get(index).map_or("", String::as_str)
     }
 
     /// Fails if the path is in a hidden database.
     pub fn check_database(&self) -> Result<()> {
-        let name = self.name(0);
+        let name = self.param(0);
         if self.request.target.starts_with("/db/") && self.access.hidden.contains(&name) {
             return Err(Error::DatabaseNotFound(name.to_owned()).into());
         }
@@ -45,7 +45,7 @@ impl RequestContext<'_> {
 
     /// Opens the database that the first path parameter names.
     pub async fn database(&self) -> Result<AsyncDatabase> {
-        Ok(self.storage.database_by_name(self.name(0)).await?)
+        Ok(self.storage.database_by_name(self.param(0)).await?)
     }
 }
 
@@ -121,7 +121,7 @@ pub trait Logins: Debug + Sync {
     /// 401 if the current password is wrong, or the caller is not a user.
     async fn change_password(
         &self,
-        present: SensitiveString,
+        current: SensitiveString,
         new: SensitiveString,
     ) -> Result<LoggedIn>;
 

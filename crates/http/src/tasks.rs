@@ -20,14 +20,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
-use crate::lookup::short;
+use crate::lookup::short_name;
 use crate::message::non_null;
 use crate::problem::{Problem, Result};
 
 /// The maximum number of running tasks.
 const RUNNING_MAX: usize = 4;
 /// The number of finished tasks that are retained.
-const ENDED_MAX: usize = 50;
+const FINISHED_MAX: usize = 50;
 /// The maximum number of problems that a task reports.
 const PROBLEMS_MAX: usize = 100;
 
@@ -49,7 +49,7 @@ struct TaskList {
 
 impl Tasks {
     /// Sets the location of incremental backups, for requests that name no path.
-    pub fn add_backups_to(&self, folder: PathBuf) {
+    pub fn set_backup_location(&self, folder: PathBuf) {
         // The first call wins.
         let _ = self.backups.set(folder);
     }
@@ -62,7 +62,7 @@ impl Tasks {
 
     /// Starts a task with the permissions of `storage`, and describes it.
     pub(crate) fn start(&self, storage: &AsyncStorage, request: TaskRequest) -> Result<Value> {
-        let copies_all = request.path.is_some();
+        let is_full_backup = request.path.is_some();
         let task = self.add(request)?;
         let (handle, runtime) = (storage.clone(), Handle::current());
         let (running, backups) = (
@@ -71,9 +71,9 @@ impl Tasks {
         );
         // A blocking task of the runtime would delay the exit of the process.
         let thread = thread::Builder::new().name("task".to_owned());
-        let begun = thread.spawn(move || running.run(&handle, &runtime, &backups));
-        begun.map_err(Error::internal)?;
-        if copies_all {
+        let spawned = thread.spawn(move || running.run(&handle, &runtime, &backups));
+        spawned.map_err(Error::internal)?;
+        if is_full_backup {
             let (storage, task) = (storage.clone(), Arc::clone(&task));
             tokio::spawn(async move {
                 if let Ok(count) = count_documents(&storage).await {
@@ -107,7 +107,7 @@ impl Tasks {
             let detail = format!("{RUNNING_MAX} tasks are running: wait for one, or cancel it");
             return Err(Problem::new(429, "too-many-tasks", detail));
         }
-        if list.tasks.len() >= RUNNING_MAX + ENDED_MAX {
+        if list.tasks.len() >= RUNNING_MAX + FINISHED_MAX {
             let oldest = list
                 .tasks
                 .iter()
@@ -118,7 +118,7 @@ impl Tasks {
         let task = Arc::new(Task {
             id: list.last,
             request,
-            began: Instant::now(),
+            started: Instant::now(),
             total: OnceLock::new(),
             watch: Watch::default(),
             ended: OnceLock::new(),
@@ -161,7 +161,7 @@ pub enum Kind {
 struct Task {
     id: u64,
     request: TaskRequest,
-    began: Instant,
+    started: Instant,
     /// The number of documents to copy, once it is counted.
     total: OnceLock<u64>,
     watch: Watch,
@@ -184,7 +184,7 @@ impl Task {
         // It runs view functions, which may panic.
         let outcome = catch_unwind(AssertUnwindSafe(|| self.watch.during(work)));
         let outcome = outcome.unwrap_or_else(|_| Err(Error::internal("the task panicked").into()));
-        let seconds = self.began.elapsed().as_secs();
+        let seconds = self.started.elapsed().as_secs();
         if let Err(error) = &outcome
             && !self.watch.is_cancelled()
         {
@@ -235,7 +235,7 @@ impl Task {
         } else {
             self.progress()
         };
-        let seconds = ended.map_or_else(|| self.began.elapsed().as_secs(), |ended| ended.seconds);
+        let seconds = ended.map_or_else(|| self.started.elapsed().as_secs(), |ended| ended.seconds);
         let mut json = json!({
             "id": self.id.to_string(),
             "name": self.request.name,
@@ -309,7 +309,7 @@ async fn count_documents(storage: &AsyncStorage) -> Result<u64, Error> {
 pub fn problem_json(problem: &local::Problem) -> Value {
     json!({
         "database": problem.database,
-        "collection": problem.collection.as_ref().map(short),
+        "collection": problem.collection.as_ref().map(short_name),
         "view": problem.view.as_ref().map(ToString::to_string),
         "detail": problem.detail,
     })

@@ -119,7 +119,7 @@ async fn backups_are_full_with_a_path_and_incremental_without() {
     assert!(copied["state"] == "done" && path.exists(), "{copied}");
 
     let incremental = fixture.folder.path().join("series");
-    fixture.tasks.add_backups_to(incremental.clone());
+    fixture.tasks.set_backup_location(incremental.clone());
     assert_eq!(
         fixture.run(json!({"name": "backup"})).await["state"],
         "done"

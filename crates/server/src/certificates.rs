@@ -57,18 +57,18 @@ impl Upgrade for V05Certificates {
         contents: Vec<u8>,
     ) -> Result<Vec<Upgraded>, bonsaidb_core::Error> {
         #[derive(Deserialize)]
-        struct Former {
+        struct V05Certificate {
             domains: Vec<String>,
             private_key: Vec<u8>,
             certificate_chain: CertificateChain,
         }
 
-        let former = bonsaidb_core::serialization::from_slice::<Former>(&contents)?;
+        let old = bonsaidb_core::serialization::from_slice::<V05Certificate>(&contents)?;
         let of_host = |host: &String| {
             let certificate = TlsCertificate {
                 host: host.clone(),
-                certificates: former.certificate_chain.clone(),
-                private_key: former.private_key.clone(),
+                certificates: old.certificate_chain.clone(),
+                private_key: old.private_key.clone(),
                 authority: None,
                 secret: [0; 32],
                 is_provisional: false,
@@ -79,7 +79,7 @@ impl Upgrade for V05Certificates {
                 <TlsCertificate as SerializedCollection>::serialize(&certificate)?,
             ))
         };
-        former.domains.iter().map(of_host).collect()
+        old.domains.iter().map(of_host).collect()
     }
 }
 
@@ -133,16 +133,16 @@ impl Certificates {
             active: Arc::default(),
             installed: Notify::new(),
         };
-        certificates.load_and_pin().await?;
+        certificates.load_and_export().await?;
         Ok(certificates)
     }
 
     /// Loads the stored certificate, and exports it for clients if that file is missing.
     #[boxed]
-    pub async fn load_and_pin(&self) -> Result<()> {
+    pub async fn load_and_export(&self) -> Result<()> {
         self.load().await?;
         if !self.pinned.exists() {
-            self.pin_stored().await?;
+            self.export_stored().await?;
         }
         Ok(())
     }
@@ -160,7 +160,7 @@ impl Certificates {
             return Err(Error::configuration(text));
         }
         self.load().await?;
-        self.pin_stored().await
+        self.export_stored().await
     }
 
     /// Loads the stored certificate.
@@ -299,12 +299,12 @@ impl Certificates {
         let certificate: Certificate = pair.end_entity_certificate().clone();
         self.replace(pair, origin).await?;
         self.installed.notify_one();
-        self.pin(&certificate).await
+        self.export(&certificate).await
     }
 
     /// Writes the stored certificate for clients, if it is self-signed: a backup has the certificate, but not the file.
     #[boxed]
-    async fn pin_stored(&self) -> Result<()> {
+    async fn export_stored(&self) -> Result<()> {
         let Some(stored) = self.stored().await? else {
             return Ok(());
         };
@@ -313,13 +313,13 @@ impl Certificates {
             return Ok(());
         }
         // The server works without the file, also on a full disk.
-        if let Err(error) = self.pin(certificate).await {
+        if let Err(error) = self.export(certificate).await {
             tracing::warn!(%error, path = %self.pinned.display(), "cannot write the certificate for clients");
         }
         Ok(())
     }
 
-    async fn pin(&self, certificate: &Certificate) -> Result<()> {
+    async fn export(&self, certificate: &Certificate) -> Result<()> {
         if self.is_memory_only {
             return Ok(());
         }

@@ -13,7 +13,7 @@ use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::Secret;
 use tokio::sync::mpsc;
 
-use crate::login_limiter::{counted_address, for_address};
+use crate::login_limiter::{for_address, rate_limit_address};
 use crate::sync::lock;
 use crate::{Error, Result};
 
@@ -41,7 +41,7 @@ pub struct Client {
     /// The sessions with their resumption secrets. Their numbers are local to the connection, and start at 1.
     sessions: Mutex<HashMap<u64, (AsyncStorage, Secret)>>,
     last_session: AtomicU64,
-    has_rights: OnceLock<bool>,
+    has_permissions: OnceLock<bool>,
     /// The backend's data for this client.
     pub(crate) data: Arc<dyn Any + Send + Sync>,
     /// Unsolicited responses of custom APIs, queued until the client reads them.
@@ -61,8 +61,8 @@ impl Client {
             address,
             transport,
             is_connected: AtomicBool::new(true),
-            anonymous: for_address(anonymous, counted_address(address)),
-            has_rights: OnceLock::new(),
+            anonymous: for_address(anonymous, rate_limit_address(address)),
+            has_permissions: OnceLock::new(),
             sessions: Mutex::default(),
             last_session: AtomicU64::new(0),
             data,
@@ -106,8 +106,8 @@ impl Client {
     }
 
     /// Whether the anonymous session has permissions beyond connecting and logging in.
-    pub fn has_anonymous_rights(&self) -> bool {
-        *self.has_rights.get_or_init(|| {
+    pub fn has_anonymous_permissions(&self) -> bool {
+        *self.has_permissions.get_or_init(|| {
             let is_login = |action: &BonsaiAction| {
                 matches!(
                     action,
@@ -161,7 +161,7 @@ impl Client {
             .map(|(storage, _)| storage)
             .filter(|storage| storage.session().and_then(Session::identity).is_some())
             .peekable();
-        !self.has_anonymous_rights()
+        !self.has_anonymous_permissions()
             && logins.peek().is_some()
             && logins.all(|storage| storage.as_blocking().is_revoked())
     }

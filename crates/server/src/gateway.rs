@@ -41,7 +41,7 @@ pub enum Admission {
     Request,
     /// The request may carry a password, so it needs a private connection.
     WithPassword,
-    /// A call of a custom API, whose success proves the connection.
+    /// A call of a custom API, whose success makes the connection privileged.
     ApiCall,
 }
 

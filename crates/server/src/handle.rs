@@ -21,7 +21,7 @@ use bonsaidb_wire::Fault;
 use crate::client::Client;
 use crate::format::Format;
 use crate::gateway::Gateway;
-use crate::login_limiter::counted_address;
+use crate::login_limiter::rate_limit_address;
 use crate::quota::{Meter, Principal};
 use crate::shutdown::Shutdown;
 use crate::state::{Options, ServerState};
@@ -197,7 +197,7 @@ impl ServerHandle {
         );
         // The handler runs in a task of its own, which the meter of the request does not see.
         let principal = match call.storage.session().and_then(Session::identity) {
-            None => Principal::Address(counted_address(*call.client.address())),
+            None => Principal::Address(rate_limit_address(*call.client.address())),
             identity => Principal::of(identity),
         };
         let quota = self.state.quotas.of(principal);

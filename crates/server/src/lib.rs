@@ -88,10 +88,10 @@ pub mod internal {
     pub use crate::gateway::{Admission, Body, BodyStream, Caller, Gateway};
     pub use crate::handle::{ApiCall, ServerHandle};
     pub use crate::hosted::HOSTED;
-    pub use crate::listen::half_open::{HalfOpen, Progress};
+    pub use crate::listen::half_open::{ActivityFlag, HalfOpen};
     #[cfg(all(feature = "hyper", feature = "websockets"))]
     pub use crate::listen::upgrade::upgrade;
-    pub use crate::login_limiter::counted_address;
+    pub use crate::login_limiter::rate_limit_address;
     pub use crate::metrics::{Metrics, Outcome, Protocol, SlowRequest};
     pub use crate::quota::{ConnectionPermit, MemoryPermit, Meter, Principal, Quota, Unsent};
     pub use crate::service::{AnyTcpService, BoxedStream};

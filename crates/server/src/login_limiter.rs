@@ -66,7 +66,7 @@ impl LoginLimiter {
 }
 
 /// Returns the address for rate limits, or `None` for a Unix socket or an unknown peer.
-pub fn counted_address(address: SocketAddr) -> Option<IpAddr> {
+pub fn rate_limit_address(address: SocketAddr) -> Option<IpAddr> {
     let is_socket = address.port() == 0 && address.ip().is_loopback();
     (!is_socket && !address.ip().is_unspecified()).then(|| network(address.ip()))
 }

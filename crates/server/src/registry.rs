@@ -12,8 +12,8 @@ use crate::client::Client;
 use crate::quota::REQUEST_BYTES;
 use crate::sync::lock;
 
-/// The maximum number of unproven connections.
-const UNPROVEN_MAX: usize = 1_024;
+/// The maximum number of unprivileged connections.
+const UNPRIVILEGED_MAX: usize = 1_024;
 /// The bounds of a client's flow-control window, in bytes.
 const CREDIT_MIN: usize = 64 << 10;
 const CREDIT_MAX: usize = 1 << 20;
@@ -69,40 +69,40 @@ impl Clients {
 
 /// The addresses and close signals of connections that have not sent a hello, or may do nothing but log in. Oldest first.
 #[derive(Debug, Default)]
-pub struct UnprovenConnections(Mutex<VecDeque<(Option<IpAddr>, Arc<Notify>)>>);
+pub struct UnprivilegedConnections(Mutex<VecDeque<(Option<IpAddr>, Arc<Notify>)>>);
 
-impl UnprovenConnections {
+impl UnprivilegedConnections {
     /// Adds a connection. A full queue evicts the oldest connection of the address that has the most.
     pub fn add(&self, address: Option<IpAddr>, connection: &Arc<Notify>) {
-        let mut unproven = lock(&self.0);
-        if unproven.len() >= UNPROVEN_MAX {
+        let mut unprivileged = lock(&self.0);
+        if unprivileged.len() >= UNPRIVILEGED_MAX {
             let mut counts = HashMap::<_, usize>::new();
-            for (address, _) in &*unproven {
+            for (address, _) in &*unprivileged {
                 *counts.entry(*address).or_default() += 1;
             }
-            let oldest = (0..unproven.len())
+            let oldest = (0..unprivileged.len())
                 .rev()
-                .max_by_key(|index| counts[&unproven[*index].0]);
-            if let Some((_, oldest)) = oldest.and_then(|index| unproven.remove(index)) {
+                .max_by_key(|index| counts[&unprivileged[*index].0]);
+            if let Some((_, oldest)) = oldest.and_then(|index| unprivileged.remove(index)) {
                 oldest.notify_one();
             }
         }
-        unproven.push_back((address, Arc::clone(connection)));
+        unprivileged.push_back((address, Arc::clone(connection)));
     }
 
     pub fn remove(&self, connection: &Arc<Notify>) {
-        let mut unproven = lock(&self.0);
-        if let Some(index) = unproven
+        let mut unprivileged = lock(&self.0);
+        if let Some(index) = unprivileged
             .iter()
             .rposition(|(_, one)| Arc::ptr_eq(one, connection))
         {
-            unproven.remove(index);
+            unprivileged.remove(index);
         }
     }
 
-    /// Runs `work` while it counts as an unproven connection. Returns `None` if it is evicted.
+    /// Runs `work` while it counts as an unprivileged connection. Returns `None` if it is evicted.
     pub async fn run<F: Future>(&self, address: Option<IpAddr>, work: F) -> Option<F::Output> {
-        struct Entry<'a>(&'a UnprovenConnections, Arc<Notify>);
+        struct Entry<'a>(&'a UnprivilegedConnections, Arc<Notify>);
         impl Drop for Entry<'_> {
             fn drop(&mut self) {
                 self.0.remove(&self.1);

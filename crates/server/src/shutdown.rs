@@ -37,7 +37,7 @@ impl Drop for ConnectionGuard<'_> {
 }
 
 impl Shutdown {
-    pub fn count(&self) -> ConnectionGuard<'_> {
+    pub fn track_connection(&self) -> ConnectionGuard<'_> {
         self.connections
             .send_modify(|connections| *connections += 1);
         ConnectionGuard(&self.connections)

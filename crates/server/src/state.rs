@@ -19,7 +19,7 @@ use crate::hosted::{HOSTED, Hosted};
 use crate::login_limiter::LoginLimiter;
 use crate::metrics::Metrics;
 use crate::quota::Quotas;
-use crate::registry::{Clients, UnprovenConnections};
+use crate::registry::{Clients, UnprivilegedConnections};
 use crate::sessions::SessionStore;
 use crate::shutdown::Shutdown;
 use crate::write_alarm::WriteAlarm;
@@ -48,7 +48,7 @@ pub struct ServerState {
     pub(crate) identity: Identity,
     pub(crate) requests_per_client: usize,
     /// Whether the vault key is outside the folder, so that access to the folder must not give access to the data.
-    pub keeps_vault_key_elsewhere: bool,
+    pub has_external_vault_key: bool,
     pub certificates: Arc<Certificates>,
     #[cfg(feature = "acme")]
     pub(crate) acme: Acme,
@@ -59,7 +59,7 @@ pub struct ServerState {
     #[cfg(feature = "cluster")]
     pub(crate) hosted: bonsaidb_local::AsyncDatabase,
     pub(crate) clients: Clients,
-    pub unproven: UnprovenConnections,
+    pub unprivileged: UnprivilegedConnections,
     pub sessions: SessionStore,
     pub login_limiter: LoginLimiter,
     pub(crate) idempotency: VolatileResults,
@@ -76,18 +76,19 @@ impl ServerState {
         let filled = getrandom::fill(&mut identity);
         filled.map_err(bonsaidb_core::Error::no_entropy)?;
         #[cfg(feature = "encryption")]
-        let keeps_vault_key_elsewhere = options.storage.vault_key_storage.is_some();
+        let has_external_vault_key = options.storage.vault_key_storage.is_some();
         #[cfg(not(feature = "encryption"))]
-        let keeps_vault_key_elsewhere = false;
+        let has_external_vault_key = false;
         #[cfg(feature = "cluster")]
         let folder = options.storage.path.clone();
 
         let storage = AsyncStorage::open(options.storage).await;
         #[cfg(feature = "cluster")]
-        let storage = storage.map_err(|error| crate::cluster::advise(folder.as_deref(), error));
+        let storage =
+            storage.map_err(|error| crate::cluster::add_recovery_advice(folder.as_deref(), error));
         let storage = storage?;
         #[cfg(feature = "cluster")]
-        let cluster = Cluster::open(&storage, options.selector, keeps_vault_key_elsewhere).await?;
+        let cluster = Cluster::open(&storage, options.selector, has_external_vault_key).await?;
         #[cfg(all(feature = "cli", unix))]
         let control = crate::control::ControlSocket::default();
         #[cfg(feature = "cluster")]
@@ -108,7 +109,7 @@ impl ServerState {
             Ok::<_, Error>((hosted, sessions, Arc::new(certificates)))
         };
         #[cfg(feature = "cluster")]
-        let read_hosted = || cluster.when_available(read_hosted);
+        let read_hosted = || cluster.retry_until_available(read_hosted);
         #[cfg_attr(
             not(any(feature = "acme", feature = "cluster")),
             allow(unused_variables)
@@ -122,7 +123,7 @@ impl ServerState {
             default_permissions: options.default_permissions,
             identity,
             requests_per_client: options.requests_per_client.max(1),
-            keeps_vault_key_elsewhere,
+            has_external_vault_key,
             certificates,
             #[cfg(feature = "acme")]
             acme,
@@ -133,7 +134,7 @@ impl ServerState {
             #[cfg(feature = "cluster")]
             hosted,
             clients: Clients::default(),
-            unproven: UnprovenConnections::default(),
+            unprivileged: UnprivilegedConnections::default(),
             sessions,
             login_limiter: LoginLimiter::default(),
             idempotency: VolatileResults::default(),
@@ -182,7 +183,7 @@ impl ServerState {
     }
 
     /// Runs a startup step. A cluster node retries it until it reaches a leader.
-    pub async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T>
+    pub async fn retry_until_available<T, F>(&self, step: impl Fn() -> F) -> Result<T>
     where
         F: Future<Output = Result<T>>,
     {
@@ -191,7 +192,7 @@ impl ServerState {
             step().await
         };
         #[cfg(feature = "cluster")]
-        let step = || self.cluster.when_available(step);
+        let step = || self.cluster.retry_until_available(step);
         step().await
     }
 

@@ -57,7 +57,7 @@ pub enum Command {
         cancel: bool,
         /// Whether to wait
         #[command(flatten)]
-        waiting: WaitOption,
+        wait: WaitOption,
     },
     /// Transfer leadership to another node, without losing writes
     Promote {
@@ -127,11 +127,9 @@ impl Command {
             }
             Self::Add => report::invitation(call(&folder, &AdminRequest::Invite).await?),
             Self::Placement(command) => return command.execute(&folder).await,
-            Self::Remove {
-                node,
-                cancel,
-                waiting,
-            } => return remove(&folder, node, cancel, waiting).await,
+            Self::Remove { node, cancel, wait } => {
+                return remove(&folder, node, cancel, wait).await;
+            }
             Self::Promote {
                 node,
                 leader_is_off: true,
@@ -191,18 +189,13 @@ async fn status(folder: &Path) -> Result<Status, Error> {
     request.or_else(|_| refuse("the server of this folder does not respond: is it paused?"))?
 }
 
-async fn remove(
-    folder: &Path,
-    node: NodeId,
-    cancel: bool,
-    waiting: WaitOption,
-) -> Result<(), Error> {
+async fn remove(folder: &Path, node: NodeId, cancel: bool, wait: WaitOption) -> Result<(), Error> {
     let request = if cancel {
         AdminRequest::CancelRemoval(node)
     } else {
         AdminRequest::Remove(node)
     };
-    match waiting.submit(folder, request, |_| true).await? {
+    match wait.submit(folder, request, |_| true).await? {
         Some(status) if status.nodes.contains_key(&node) => {
             print(&format!("Node {node:016x} stays."))
         }
@@ -232,7 +225,7 @@ async fn confirm_failover(folder: &Path, node: NodeId, is_confirmed: bool) -> Re
             "a forced failover can lose writes, and standard input is not a terminal: pass `--yes` to confirm it",
         );
     }
-    print(&report::loss(
+    print(&report::data_loss(
         &call(folder, &AdminRequest::CheckFailover(node)).await?,
     ))?;
     if !is_confirmed {
@@ -253,7 +246,7 @@ async fn join(
     reached_at: Option<String>,
 ) -> Result<(), Error> {
     let storage = AsyncStorage::open(configuration).await?;
-    let host = reached_at.unwrap_or_else(|| addresses::own_host(address));
+    let host = reached_at.unwrap_or_else(|| addresses::local_host(address));
     let is_same_machine = addresses::host(address) == host;
     let mut joined = Err(addresses::no_free_port());
     for own in addresses::candidates(&host) {

@@ -38,7 +38,7 @@ pub enum PlacementCommand {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        waiting: WaitOption,
+        wait: WaitOption,
     },
     /// Move a database to these nodes, and pin it there until `place`
     Move {
@@ -51,7 +51,7 @@ pub enum PlacementCommand {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        waiting: WaitOption,
+        wait: WaitOption,
     },
     /// Set a node's labels, such as `region=eu zone=eu-1`
     Label {
@@ -68,7 +68,7 @@ pub enum PlacementCommand {
         #[arg(long)]
         apply: bool,
         #[command(flatten)]
-        waiting: WaitOption,
+        wait: WaitOption,
     },
     /// Show or change how databases are placed and moved
     Set(Set),
@@ -98,7 +98,7 @@ pub struct Set {
     #[arg(long)]
     force: bool,
     #[command(flatten)]
-    waiting: WaitOption,
+    wait: WaitOption,
 }
 
 fn or_never<T, E>(text: &str, parse: fn(&str) -> Result<T, E>) -> Result<OrNever<T>, E> {
@@ -132,7 +132,7 @@ impl PlacementCommand {
                 labels,
                 reset,
                 force,
-                waiting,
+                wait,
             } => {
                 let change = |policy: &mut PlacementPolicy| {
                     if reset {
@@ -144,16 +144,16 @@ impl PlacementCommand {
                         .or(policy.replicas);
                     change_labels(&mut policy.labels, &labels);
                 };
-                change_policy(folder, &database, change, force, waiting).await
+                change_policy(folder, &database, change, force, wait).await
             }
             Self::Move {
                 database,
                 to,
                 force,
-                waiting,
+                wait,
             } => {
                 let pin = |policy: &mut PlacementPolicy| policy.nodes.clone_from(&to);
-                change_policy(folder, &database, pin, force, waiting).await
+                change_policy(folder, &database, pin, force, wait).await
             }
             Self::Label {
                 node,
@@ -168,7 +168,7 @@ impl PlacementCommand {
                     report::labels(&labels)
                 ))
             }
-            Self::Balance { apply, waiting } => balance(folder, apply, waiting).await,
+            Self::Balance { apply, wait } => balance(folder, apply, wait).await,
             Self::Set(set) => set.execute(folder).await,
         }
     }
@@ -179,19 +179,19 @@ pub(super) async fn change_policy(
     database: &str,
     change: impl Fn(&mut PlacementPolicy),
     force: bool,
-    waiting: WaitOption,
+    wait: WaitOption,
 ) -> Result<(), Error> {
     let status = status(folder).await?;
-    let Some(present) = status.placements.get(database) else {
+    let Some(current) = status.placements.get(database) else {
         return refuse(format!(
             "there is no database `{database}`: `cluster status` lists them"
         ));
     };
-    let mut policy = present.policy.clone();
+    let mut policy = current.policy.clone();
     change(&mut policy);
-    check_replicas(replicas(&status, &policy), present.goal.nodes.len(), force)?;
+    check_replicas(replicas(&status, &policy), current.goal.nodes.len(), force)?;
     let request = AdminRequest::Place(database.to_owned(), policy.clone());
-    let done = waiting
+    let done = wait
         .submit(folder, request, |name| is_part_of(name, database))
         .await?;
     done.map_or(Ok(()), |status| match status.placements.get(database) {
@@ -205,7 +205,7 @@ pub(super) async fn change_policy(
 
 /// Returns the number of replicas that a policy results in.
 fn replicas(status: &Status, policy: &PlacementPolicy) -> usize {
-    let fitting = status
+    let eligible = status
         .nodes
         .values()
         .filter(|node| policy.allows(&node.labels))
@@ -213,7 +213,7 @@ fn replicas(status: &Status, policy: &PlacementPolicy) -> usize {
     match (policy.replicas, status.settings.replicas) {
         _ if !policy.nodes.is_empty() => policy.nodes.len(),
         (Some(Replicas::Count(count)), _) | (None, Replicas::Count(count)) => count,
-        _ => fitting,
+        _ => eligible,
     }
 }
 
@@ -226,7 +226,7 @@ fn check_replicas(after: usize, before: usize, force: bool) -> Result<(), Error>
     Ok(())
 }
 
-async fn balance(folder: &Path, apply: bool, waiting: WaitOption) -> Result<(), Error> {
+async fn balance(folder: &Path, apply: bool, wait: WaitOption) -> Result<(), Error> {
     let plan = call::<Plan>(folder, &AdminRequest::PlanBalance).await?;
     print(&report::plan(&plan, &status(folder).await?))?;
     if plan.moves.is_empty() {
@@ -239,7 +239,7 @@ async fn balance(folder: &Path, apply: bool, waiting: WaitOption) -> Result<(), 
         .iter()
         .map(|one| one.database.clone())
         .collect::<std::collections::BTreeSet<_>>();
-    let done = waiting
+    let done = wait
         .submit(folder, AdminRequest::Apply(plan), |name| {
             moved.contains(name)
         })
@@ -279,7 +279,7 @@ impl Set {
             });
         let request = AdminRequest::Configure(settings.clone());
         if settings.replicas != status.settings.replicas {
-            self.waiting.submit(folder, request, |_| true).await?;
+            self.wait.submit(folder, request, |_| true).await?;
         } else if settings != status.settings {
             call::<()>(folder, &request).await?;
         }

@@ -54,11 +54,11 @@ impl WaitOption {
                     .values_mut()
                     .for_each(|node| node.is_leaving = false);
             }
-            let left = left(&status);
-            let Some(first) = left.first() else {
+            let pending = pending_steps(&status);
+            let Some(first) = pending.first() else {
                 return Ok(Some(status));
             };
-            if left != last {
+            if pending != last {
                 changed = Instant::now();
             } else if changed.elapsed() > STALL_TIMEOUT {
                 return refuse(format!(
@@ -67,23 +67,23 @@ impl WaitOption {
             }
             if changed > reported_at && reported_at.elapsed() > REPORT_INTERVAL {
                 reported_at = Instant::now();
-                print(&if left.len() == 1 {
+                print(&if pending.len() == 1 {
                     first.clone()
                 } else {
-                    format!("{first}; {} more to do", left.len() - 1)
+                    format!("{first}; {} more to do", pending.len() - 1)
                 })?;
             }
-            last = left;
+            last = pending;
             sleep(POLL_INTERVAL).await;
         }
     }
 }
 
-fn left(status: &Status) -> Vec<String> {
-    let mut left = status.steps();
-    let waiting = status
+fn pending_steps(status: &Status) -> Vec<String> {
+    let mut pending = status.steps();
+    let blocked = status
         .databases()
         .filter(|name| !status.is_placed(name) && status.step(name).is_none());
-    left.extend(waiting.map(|name| format!("database `{name}`: waiting for a missing node")));
-    left
+    pending.extend(blocked.map(|name| format!("database `{name}`: waiting for a missing node")));
+    pending
 }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bonsaidb_server::cluster::{Labels, NodeId, Plan, Replicas, Settings, Status};
 
 /// Lines up columns.
-fn table<const N: usize>(heads: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
-    let rows = std::iter::once(heads.map(str::to_owned))
+fn table<const N: usize>(headers: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let rows = std::iter::once(headers.map(str::to_owned))
         .chain(rows)
         .collect::<Vec<_>>();
     let widths: [usize; N] =
@@ -112,7 +112,7 @@ pub(super) fn plan(plan: &Plan, status: &Status) -> String {
         return format!("{loads}\n\nNo move would make this more even.");
     }
     let mut received = BTreeMap::<NodeId, u64>::new();
-    let (listed, led): (Vec<_>, Vec<_>) = plan
+    let (listed, leader_only): (Vec<_>, Vec<_>) = plan
         .moves
         .iter()
         .partition(|one| one.from.nodes != one.to.nodes || plan.moves.len() <= 20);
@@ -134,7 +134,7 @@ pub(super) fn plan(plan: &Plan, status: &Status) -> String {
         ]
     });
     let moves = table(["DATABASE", "SIZE", "FROM", "TO", "NEW LEADER"], moves);
-    let moves = match (listed.len(), led.len()) {
+    let moves = match (listed.len(), leader_only.len()) {
         (_, 0) => moves,
         (0, count) => format!("{count} databases get another leader."),
         (_, count) => format!("{moves}\n{count} more get another leader."),
@@ -250,7 +250,7 @@ fn zone_warning(status: &Status) -> Option<String> {
     let nodes = status.nodes.iter();
     let zones = nodes.filter_map(|(id, node)| Some((*id, node.labels.get(label)?.as_str())));
     let (zones, databases) = (zones.collect(), status.placements.iter());
-    let mut exposed = databases.filter(|(_, one)| needs_one_zone(&one.goal.voters, &zones));
+    let mut exposed = databases.filter(|(_, one)| depends_on_one_zone(&one.goal.voters, &zones));
     let (first, _) = exposed.next()?;
     let more = match exposed.count() {
         0 => String::new(),
@@ -262,7 +262,7 @@ fn zone_warning(status: &Status) -> Option<String> {
 }
 
 /// Whether a quorum depends on one zone, although there are enough voters and zones to survive the loss of any one.
-fn needs_one_zone(voters: &BTreeSet<NodeId>, zones: &BTreeMap<NodeId, &str>) -> bool {
+fn depends_on_one_zone(voters: &BTreeSet<NodeId>, zones: &BTreeMap<NodeId, &str>) -> bool {
     let all = zones.values().collect::<BTreeSet<_>>();
     let voters_in = |zone| {
         voters
@@ -278,7 +278,7 @@ fn needs_one_zone(voters: &BTreeSet<NodeId>, zones: &BTreeMap<NodeId, &str>) -> 
 }
 
 /// Formats the possible data loss of a forced failover to this node.
-pub(super) fn loss(status: &Status) -> String {
+pub(super) fn data_loss(status: &Status) -> String {
     let sources = status
         .databases()
         .filter_map(|name| Some((name, status.source_of(name)?)))
@@ -294,12 +294,12 @@ pub(super) fn loss(status: &Status) -> String {
             notes.push(format!("Node {id:016x} is running and has newer data than this one: it is the better one to promote."));
         }
         let known = if ahead.is_empty() { "none" } else { &ahead };
-        let (heard, ahead) = match node.heartbeat_age {
+        let (last_seen, ahead) = match node.heartbeat_age {
             _ if node.is_up => ("now".to_owned(), known.to_owned()),
             Some(time) => (format!("{} s ago", time.as_secs()), format!("{known} then; its later writes are unknown")),
             None => ("not since this node started".to_owned(), "not known".to_owned()),
         };
-        [format!("{id:016x}"), node.address.clone(), heard, ahead]
+        [format!("{id:016x}"), node.address.clone(), last_seen, ahead]
     });
     let others = table(
         ["NODE", "ADDRESS", "HEARD", "ENTRIES THAT WILL BE LOST"],
@@ -342,11 +342,11 @@ pub(super) fn after_failover(status: &Status) -> String {
     list([done].into_iter().chain(unreachable(status)), "\n")
 }
 
-pub(super) fn initialized((address, is_own): (String, bool)) -> String {
+pub(super) fn initialized((address, is_local): (String, bool)) -> String {
     let mut text = format!(
         "This server is a cluster of one now. Others reach it at {address}: `cluster add` says how."
     );
-    if !is_own {
+    if !is_local {
         text += "\nThat is not an address of this machine. If it is a mistake, run `cluster init` again with the right one.";
     }
     text
@@ -366,16 +366,16 @@ pub(super) fn invitation((address, token, status): (String, String, Status)) -> 
 
 #[cfg(test)]
 mod tests {
-    use super::needs_one_zone;
+    use super::depends_on_one_zone;
 
     #[test]
     fn a_quorum_in_one_zone_is_reported_if_there_are_three() {
         let mut zones = [(1, "a"), (2, "a"), (3, "b"), (4, "c")].into();
-        assert!(needs_one_zone(&[1, 2, 3].into(), &zones));
-        assert!(needs_one_zone(&[1, 2, 3, 4].into(), &zones));
-        assert!(!needs_one_zone(&[1, 3, 4].into(), &zones));
-        assert!(!needs_one_zone(&[1].into(), &zones));
+        assert!(depends_on_one_zone(&[1, 2, 3].into(), &zones));
+        assert!(depends_on_one_zone(&[1, 2, 3, 4].into(), &zones));
+        assert!(!depends_on_one_zone(&[1, 3, 4].into(), &zones));
+        assert!(!depends_on_one_zone(&[1].into(), &zones));
         zones.remove(&4);
-        assert!(!needs_one_zone(&[1, 2, 3].into(), &zones));
+        assert!(!depends_on_one_zone(&[1, 2, 3].into(), &zones));
     }
 }

@@ -101,11 +101,11 @@ async fn write(
 ) -> Result<Counts> {
     let request = get(["db", database, "docs", collection]).with_header("accept", NDJSON);
     let mut counts = Counts::default();
-    let Body::Stream(mut parts) = target.request(request).await?.body else {
+    let Body::Stream(mut chunks) = target.request(request).await?.body else {
         return Ok(counts);
     };
-    while let Some(part) = parts.next().await? {
-        for line in part
+    while let Some(chunk) = chunks.next().await? {
+        for line in chunk
             .split(|byte| *byte == b'\n')
             .filter(|line| !line.is_empty())
         {
@@ -116,7 +116,7 @@ async fn write(
                 counts.unreadable += 1;
             }
         }
-        match file.write_all(&part) {
+        match file.write_all(&chunk) {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(counts),
             written => written?,
         }

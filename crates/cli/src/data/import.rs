@@ -14,7 +14,7 @@ use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use tokio::sync::mpsc;
 
 use super::import_input::{self, Batch};
-use crate::failure::Refused;
+use crate::failure::ApiError;
 use crate::target::{Target, items};
 
 /// The number of batches that are read ahead.
@@ -69,7 +69,7 @@ impl Import {
         let request = request.with_header("content-type", NDJSON);
         let mut progress = Progress::new(&self.collection, length);
         let (mut stored, mut skipped, mut ignored) = (0, 0, BTreeSet::new());
-        let mut has_numbered = false;
+        let mut has_assigned_ids = false;
         while let Some(batch) = batches.recv().await {
             let Batch {
                 first,
@@ -83,11 +83,11 @@ impl Import {
                 .with_body(text);
             let response = target.request_json(batch).await.map_err(|error| {
                 progress.end();
-                at_line(error, first, lines, stored, has_numbered)
+                at_line(error, first, lines, stored, has_assigned_ids)
             })?;
             // From here on, a document that exists may be an earlier line of this file.
             if response["numbered"].is_number() {
-                (existing, has_numbered) = ("fail", true);
+                (existing, has_assigned_ids) = ("fail", true);
             }
             stored += response["stored"].as_u64().unwrap_or_default();
             skipped += response["skipped"].as_u64().unwrap_or_default();
@@ -132,22 +132,22 @@ fn at_line(
     first: usize,
     lines: usize,
     stored: u64,
-    has_numbered: bool,
+    has_assigned_ids: bool,
 ) -> anyhow::Error {
     let stored = HumanCount(stored);
     let next = format!("{stored} documents are stored. Resume with --from-line {first}");
-    match error.downcast::<Refused>() {
-        Ok(Refused(mut problem)) => {
-            let place = match problem.line {
+    match error.downcast::<ApiError>() {
+        Ok(ApiError(mut problem)) => {
+            let location = match problem.line {
                 Some(line) => format!("line {}", first + line - 1),
                 None => format!("from line {first} on"),
             };
             let mut detail = problem.detail.replace("`renumber`", "`--renumber`");
-            if has_numbered && problem.status == 409 {
+            if has_assigned_ids && problem.status == 409 {
                 detail += ". An earlier line without an id may have been given this one, so nothing is skipped or replaced: put the lines with ids first";
             }
-            problem.detail = format!("{place}: {detail}\n{next}");
-            Refused(problem).into()
+            problem.detail = format!("{location}: {detail}\n{next}");
+            ApiError(problem).into()
         }
         Err(error) => {
             let last = first + lines - 1;
@@ -207,9 +207,9 @@ impl Progress {
             bar.set_position(bytes);
         } else if self.reported_at.elapsed() >= REPORT_INTERVAL {
             self.reported_at = Instant::now();
-            let share = self.length.map(|length| 100 * bytes / length.max(1));
-            let share = share.map_or_else(String::new, |share| format!("{share} %   "));
-            eprintln!("{}  {share}line {line}   {text}", self.name);
+            let percent = self.length.map(|length| 100 * bytes / length.max(1));
+            let percent = percent.map_or_else(String::new, |percent| format!("{percent} %   "));
+            eprintln!("{}  {percent}line {line}   {text}", self.name);
         }
     }
 

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 const BATCH_LINES: usize = 1_000;
 const BATCH_BYTES: usize = 4 << 20;
 /// The number of bytes that are examined to detect an array.
-const HEAD: u64 = 256;
+const PEEK_BYTES: u64 = 256;
 
 /// Lines that are stored together.
 #[derive(Default)]
@@ -32,7 +32,7 @@ pub(super) fn read(
     to: mpsc::Sender<Batch>,
 ) -> io::Result<()> {
     let mut head = Vec::new();
-    input.by_ref().take(HEAD).read_to_end(&mut head)?;
+    input.by_ref().take(PEEK_BYTES).read_to_end(&mut head)?;
     if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] = head[..] {
         return Err(io::Error::other(
             "the byte order mark says that the input is UTF-16: save it as UTF-8",

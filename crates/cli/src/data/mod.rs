@@ -28,7 +28,7 @@ use self::print::{cannot_watch, lines};
 use self::query::{List, Query};
 use self::reindex::reindex;
 use self::selection::DocumentRef;
-use crate::failure::{NOT_FOUND, Refused, USAGE, failure};
+use crate::failure::{ApiError, NOT_FOUND, USAGE, failure};
 use crate::logins;
 use crate::output::Output;
 use crate::target::{Target, get};
@@ -233,8 +233,8 @@ impl DataCommand {
     }
 
     async fn print(self, target: &Target, output: &Output) -> Result<()> {
-        let chosen = self.settings.database;
-        if chosen.is_some() && !self.action.takes_database() {
+        let selected = self.settings.database;
+        if selected.is_some() && !self.action.takes_database() {
             return Err(failure(USAGE, "this command takes no `--database`"));
         }
         let send = |request| async move { target.request(request).await.map(drop) };
@@ -243,7 +243,7 @@ impl DataCommand {
             Ok(())
         };
         match self.action {
-            Action::Info => return info(target, chosen, output).await,
+            Action::Info => return info(target, selected, output).await,
             Action::CreateDatabase {
                 name,
                 schema,
@@ -253,17 +253,17 @@ impl DataCommand {
                 return send(Request::new(Method::Post, ["db"]).with_body(new.to_string())).await;
             }
             Action::DeleteDatabase { name } => return delete_database(target, &name).await,
-            Action::Verify => return verify(target, chosen, output).await,
+            Action::Verify => return verify(target, selected, output).await,
             Action::Ping { wait } => return ping(target, Duration::from_secs(wait)).await,
             Action::Call { api, request } => {
                 return write(Request::new(Method::Post, ["call", &api]), request).await;
             }
-            Action::Login(keep) => return keep.execute(target).await,
+            Action::Login(login) => return login.execute(target).await,
             // The dispatcher handles these.
             Action::Shell | Action::Completions { .. } => return Ok(()),
             _ => {}
         }
-        let database = database(target, chosen).await?;
+        let database = database(target, selected).await?;
         let post = |kind, name: &str| Request::new(Method::Post, ["db", &database, kind, name]);
         match self.action {
             Action::Get { collection, ids } => {
@@ -345,8 +345,8 @@ async fn delete_database(target: &Target, name: &str) -> Result<()> {
     let Err(error) = target.request(request).await else {
         return Ok(());
     };
-    let refused = error.downcast_ref::<Refused>();
-    if refused.is_some_and(|Refused(problem)| problem.kind == "urn:bonsaidb:database-not-found") {
+    let refused = error.downcast_ref::<ApiError>();
+    if refused.is_some_and(|ApiError(problem)| problem.kind == "urn:bonsaidb:database-not-found") {
         return Err(failure(NOT_FOUND, format!("there is no database `{name}`")));
     }
     Err(error)

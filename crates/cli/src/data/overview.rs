@@ -8,7 +8,7 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use indicatif::HumanBytes;
 use serde_json::Value;
 
-use crate::failure::{DAMAGED, FORBIDDEN, NOT_FOUND, Refused, failure};
+use crate::failure::{ApiError, DAMAGED, FORBIDDEN, NOT_FOUND, failure};
 use crate::output::Output;
 use crate::target::{Target, get, items};
 
@@ -20,12 +20,13 @@ fn names(databases: &Value) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the selected database, or else the only one.
-pub(crate) async fn database(target: &Target, chosen: Option<String>) -> Result<String> {
-    if let Some(name) = chosen {
+pub(crate) async fn database(target: &Target, selected: Option<String>) -> Result<String> {
+    if let Some(name) = selected {
         return Ok(name);
     }
     let databases = match target.request_json(get(["db"])).await {
-        Err(error) if matches!(error.downcast_ref(), Some(Refused(why)) if why.status == 403) => {
+        Err(error) if matches!(error.downcast_ref(), Some(ApiError(problem)) if problem.status == 403) =>
+        {
             let text = "this user may not list databases: name one by `--database`";
             return Err(failure(FORBIDDEN, text));
         }
@@ -48,22 +49,26 @@ pub(super) async fn ping(target: &Target, wait: Duration) -> Result<()> {
     loop {
         match target.request(get(["db"])).await {
             // An error response also proves that the server is up.
-            Err(error) if error.downcast_ref::<Refused>().is_none() && begun.elapsed() < wait => {
+            Err(error) if error.downcast_ref::<ApiError>().is_none() && begun.elapsed() < wait => {
                 tokio::time::sleep(Duration::from_millis(200)).await;
             }
-            Err(error) if error.downcast_ref::<Refused>().is_none() => return Err(error),
+            Err(error) if error.downcast_ref::<ApiError>().is_none() => return Err(error),
             _ => return Ok(()),
         }
     }
 }
 
-pub(super) async fn verify(target: &Target, chosen: Option<String>, output: &Output) -> Result<()> {
-    if let Some(chosen) = &chosen {
-        target.request(get(["db", chosen])).await?; // Check that it exists.
+pub(super) async fn verify(
+    target: &Target,
+    selected: Option<String>,
+    output: &Output,
+) -> Result<()> {
+    if let Some(selected) = &selected {
+        target.request(get(["db", selected])).await?; // Check that it exists.
     }
     let problems = target.request_json(get(["problems"])).await?;
     let mut problems = problems.as_array().cloned().unwrap_or_default();
-    problems.retain(|problem| chosen.iter().all(|name| problem["database"] == **name));
+    problems.retain(|problem| selected.iter().all(|name| problem["database"] == **name));
     for problem in &problems {
         output.print(problem);
     }
@@ -76,18 +81,18 @@ pub(super) async fn verify(target: &Target, chosen: Option<String>, output: &Out
     Err(failure(DAMAGED, text))
 }
 
-pub(super) async fn info(target: &Target, chosen: Option<String>, output: &Output) -> Result<()> {
+pub(super) async fn info(target: &Target, selected: Option<String>, output: &Output) -> Result<()> {
     let databases = target.request_json(get(["db"])).await?;
-    if let Some(chosen) = &chosen
-        && names(&databases).all(|name| name != chosen)
+    if let Some(selected) = &selected
+        && names(&databases).all(|name| name != selected)
     {
         return Err(failure(
             NOT_FOUND,
-            format!("there is no database `{chosen}`"),
+            format!("there is no database `{selected}`"),
         ));
     }
-    let chosen = chosen.as_deref();
-    for name in names(&databases).filter(|name| chosen.is_none_or(|chosen| chosen == *name)) {
+    let selected = selected.as_deref();
+    for name in names(&databases).filter(|name| selected.is_none_or(|selected| selected == *name)) {
         let database = target.request_json(get(["db", name])).await?;
         if output.is_machine_readable {
             output.print(&database);
@@ -115,15 +120,15 @@ pub(super) async fn info(target: &Target, chosen: Option<String>, output: &Outpu
             ));
             for view in items(&collection["views"]) {
                 let text = |name: &str| view[name].as_str().unwrap_or_default().to_owned();
-                let behind = match view["behind"].as_u64() {
+                let lag = match view["behind"].as_u64() {
                     None | Some(0) => String::new(),
-                    Some(behind) => format!(", {behind} documents behind"),
+                    Some(lag) => format!(", {lag} documents behind"),
                 };
                 let size = view["bytes"]
                     .as_u64()
                     .map_or_else(String::new, |bytes| format!(", {}", HumanBytes(bytes)));
                 output.line(&format!(
-                    "    {:<22} {} view by {}{size}{behind}",
+                    "    {:<22} {} view by {}{size}{lag}",
                     text("name"),
                     text("policy"),
                     text("key")

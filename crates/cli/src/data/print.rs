@@ -31,17 +31,17 @@ pub(super) async fn show(
 /// Streams a response to the output.
 pub(super) async fn lines(target: &Target, request: Request, output: &Output) -> Result<()> {
     let response = target.request(request).await?;
-    let mut parts = match response.body {
+    let mut chunks = match response.body {
         Body::Whole(body) => {
             output.print_lines(&body);
             return Ok(());
         }
-        Body::Stream(parts) => parts,
+        Body::Stream(chunks) => chunks,
     };
     // A chunk may end within a line.
     let mut rest = Vec::new();
-    while let Some(part) = parts.next().await? {
-        rest.extend_from_slice(&part);
+    while let Some(chunk) = chunks.next().await? {
+        rest.extend_from_slice(&chunk);
         if let Some(end) = rest.iter().rposition(|byte| *byte == b'\n') {
             let next = rest.split_off(end + 1);
             output.print_lines(&rest);

@@ -29,7 +29,10 @@ impl List {
         if let Some(expression) = self.expression {
             request = request.with_query("where", &expression);
         }
-        let request = self.range.of(request).with_header("accept", NDJSON);
+        let request = self
+            .range
+            .add_to_query(request)
+            .with_header("accept", NDJSON);
         let watched = self.watch.then_some(&*self.collection);
         show(target, database, watched, request, output).await
     }
@@ -77,7 +80,10 @@ impl Query {
         for (name, _) in flags.iter().filter(|(_, is_set)| *is_set) {
             request = request.with_query(name, "true");
         }
-        let request = self.range.of(request).with_header("accept", NDJSON);
+        let request = self
+            .range
+            .add_to_query(request)
+            .with_header("accept", NDJSON);
         let watched = self.watch.then_some(&**collection);
         show(target, database, watched, request, output).await
     }

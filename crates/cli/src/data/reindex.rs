@@ -53,7 +53,7 @@ async fn update(target: &Target, path: [&str; 5]) -> Result<()> {
 pub(super) async fn reindex(target: &Target, database: &str, output: &Output) -> Result<()> {
     let mut failure = None;
     for (index, (collection, view, _)) in indexes(target, database).await?.into_iter().enumerate() {
-        let figure = |indexes: Vec<Index>, name: &str| indexes.get(index)?.2[name].as_u64();
+        let statistic = |indexes: Vec<Index>, name: &str| indexes.get(index)?.2[name].as_u64();
         let begun = Instant::now();
         let mut update = pin!(update(
             target,
@@ -63,12 +63,12 @@ pub(super) async fn reindex(target: &Target, database: &str, output: &Output) ->
             if let Ok(outcome) = timeout(PROGRESS_INTERVAL, &mut update).await {
                 break outcome;
             }
-            let behind = figure(indexes(target, database).await?, "behind");
-            let behind = behind.map_or_else(String::new, |behind| {
-                format!(", {} documents behind", HumanCount(behind))
+            let lag = statistic(indexes(target, database).await?, "behind");
+            let lag = lag.map_or_else(String::new, |lag| {
+                format!(", {} documents behind", HumanCount(lag))
             });
             eprintln!(
-                "{collection}/{view}: building for {} s{behind}",
+                "{collection}/{view}: building for {} s{lag}",
                 begun.elapsed().as_secs()
             );
         };
@@ -79,7 +79,7 @@ pub(super) async fn reindex(target: &Target, database: &str, output: &Output) ->
             continue;
         }
         let seconds = begun.elapsed().as_secs_f64();
-        let bytes = figure(indexes(target, database).await?, "bytes");
+        let bytes = statistic(indexes(target, database).await?, "bytes");
         if output.is_machine_readable {
             output.print(&json!({ "collection": collection, "view": view, "bytes": bytes, "seconds": seconds }));
         } else {

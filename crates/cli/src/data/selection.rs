@@ -49,7 +49,7 @@ pub(super) struct Range {
 }
 
 impl Range {
-    pub fn of(self, mut request: Request) -> Request {
+    pub fn add_to_query(self, mut request: Request) -> Request {
         let limit = self.limit.map(|limit| limit.to_string());
         let desc = self.desc.then(|| "true".to_owned());
         let all = [

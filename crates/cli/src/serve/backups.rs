@@ -43,7 +43,7 @@ impl Backups {
             return Ok(());
         };
         let location = local::DynLocation::open(folder)?;
-        server.http().add_backups_to(folder.clone());
+        server.http().set_backup_location(folder.clone());
         loop {
             // With full replication, only the leader makes backups.
             #[cfg(feature = "cluster")]
@@ -66,7 +66,7 @@ impl Backups {
             let thread = thread::Builder::new().name("backup".to_owned());
             thread
                 .spawn(move || sender.send(back_up_if_due(&storage, &repository, every, keep)))?;
-            let over = server.state().shutdown.begun();
+            let shutdown = server.state().shutdown.begun();
             let next = async {
                 let pause = match done.await {
                     Ok(Ok(pause)) => pause,
@@ -79,7 +79,7 @@ impl Backups {
                 sleep(pause.min(CHECK_INTERVAL)).await;
             };
             tokio::select! {
-                () = over => return Ok(()),
+                () = shutdown => return Ok(()),
                 () = next => {}
             }
         }

@@ -60,7 +60,7 @@ impl Console {
             },
         };
 
-        let Some(secret) = server.http().await_first().await? else {
+        let Some(secret) = server.http().begin_setup().await? else {
             eprintln!("The console is at {host}/admin/");
             return Ok(());
         };

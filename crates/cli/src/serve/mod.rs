@@ -95,7 +95,7 @@ impl Extension for Options {
             console = self.console.unwrap_or(Console::Off);
         }
         let announce = || console.announce(serve, server);
-        server.state().when_available(announce).await?;
+        server.state().retry_until_available(announce).await?;
 
         let (service, console_address) = match console {
             Console::On => (http.clone().with_console(), None),

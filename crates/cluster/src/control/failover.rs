@@ -82,17 +82,19 @@ impl Failover {
             )
             .await?;
         }
-        let stuck = status.databases().filter(|name| !status.has_quorum(name));
-        let stuck = stuck.map(str::to_owned).collect::<Vec<_>>();
-        self.membership.request(&Change::FailOver(stuck)).await?;
+        let without_quorum = status.databases().filter(|name| !status.has_quorum(name));
+        let without_quorum = without_quorum.map(str::to_owned).collect::<Vec<_>>();
+        self.membership
+            .request(&Change::FailOver(without_quorum))
+            .await?;
         // Waits for leaders only. Other steps may take long or never end.
-        let is_led = |status: Status| {
+        let has_leaders = |status: Status| {
             status
                 .databases()
                 .all(|name| status.leader_of(name).is_some() || !status.has_quorum(name))
         };
         let elected = async {
-            while !is_led(self.monitor.refresh_status().await) {
+            while !has_leaders(self.monitor.refresh_status().await) {
                 sleep(POLL_INTERVAL).await;
             }
         };
@@ -105,14 +107,14 @@ impl Failover {
         if self.node.file().state.transition.is_some() {
             self.files.offload(ReplicaFiles::finish_transition).await?;
         }
-        let (own, newest) = (
+        let (current, newest) = (
             self.node.file().state.lineage.clone(),
             self.peers.newest_lineage(),
         );
-        if newest.id() <= own.id() {
+        if newest.id() <= current.id() {
             return Ok(());
         }
-        self.enter_epoch(newest, Transition::Adopt(own), guard)
+        self.enter_epoch(newest, Transition::Adopt(current), guard)
             .await
     }
 
@@ -125,7 +127,7 @@ impl Failover {
         let id = lineage.id();
         tracing::warn!(
             epoch = id.number,
-            leader = format!("{:016x}", id.founder),
+            leader = format!("{:016x}", id.source),
             "a failover was forced"
         );
         self.groups.stop_groups(guard).await;

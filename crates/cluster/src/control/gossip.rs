@@ -33,7 +33,7 @@ pub(crate) struct Gossip {
 
 impl Gossip {
     fn heartbeat(&self, to: NodeId, changes: impl FnOnce() -> RosterDelta) -> Heartbeat {
-        let (has, its_members) = self.peers.versions(to).unzip();
+        let (roster_version, members_version) = self.peers.versions(to).unzip();
         let (lineage, members) = {
             let state = &self.node.file().state;
             // The forks of an epoch are unknown until its transition is complete.
@@ -43,7 +43,7 @@ impl Gossip {
                 state.lineage.clone()
             };
             let version = state.members.version;
-            let list = if its_members < Some(version) {
+            let list = if members_version < Some(version) {
                 state.members.list.clone()
             } else {
                 MemberList::new()
@@ -56,7 +56,7 @@ impl Gossip {
             lineage,
             members,
             status: self.local_status(),
-            has: has.unwrap_or_default(),
+            roster_version: roster_version.unwrap_or_default(),
             changes: changes(), // Read after the status: an eligible node has started all its groups.
         }
     }
@@ -77,7 +77,7 @@ impl Gossip {
     }
 
     pub fn serve_heartbeat(&self, heartbeat: Heartbeat) -> Heartbeat {
-        let (node, (incarnation, version)) = (heartbeat.node, heartbeat.has);
+        let (node, (incarnation, version)) = (heartbeat.node, heartbeat.roster_version);
         if self.peers.record(heartbeat, false) {
             // The peer has restarted, and the stale connection would take seconds to time out.
             self.node.mesh.disconnect(node);
@@ -101,10 +101,10 @@ impl Gossip {
             }
         }
         if newest.version > self.node.file().state.members.version {
-            let noted = self
+            let persisted = self
                 .node
                 .offload(|node| node.update_file(|state| state.update_members(newest)));
-            if let Err(error) = noted.await {
+            if let Err(error) = persisted.await {
                 tracing::debug!(%error, "the members of the cluster cannot be persisted");
             }
         }
@@ -139,7 +139,7 @@ impl Gossip {
                     && last.lag.values().all(|lag| *lag == 0)
                     && last.applied == group.progress().0.index.as_u64()
                     && last.is_leading == group.is_leading()
-                    && group.received().is_none()
+                    && group.snapshot_progress().is_none()
             };
             if !(group.is_quiesced() && roster.get(&running.database).is_some_and(is_unchanged)) {
                 roster.set(&running.database, Self::replica_status(running));
@@ -165,7 +165,7 @@ impl Gossip {
     fn replica_status(running: &RunningGroup) -> ReplicaStatus {
         let group = &running.group;
         let (is_quiesced, (applied, last)) = (group.is_quiesced(), group.progress());
-        let (applied, replicated) = (applied.index.as_u64(), group.replicated().into_iter());
+        let (applied, replicated) = (applied.index.as_u64(), group.match_indexes().into_iter());
         ReplicaStatus {
             voters: group.voters(),
             voter_sets: group.voter_sets(),
@@ -175,12 +175,12 @@ impl Gossip {
             is_initialized: running.is_initialized() && !running.is_catching_up(),
             has_failed: group.is_terminated() || lock(&running.snapshot_error).is_some(),
             bytes: group.replica().bytes(),
-            snapshot_progress: group.received(),
+            snapshot_progress: group.snapshot_progress(),
             term: last.term,
             last: last.index.as_u64(),
             applied,
             lag: replicated
-                .map(|(node, has)| (node, applied.saturating_sub(has)))
+                .map(|(node, matched)| (node, applied.saturating_sub(matched)))
                 .collect(),
         }
     }

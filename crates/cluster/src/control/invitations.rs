@@ -75,10 +75,10 @@ impl Invitations {
 
     fn take_invitation(&self, secret: &[u8; 16]) -> Option<([u8; 16], Instant)> {
         let mut invitations = lock(&self.secrets);
-        invitations.retain(|(_, made)| made.elapsed() < INVITATION_TTL);
-        let place = invitations
+        invitations.retain(|(_, created_at)| created_at.elapsed() < INVITATION_TTL);
+        let index = invitations
             .iter()
             .position(|(one, _)| verify_slices_are_equal(one, secret).is_ok())?;
-        Some(invitations.remove(place))
+        Some(invitations.remove(index))
     }
 }

@@ -20,7 +20,7 @@ use crate::locator::Locator;
 use crate::member::MemberList;
 use crate::node_file::check_address;
 use crate::peers::PeerTable;
-use crate::protocol::{Change, Decision, PeerRequest};
+use crate::protocol::{Change, LayoutChange, PeerRequest};
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::tasks::{Offload, POLL_INTERVAL, RETRY_INTERVAL};
 use crate::{Error, Mode, NodeId, Result, Status};
@@ -39,7 +39,7 @@ pub(crate) struct Membership {
     monitor: Arc<Monitor>,
     placer: Arc<Placer>,
     /// The change lock: held while members or the layout change.
-    changing: tokio::sync::Mutex<()>,
+    change_lock: tokio::sync::Mutex<()>,
 }
 
 impl Membership {
@@ -84,7 +84,7 @@ impl Membership {
 
     /// Executes a change as the leader.
     pub async fn change(&self, change: &Change) -> Result<()> {
-        let _changing = self.changing.lock().await;
+        let _guard = self.change_lock.lock().await;
         let admin = self.groups.admin()?;
         admin
             .group
@@ -92,7 +92,7 @@ impl Membership {
             .await
             .map_err(|_| Error::NoLeader)?;
         self.groups.sync_catalog().await?;
-        let (mut members, present) = admin.group.members();
+        let (mut members, current) = admin.group.members();
         let changed = timeout(CHANGE_TIMEOUT, async {
             match *change {
                 Change::Remove(node) | Change::Promote(node) if !members.contains_key(&node) => {
@@ -100,12 +100,12 @@ impl Membership {
                 }
                 Change::Admit(node, ref member) => {
                     members.insert(node, member.clone());
-                    self.reconfigure(&admin, &members, &present).await
+                    self.reconfigure(&admin, &members, &current).await
                 }
                 Change::Remove(node) => self.remove(&admin, node).await,
                 Change::Promote(node) => self.promote(&admin, node).await,
                 Change::Mode(Mode::Quorum)
-                    if self.ready(&admin).await.union(&present).count() < 3 =>
+                    if self.caught_up(&admin).await.union(&current).count() < 3 =>
                 {
                     refused(if members.len() < 3 {
                         "a quorum requires three running nodes: `cluster add` invites one"
@@ -114,7 +114,7 @@ impl Membership {
                     })
                 }
                 Change::Mode(mode) => self.set_mode(Some(mode)).await,
-                Change::Decide(ref decision) => self.placer.decide(decision.clone()).await,
+                Change::Layout(ref layout) => self.placer.change_layout(layout.clone()).await,
                 Change::FailOver(ref databases) => self.placer.fail_over(databases).await,
             }
         });
@@ -124,15 +124,15 @@ impl Membership {
     }
 
     /// The live nodes that have caught up. Waits up to a second for new ones.
-    async fn ready(&self, admin: &RunningGroup) -> BTreeSet<NodeId> {
+    async fn caught_up(&self, admin: &RunningGroup) -> BTreeSet<NodeId> {
         let begun = Instant::now();
         self.gossip.broadcast_heartbeat().await; // Detects a node that has just died.
-        while admin.group.ready().len() < self.node.members().len()
+        while admin.group.caught_up().len() < self.node.members().len()
             && begun.elapsed() < Duration::from_secs(1)
         {
             sleep(POLL_INTERVAL).await;
         }
-        let ready = admin.group.ready().into_iter();
+        let ready = admin.group.caught_up().into_iter();
         ready.filter(|node| !self.peers.is_down(*node)).collect()
     }
 
@@ -142,16 +142,18 @@ impl Membership {
                 "node {node:016x} is the leader: `cluster promote` another one first"
             ));
         }
-        let (mut present, mut ready) = (admin.group.voters(), self.ready(admin).await);
-        present.remove(&node);
+        let (mut current, mut ready) = (admin.group.voters(), self.caught_up(admin).await);
+        current.remove(&node);
         ready.remove(&node);
         let voters = self
             .monitor
-            .wanted_voters(self.node.id, present, ready.clone());
+            .target_voters(self.node.id, current, ready.clone());
         if 2 * voters.intersection(&ready).count() <= voters.len() {
             return refused("the others would have no quorum: remove the missing nodes first");
         }
-        self.placer.decide(Decision::Leaving(node, true)).await
+        self.placer
+            .change_layout(LayoutChange::Leaving(node, true))
+            .await
     }
 
     /// Removes a node that has left all other groups. They may have needed its vote for that.
@@ -189,19 +191,22 @@ impl Membership {
     }
 
     async fn promote(&self, admin: &RunningGroup, node: NodeId) -> Result<()> {
-        if !self.ready(admin).await.contains(&node) || self.groups.catalog().layout.is_leaving(node)
+        if !self.caught_up(admin).await.contains(&node)
+            || self.groups.catalog().layout.is_leaving(node)
         {
             return refused(format!(
                 "node {node:016x} is missing, leaving or far behind: see `cluster status`"
             ));
         }
-        self.placer.decide(Decision::Leader(node)).await?;
+        self.placer
+            .change_layout(LayoutChange::Leader(node))
+            .await?;
         loop {
             match admin.group.leader() {
                 Some(leader) if leader == node => return Ok(()),
                 Some(leader) if leader != self.node.id => return Err(Error::NoLeader),
                 // The loop retries after a failure.
-                Some(_) => _ = admin.group.step_down_for(node, &self.node.members()).await,
+                Some(_) => _ = admin.group.switch_over_to(node, &self.node.members()).await,
                 None => {}
             }
             sleep(POLL_INTERVAL).await;
@@ -228,24 +233,24 @@ impl Membership {
 
     /// Takes the next step in `_admin`, if this node leads it.
     pub async fn reconcile_admin(&self) -> Result<()> {
-        let _changing = self.changing.lock().await;
+        let _guard = self.change_lock.lock().await;
         let group = &self.groups.admin()?.group;
         if !(group.is_leading() && self.groups.is_eligible()) {
             return Ok(());
         }
         self.groups.sync_catalog().await?;
-        let ((members, present), layout) = (group.members(), &self.groups.catalog().layout);
+        let ((members, current), layout) = (group.members(), &self.groups.catalog().layout);
         if layout.is_leaving(self.node.id)
             && let Some(next) = group
-                .ready()
+                .caught_up()
                 .into_iter()
                 .find(|node| !layout.is_leaving(*node))
         {
-            return Ok(group.step_down_for(next, &members).await?);
+            return Ok(group.switch_over_to(next, &members).await?);
         }
         let voters = self
             .monitor
-            .wanted_voters(self.node.id, present, group.ready());
+            .target_voters(self.node.id, current, group.caught_up());
         match (layout.mode, voters.len()) {
             (None, 3..) => self.set_mode(Some(Mode::Quorum)).await?,
             // All other voters were removed, or a failover was forced.
@@ -257,16 +262,16 @@ impl Membership {
 
     /// Transfers the leadership of each group to another voter before shutdown. Quiesced groups elect a leader when
     /// they wake.
-    pub async fn resign(&self) {
+    pub async fn transfer_leaderships(&self) {
         self.node.set_stopping();
         let _ = timeout(POLL_INTERVAL * 2, self.gossip.broadcast_heartbeat()).await; // So that no peer transfers them back.
-        let _changing = self.changing.lock().await;
+        let _guard = self.change_lock.lock().await;
         let resigned = self.groups.running().into_iter().map(|running| async move {
             let group = &running.group;
             while group.is_elected()
                 && let Some(&next) = group
                     .voters()
-                    .intersection(&group.ready())
+                    .intersection(&group.caught_up())
                     .find(|node| **node != self.node.id)
                 && group.transfer_leadership(next).await.is_ok()
             {
@@ -284,7 +289,7 @@ impl Membership {
 
     /// Completes removals and repairs placements, if this node leads `_admin`.
     pub async fn maintain_layout(&self) -> Result<()> {
-        let _changing = self.changing.lock().await;
+        let _guard = self.change_lock.lock().await;
         if !(self.groups.admin()?.group.is_leading() && self.groups.is_eligible()) {
             return Ok(());
         }

@@ -71,7 +71,7 @@ impl Monitor {
             },
             epoch: self.node.epoch().number,
             is_changing: leader.is_some_and(|leader| {
-                self.wanted_voters(leader, admin.voters.clone(), up) != admin.voters
+                self.target_voters(leader, admin.voters.clone(), up) != admin.voters
             }),
             voters: admin.voters.clone(),
             nodes,
@@ -100,7 +100,7 @@ impl Monitor {
     }
 
     pub fn health(&self, node: NodeId, settings: &Settings) -> Health {
-        match self.peers.missing_for(node, self.node.started) {
+        match self.peers.downtime(node, self.node.started) {
             _ if node == self.node.id => Health::Up,
             None => Health::Up,
             Some(time) if settings.replace_after.is_some_and(|limit| time > limit) => Health::Dead,
@@ -110,19 +110,19 @@ impl Monitor {
 
     /// The target voters of `_admin`, spread over zones. Leaving nodes are excluded, and dead ones that can be
     /// replaced.
-    pub fn wanted_voters(&self, leader: NodeId, mut present: Nodes, mut ready: Nodes) -> Nodes {
+    pub fn target_voters(&self, leader: NodeId, mut current: Nodes, mut ready: Nodes) -> Nodes {
         let layout = &self.groups.catalog().layout;
-        for nodes in [&mut present, &mut ready] {
+        for nodes in [&mut current, &mut ready] {
             nodes.retain(|node| *node == leader || !layout.is_leaving(*node));
         }
-        let dead = present
+        let dead = current
             .difference(&ready)
             .filter(|node| self.health(**node, &layout.settings) == Health::Dead);
         let replaced = dead
             .copied()
-            .take(ready.difference(&present).count())
+            .take(ready.difference(&current).count())
             .collect();
-        let voters = voters(layout.mode, leader, &(&present - &replaced), &ready);
+        let voters = voters(layout.mode, leader, &(&current - &replaced), &ready);
         layout.spread_votes(voters, leader, &ready)
     }
 }

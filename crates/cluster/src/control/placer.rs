@@ -10,14 +10,14 @@ use bonsaidb_store::Scope;
 use tokio::time::sleep;
 
 use super::monitor::Monitor;
-use crate::catalog::{Catalog, Origin, Row, TABLE};
+use crate::catalog::{BootstrapConfig, Catalog, Row, TABLE};
 use crate::epoch::{Fork, next_generation};
 use crate::error::refused;
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
 use crate::peers::PeerTable;
 use crate::placement::{FailoverRecord, Health, Placement, Planner};
-use crate::protocol::{Decision, PeerRequest};
+use crate::protocol::{LayoutChange, PeerRequest};
 use crate::registry::GroupRegistry;
 use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, NodeId, PlacementPolicy, Plan, Replicas, Result, SelectNodes, Status, lock};
@@ -62,7 +62,7 @@ impl Placer {
     }
 
     /// Chooses the nodes for each shard of a new database.
-    pub fn place_new(&self, name: &str, parts: usize) -> Result<Vec<Placement>> {
+    pub fn place_new(&self, name: &str, shards: usize) -> Result<Vec<Placement>> {
         let catalog = self.groups.catalog();
         let layout = &catalog.layout;
         let selector = lock(&self.selector).clone();
@@ -78,20 +78,20 @@ impl Placer {
             policy = selector.select_nodes(name, &nodes.collect());
         }
         if policy == PlacementPolicy::default() && layout.replicas(name, &policy) == Replicas::All {
-            return Ok(vec![Placement::default(); parts]);
+            return Ok(vec![Placement::default(); shards]);
         }
         let mut planner = self.planner(&catalog, &self.monitor.status());
         planner.check(name, &policy).or_else(refused)?;
-        Ok((0..parts)
+        Ok((0..shards)
             .map(|_| planner.choose_for_new(name, policy.clone()))
             .collect())
     }
 
-    /// Encodes the [`Origin`] of a new database.
+    /// Encodes the [`BootstrapConfig`] of a new database.
     pub fn origin(
         &self,
         placement: &Placement,
-        is_filled: bool,
+        has_data: bool,
         is_encrypted: bool,
     ) -> Result<Vec<u8>> {
         let mut goal = self
@@ -103,13 +103,13 @@ impl Placer {
             return Err(Error::NoLeader);
         }
         // Only the node with the data can be the first leader.
-        let source = is_filled.then_some(self.node.id);
+        let source = has_data.then_some(self.node.id);
         goal.voters.extend(source);
         let (mut members, _) = self.groups.admin()?.group.members();
         members.retain(|node, _| goal.nodes.contains(node) || source == Some(*node));
-        let origin = Origin {
+        let origin = BootstrapConfig {
             epoch: self.node.epoch(),
-            founders: (members, goal.voters),
+            initial_members: (members, goal.voters),
             source,
             is_encrypted,
         };
@@ -117,11 +117,11 @@ impl Placer {
     }
 
     /// Stores a decision and the placements that follow from it, on the leader.
-    pub async fn decide(self: &Arc<Self>, decision: Decision) -> Result<()> {
+    pub async fn change_layout(self: &Arc<Self>, change: LayoutChange) -> Result<()> {
         let status = self.monitor.refresh_status().await;
         let catalog = self.groups.catalog();
         let mut planner = self.planner(&catalog, &status);
-        let row = apply_decision(decision, &catalog, &mut planner)?;
+        let row = apply_layout_change(change, &catalog, &mut planner)?;
         planner.repair();
         self.write_layout(&catalog, rows(&planner).chain(row).collect())
             .await
@@ -132,20 +132,20 @@ impl Placer {
         let catalog = self.groups.catalog();
         let hours = catalog.layout.settings.maintenance;
         let mut planner = self.planner(&catalog, &status);
-        let decided = self.offload(move |_| {
+        let rows = self.offload(move |_| {
             planner.repair();
             let is_stable = || {
                 planner.changes().next().is_none()
                     && status.databases().all(|name| status.step(name).is_none())
             };
             // One round at a time, so that few moves outlast the maintenance window.
-            if hours.is_some_and(|hours| hours.contain(Timestamp::now().seconds)) && is_stable() {
+            if hours.is_some_and(|hours| hours.contains(Timestamp::now().seconds)) && is_stable() {
                 planner.balance();
                 planner.keep_first_round();
             }
             Ok(rows(&planner).collect::<Vec<_>>())
         });
-        let mut rows = decided.await?;
+        let mut rows = rows.await?;
         if !rows.is_empty() {
             tracing::info!(
                 count = rows.len(),
@@ -246,8 +246,8 @@ pub(crate) fn rows(planner: &Planner) -> impl Iterator<Item = Row> {
 }
 
 /// Changes the layout of a planner. Returns the row to store beside its placements.
-fn apply_decision(
-    decision: Decision,
+fn apply_layout_change(
+    change: LayoutChange,
     catalog: &Catalog,
     planner: &mut Planner,
 ) -> Result<Option<Row>> {
@@ -262,21 +262,21 @@ fn apply_decision(
     };
     let node_row =
         |planner: &Planner, node| Row::Node(node, planner.layout.nodes.get(&node).cloned());
-    match decision {
-        Decision::Labels(node, _) | Decision::Leaving(node, _)
+    match change {
+        LayoutChange::Labels(node, _) | LayoutChange::Leaving(node, _)
             if !planner.admin.nodes.contains(&node) =>
         {
             return Err(Error::UnknownNode(node));
         }
-        Decision::Labels(node, labels) => {
+        LayoutChange::Labels(node, labels) => {
             planner.set_labels(node, labels).or_else(refused)?;
             return Ok(Some(node_row(planner, node)));
         }
-        Decision::Leaving(node, is_leaving) => {
+        LayoutChange::Leaving(node, is_leaving) => {
             planner.set_leaving(node, is_leaving).or_else(refused)?;
             return Ok(Some(node_row(planner, node)));
         }
-        Decision::Settings(settings) => {
+        LayoutChange::Settings(settings) => {
             if settings.replicas == Replicas::Count(0)
                 || settings.copy_bytes_per_second < COPY_BYTES_PER_SECOND_MIN
             {
@@ -287,7 +287,7 @@ fn apply_decision(
             planner.layout.settings = settings.clone();
             return Ok(Some(Row::Settings(settings)));
         }
-        Decision::Policy(name, policy) => {
+        LayoutChange::Policy(name, policy) => {
             id_of(&name)?;
             for (id, _) in catalog
                 .layout
@@ -298,15 +298,15 @@ fn apply_decision(
                 planner.set_policy(*id, policy.clone()).or_else(refused)?;
             }
         }
-        Decision::Apply(plan) => {
+        LayoutChange::Apply(plan) => {
             for one in plan.moves {
                 planner
                     .begin_move(id_of(&one.database)?, one)
                     .or_else(refused)?;
             }
-            planner.fix_leaders();
+            planner.pin_leaders();
         }
-        Decision::Leader(node) => planner.prefer_leader(node),
+        LayoutChange::Leader(node) => planner.prefer_leader(node),
     }
     Ok(None)
 }

@@ -60,8 +60,8 @@ pub(super) fn may_campaign(handle: &ReplicaHandle, floor: EntryId) -> bool {
 }
 
 /// Whether a leader without a quorum suspends its heartbeats. In an asymmetric partition they would prevent elections.
-fn is_muted(silence: Duration) -> bool {
-    silence
+fn heartbeats_paused(ack_age: Duration) -> bool {
+    ack_age
         .checked_sub(LEADER_LEASE)
         .is_some_and(|time| (time.as_millis() / QUORUM_TIMEOUT.as_millis()).is_multiple_of(2))
 }
@@ -102,7 +102,7 @@ impl Leadership {
                     let is_stuck = term.is_none() && self.is_sole_voter();
                     refusals = if is_stuck { refusals + 1 } else { 0 };
                     if refusals == REFUSALS_MAX {
-                        self.end();
+                        self.terminate();
                     }
                     self.pass_barrier(term);
                 }
@@ -117,7 +117,7 @@ impl Leadership {
             self.handle.with(|replica| replica.lead(term));
         }
         if self.is_terminated.load(Ordering::Acquire) {
-            self.end();
+            self.terminate();
         }
         self.has_barrier.store(false, Ordering::Release);
         if term.is_some() {
@@ -158,12 +158,12 @@ impl Leadership {
                 last_ack = Instant::now();
             }
             self.activity
-                .set_muted(is_leader && is_muted(last_ack.elapsed()));
+                .pause_heartbeats(is_leader && heartbeats_paused(last_ack.elapsed()));
             self.update(last_ack.elapsed() < QUORUM_TIMEOUT);
             tokio::select! {
                 biased;
                 changed = server.changed() => if changed.is_err() {
-                    return self.end();
+                    return self.terminate();
                 },
                 () = self.interrupted.notified() => {}
                 () = sleep(if is_new { FIRST_CHECK_INTERVAL } else { CHECK_INTERVAL }) => {}
@@ -192,8 +192,9 @@ impl Leadership {
         let may_campaign = may_campaign(&self.handle, self.floor);
         self.raft.runtime_config().elect(may_campaign);
         let replica = self.handle.get();
-        let is_founder = state != ServerState::Learner && replica.entries().last().term == 0;
-        let will_win = may_campaign && leader.is_none() && (is_founder || self.is_sole_voter());
+        let is_initial_member = state != ServerState::Learner && replica.entries().last().term == 0;
+        let will_win =
+            may_campaign && leader.is_none() && (is_initial_member || self.is_sole_voter());
         replica.expect_lead(will_win || (is_leader && has_quorum));
         if !has_quorum {
             replica.abandon();
@@ -207,7 +208,7 @@ impl Leadership {
     }
 
     /// Terminates the group, and releases all waiting writers.
-    pub fn end(&self) {
+    pub fn terminate(&self) {
         self.is_terminated.store(true, Ordering::Release);
         self.activity.touch(); // Ends the back-off of failed RPCs.
         let replica = self.handle.get();

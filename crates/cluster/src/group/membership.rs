@@ -20,9 +20,9 @@ const ACK_AGE_MAX: Duration = Duration::from_millis(600);
 
 impl Group {
     /// The responsive nodes that have caught up. Only the leader knows them.
-    pub fn ready(&self) -> BTreeSet<NodeId> {
+    pub fn caught_up(&self) -> BTreeSet<NodeId> {
         let (ack_ages, applied) = (self.ack_ages(), self.progress().0.index.as_u64());
-        let ready = self.replicated().into_iter().filter(|(node, matched)| {
+        let ready = self.match_indexes().into_iter().filter(|(node, matched)| {
             *matched > 0
                 && matched + LAG_MAX >= applied
                 && ack_ages.get(node).is_some_and(|age| *age < ACK_AGE_MAX)
@@ -58,7 +58,7 @@ impl Group {
     /// Takes the next step towards these members and voters, if it is safe now. Returns whether the group has them already.
     #[boxed]
     pub async fn step(&self, members: &MemberList, voters: &BTreeSet<NodeId>) -> io::Result<bool> {
-        let (nodes, present) = self.members();
+        let (nodes, current) = self.members();
         let change = if let Some(next) = self.voter_sets().into_iter().nth(1) {
             ChangeMembers::ReplaceAllVoters(next)
         } else if members
@@ -67,10 +67,10 @@ impl Group {
         {
             // This is safe because certificates are pinned: a new address cannot lead to another node.
             ChangeMembers::SetNodes(members.clone())
-        } else if *voters != present {
-            let ready = self.ready();
+        } else if *voters != current {
+            let ready = self.caught_up();
             let has_quorum = 2 * voters.intersection(&ready).count() > voters.len();
-            if !has_quorum || !voters.difference(&present).all(|node| ready.contains(node)) {
+            if !has_quorum || !voters.difference(&current).all(|node| ready.contains(node)) {
                 return Ok(false);
             }
             ChangeMembers::ReplaceAllVoters(voters.clone())
@@ -84,7 +84,7 @@ impl Group {
         } else {
             return Ok(true);
         };
-        self.lead.wake().await;
+        self.leadership.wake().await;
         let changed = self.raft.change_membership(change, true).await;
         changed.map(|_| false).map_err(io::Error::other)
     }
@@ -124,11 +124,11 @@ impl Group {
 
     /// Takes the next step of a switchover: `next` becomes a member, a voter, and then the leader.
     #[boxed]
-    pub async fn step_down_for(&self, next: NodeId, others: &MemberList) -> io::Result<()> {
+    pub async fn switch_over_to(&self, next: NodeId, others: &MemberList) -> io::Result<()> {
         let (mut members, mut voters) = self.members();
         members.extend(others.get(&next).map(|member| (next, member.clone())));
         voters.insert(next);
-        if self.step(&members, &voters).await? && self.ready().contains(&next) {
+        if self.step(&members, &voters).await? && self.caught_up().contains(&next) {
             self.transfer_leadership(next).await?;
         }
         Ok(())
@@ -145,7 +145,7 @@ impl Group {
     /// Starts an election without waiting for the election timeout.
     #[boxed]
     pub async fn campaign(&self) {
-        if super::may_campaign(&self.handle, self.lead.floor) {
+        if super::may_campaign(&self.handle, self.leadership.floor) {
             let _ = self.raft.trigger().elect(true).await; // A failed group is restarted.
         }
     }

@@ -34,7 +34,7 @@ use crate::raft::{
 pub(crate) struct Group {
     raft: Raft,
     handle: ReplicaHandle,
-    lead: Arc<Leadership>,
+    leadership: Arc<Leadership>,
     tasks: Mutex<JoinSet<()>>,
     /// Ends the streams that are being served.
     stopped: Notify,
@@ -132,7 +132,7 @@ impl Group {
         raft.with_raft_state(|_| ())
             .await
             .map_err(io::Error::other)?;
-        let lead = Arc::new(Leadership {
+        let leadership = Arc::new(Leadership {
             raft: raft.clone(),
             handle: handle.clone(),
             proposals,
@@ -145,14 +145,14 @@ impl Group {
             has_barrier: AtomicBool::new(false),
             is_terminated: AtomicBool::new(false),
         });
-        lead.update(true);
+        leadership.update(true);
         let mut tasks = JoinSet::new();
-        tasks.spawn(Arc::clone(&lead).propose(proposed));
-        tasks.spawn(Arc::clone(&lead).watch());
+        tasks.spawn(Arc::clone(&leadership).propose(proposed));
+        tasks.spawn(Arc::clone(&leadership).watch());
         Ok(Self {
             raft,
             handle,
-            lead,
+            leadership,
             tasks: Mutex::new(tasks),
             stopped: Notify::new(),
             snapshots,
@@ -165,10 +165,10 @@ impl Group {
         if self.is_terminated() {
             return Ok(());
         }
-        let may_campaign = || may_campaign(&self.handle, self.lead.floor);
+        let may_campaign = || may_campaign(&self.handle, self.leadership.floor);
         let Leadership {
             activity, floor, ..
-        } = &*self.lead;
+        } = &*self.leadership;
         let served = async {
             match kind {
                 StreamKind::Snapshot(_) => self.snapshots.receive(&self.raft, stream).await,
@@ -184,8 +184,8 @@ impl Group {
 
     /// The received and the estimated total bytes of an incoming snapshot. The estimate is the sender's file size, and
     /// usually too high.
-    pub fn received(&self) -> Option<(u64, u64)> {
-        self.snapshots.received()
+    pub fn snapshot_progress(&self) -> Option<(u64, u64)> {
+        self.snapshots.snapshot_progress()
     }
 
     pub fn node(&self) -> NodeId {
@@ -208,7 +208,7 @@ impl Group {
 
     /// Whether it was stopped or has failed, for example on a full disk. After [`stop`](Self::stop) it can be started again.
     pub fn is_terminated(&self) -> bool {
-        self.lead.is_terminated.load(Ordering::Acquire)
+        self.leadership.is_terminated.load(Ordering::Acquire)
     }
 
     /// The fatal error of openraft, if any.
@@ -231,7 +231,7 @@ impl Group {
     }
 
     /// The match index of each node. Only the leader knows them.
-    pub fn replicated(&self) -> BTreeMap<NodeId, u64> {
+    pub fn match_indexes(&self) -> BTreeMap<NodeId, u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let replicated = metrics.replication.iter().flatten();
@@ -267,7 +267,7 @@ impl Group {
 
     /// Stops admitting writes, and releases waiting writers. For a node that is dropped without a shutdown.
     pub fn abandon(&self) {
-        self.lead.end();
+        self.leadership.terminate();
     }
 
     /// Shuts the group down. The other nodes decide the entries in flight.
@@ -277,7 +277,7 @@ impl Group {
             return; // The replica may belong to the next run of the group by now.
         }
         tasks.shutdown().await;
-        self.lead.end();
+        self.leadership.terminate();
         self.stopped.notify_waiters();
         let _ = self.raft.shutdown().await; // It may have failed before.
         self.handle.stop().await;

@@ -20,17 +20,17 @@ const LEADER_IDLE: Duration = Duration::from_secs(2);
 
 impl Group {
     pub fn is_quiesced(&self) -> bool {
-        self.lead.activity.is_quiesced()
+        self.leadership.activity.is_quiesced()
     }
 
     /// Keeps the group awake, and renews the lease of a leader that was quiesced.
     pub async fn wake(&self) {
-        self.lead.wake().await;
+        self.leadership.wake().await;
     }
 
     /// Keeps the group awake. Returns whether it was quiesced.
     pub fn touch(&self) -> bool {
-        self.lead.activity.touch()
+        self.leadership.activity.touch()
     }
 }
 
@@ -76,7 +76,7 @@ impl Leadership {
     /// lets its leader wake first.
     pub async fn sleep(&self) -> Instant {
         self.raft.runtime_config().tick(false);
-        self.activity.set_muted(false);
+        self.activity.pause_heartbeats(false);
         let (mut server, was_leader) = (self.raft.server_metrics(), self.is_leader());
         self.was_quiesced.store(was_leader, Ordering::Release);
         let changed =

@@ -23,7 +23,7 @@ impl Group {
 
     /// Suspends the batching of commit notifications, since a follower has a reader.
     pub fn expedite(&self) {
-        self.lead.pacing.expedite();
+        self.leadership.pacing.expedite();
     }
 
     /// Waits until readers see the entries up to an index.

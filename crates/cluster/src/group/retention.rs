@@ -53,22 +53,22 @@ impl Group {
             replica.trim_log()
         })
         .await?;
-        let last = self.last_unneeded(retention);
+        let last = self.purge_index(retention);
         if last <= purged_in_store.max(purged.as_u64()) {
             return Ok(());
         }
         let trigger = self.raft.trigger();
         trigger.snapshot().await.map_err(io::Error::other)?;
         let wait = self.raft.wait(Some(SNAPSHOT_TIMEOUT));
-        let noted = wait.metrics(
+        let registered = wait.metrics(
             |now| entry_id(now.snapshot.as_ref()).index.as_u64() >= last,
             "snapshot",
         );
-        let _ = noted.await; // The next call purges the rest.
+        let _ = registered.await; // The next call purges the rest.
         trigger.purge_log(last - 1).await.map_err(io::Error::other)
     }
 
-    fn last_unneeded(&self, retention: Retention) -> u64 {
+    fn purge_index(&self, retention: Retention) -> u64 {
         let replica = self.handle.get();
         let entries = replica.entries();
         let released = entries.released().index;
@@ -77,7 +77,7 @@ impl Group {
             .max(released)
             .as_u64();
         let ack_ages = self.ack_ages();
-        for (node, matched) in self.replicated() {
+        for (node, matched) in self.match_indexes() {
             if matched >= last {
                 continue;
             }

@@ -151,9 +151,9 @@ impl Mesh {
     async fn open_in(&self, epoch: EpochId, node: NodeId, kind: StreamKind) -> io::Result<Stream> {
         let slot = Arc::clone(lock(&self.connections).entry(node).or_default());
         let mut slot = slot.lock().await;
-        let present = slot.as_ref();
-        let present = present.filter(|connection| connection.close_reason().is_none());
-        let connection = if let Some(connection) = present {
+        let current = slot.as_ref();
+        let current = current.filter(|connection| connection.close_reason().is_none());
+        let connection = if let Some(connection) = current {
             connection.clone()
         } else {
             let connection = timeout(CONNECT_TIMEOUT, self.connect(node)).await;
@@ -237,9 +237,9 @@ impl Mesh {
     /// Passes admitted streams to `take`, until the endpoint is [closed](Self::close).
     pub async fn serve(
         self: Arc<Self>,
-        take: impl Fn(Caller, StreamKind, Stream) + Send + Sync + 'static,
+        on_stream: impl Fn(Caller, StreamKind, Stream) + Send + Sync + 'static,
     ) {
-        let take = Arc::new(take);
+        let on_stream = Arc::new(on_stream);
         let mut handshakes = VecDeque::<AbortHandle>::new();
         while let Some(incoming) = self.endpoint.accept().await {
             if handshakes.len() >= HANDSHAKES_MAX {
@@ -252,9 +252,10 @@ impl Mesh {
             }
             let handshake = tokio::spawn(incoming.into_future());
             handshakes.push_back(handshake.abort_handle());
-            let (mesh, take) = (Arc::clone(&self), Arc::clone(&take));
+            let (mesh, on_stream) = (Arc::clone(&self), Arc::clone(&on_stream));
             tokio::spawn(async move {
-                let served = async { mesh.serve_connection(handshake.await??, take).await }.await;
+                let served =
+                    async { mesh.serve_connection(handshake.await??, on_stream).await }.await;
                 if let Err(error) = served {
                     tracing::debug!(%error, "a connection of another node has ended");
                 }
@@ -278,7 +279,7 @@ impl Mesh {
     async fn serve_connection(
         self: &Arc<Self>,
         connection: Connection,
-        take: Arc<impl Fn(Caller, StreamKind, Stream) + Send + Sync + 'static>,
+        on_stream: Arc<impl Fn(Caller, StreamKind, Stream) + Send + Sync + 'static>,
     ) -> io::Result<()> {
         let certificate =
             tls::certificate_of(&connection).ok_or(io::ErrorKind::PermissionDenied)?;
@@ -294,7 +295,7 @@ impl Mesh {
                 connection.close(REMOVED, b"this node was removed from the cluster");
                 return Ok(());
             }
-            let (mesh, take) = (Arc::clone(self), Arc::clone(&take));
+            let (mesh, on_stream) = (Arc::clone(self), Arc::clone(&on_stream));
             tokio::spawn(async move {
                 let mut stream = Stream { send, receive };
                 if let Ok(Some(kind)) = stream.read_header().await
@@ -302,7 +303,7 @@ impl Mesh {
                     && let caller = (Caller { certificate, epoch })
                     && mesh.admits(caller, kind)
                 {
-                    take(caller, kind, stream);
+                    on_stream(caller, kind, stream);
                 }
             });
         }

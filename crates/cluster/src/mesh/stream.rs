@@ -5,7 +5,7 @@ use std::io;
 use quinn::{ReadExactError, RecvStream, SendStream};
 
 /// The initial allocation for a message. It doubles as bytes arrive.
-const PIECE_BYTES: usize = 64 << 10;
+const INITIAL_BYTES: usize = 64 << 10;
 
 const HEADER_BYTES_MAX: usize = 4 << 10;
 
@@ -54,7 +54,7 @@ impl Stream {
         let mut message = Vec::new();
         while message.len() < length {
             let begin = message.len();
-            message.resize(length.min(begin + PIECE_BYTES.max(begin)), 0);
+            message.resize(length.min(begin + INITIAL_BYTES.max(begin)), 0);
             let read = self.receive.read_exact(&mut message[begin..]).await;
             read.map_err(io::Error::other)?;
         }

@@ -121,7 +121,7 @@ async fn an_open_connection_does_not_outlive_the_epoch_or_the_membership() {
         Pair::new(),
         EpochId {
             number: 1,
-            founder: 1,
+            source: 1,
         },
     );
     assert!(pair.send(Lane::Data, 1).await.is_some());

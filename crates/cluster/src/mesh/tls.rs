@@ -30,11 +30,11 @@ pub(crate) struct Identity {
 
 impl Identity {
     pub fn generate() -> io::Result<Self> {
-        let made = rcgen::generate_simple_self_signed([NAME.to_owned()]);
-        let made = made.map_err(io::Error::other)?;
+        let generated = rcgen::generate_simple_self_signed([NAME.to_owned()]);
+        let generated = generated.map_err(io::Error::other)?;
         Ok(Self {
-            certificate: made.cert.der().clone(),
-            key: made.signing_key.serialize_der().into(),
+            certificate: generated.cert.der().clone(),
+            key: generated.signing_key.serialize_der().into(),
         })
     }
 

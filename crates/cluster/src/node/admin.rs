@@ -6,7 +6,7 @@ use bonsaidb_core::boxed;
 
 use super::Node;
 use crate::error::refused;
-use crate::protocol::{Change, Decision};
+use crate::protocol::{Change, LayoutChange};
 use crate::{Labels, Mode, NodeId, PlacementPolicy, Plan, Result, SelectNodes, Settings, Status};
 
 impl Node {
@@ -55,7 +55,7 @@ impl Node {
     /// already removed.
     #[boxed]
     pub async fn cancel_removal(&self, node: NodeId) -> Result<()> {
-        self.decide(Decision::Leaving(node, false)).await
+        self.change_layout(LayoutChange::Leaving(node, false)).await
     }
 
     /// Waits until no [step](Status::steps) is under way.
@@ -119,7 +119,7 @@ impl Node {
     /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if there is no such database, or the nodes cannot meet the policy.
     #[boxed]
     pub async fn place(&self, database: &str, policy: PlacementPolicy) -> Result<()> {
-        self.decide(Decision::Policy(database.to_owned(), policy))
+        self.change_layout(LayoutChange::Policy(database.to_owned(), policy))
             .await
     }
 
@@ -130,7 +130,7 @@ impl Node {
     /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if the node is unknown, or if a database would go down to fewer than three replicas.
     #[boxed]
     pub async fn set_labels(&self, node: NodeId, labels: Labels) -> Result<()> {
-        self.decide(Decision::Labels(node, labels)).await
+        self.change_layout(LayoutChange::Labels(node, labels)).await
     }
 
     /// Replaces the [settings](Status::settings) of the cluster.
@@ -140,7 +140,7 @@ impl Node {
     /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) for a value out of range.
     #[boxed]
     pub async fn configure(&self, settings: Settings) -> Result<()> {
-        self.decide(Decision::Settings(settings)).await
+        self.change_layout(LayoutChange::Settings(settings)).await
     }
 
     /// Returns the moves that would balance bytes and leaderships. Nothing is changed.
@@ -161,7 +161,7 @@ impl Node {
     /// [`Error::NoLeader`](crate::Error::NoLeader), and [`Error::Refused`](crate::Error::Refused) if the plan is out of date.
     #[boxed]
     pub async fn apply(&self, plan: Plan) -> Result<()> {
-        self.decide(Decision::Apply(plan)).await
+        self.change_layout(LayoutChange::Apply(plan)).await
     }
 
     /// Sets the selector for databases that are created through this node. It is not persisted.
@@ -169,8 +169,8 @@ impl Node {
         self.services.placer.set_selector(selector);
     }
 
-    async fn decide(&self, decision: Decision) -> Result<()> {
-        self.request(Change::Decide(decision)).await
+    async fn change_layout(&self, change: LayoutChange) -> Result<()> {
+        self.request(Change::Layout(change)).await
     }
 
     async fn request(&self, change: Change) -> Result<()> {

@@ -46,7 +46,7 @@ impl Services {
         });
         self.every(SECOND, "purging Raft logs", |services| async move {
             let mut result = Ok(());
-            for running in services.due(SECOND) {
+            for running in services.due_groups(SECOND) {
                 result = result.and(running.group.purge_log().await);
             }
             Ok(result?)
@@ -80,7 +80,7 @@ impl Services {
     }
 
     /// The groups for this round of a task with this pause: all that are awake, and a rotating share of the others.
-    fn due(&self, pause: Duration) -> Vec<Arc<RunningGroup>> {
+    fn due_groups(&self, pause: Duration) -> Vec<Arc<RunningGroup>> {
         let mut groups = self.groups.running();
         let round = self.node.started.elapsed().as_millis() / pause.as_millis();
         let rounds = groups.len().div_ceil(QUIESCED_PER_ROUND) as u128;
@@ -95,7 +95,7 @@ impl Services {
         let admin = self.node.store().database(ADMIN_DATABASE_NAME)?;
         let mut result = admin.flush().map_err(Into::into);
         for running in self
-            .due(SECOND / 4)
+            .due_groups(SECOND / 4)
             .iter()
             .filter(|one| one.is_initialized())
         {

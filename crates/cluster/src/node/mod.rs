@@ -140,7 +140,7 @@ impl Node {
         let Some(mut file) = NodeFile::read(storage)? else {
             return Ok(None);
         };
-        if let Err(error) = file.protect(storage) {
+        if let Err(error) = file.encrypt_key(storage) {
             tracing::warn!(%error, "the key of this node is not encrypted yet");
         }
         let node = Self::listen(storage, file)?;

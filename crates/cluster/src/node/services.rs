@@ -134,7 +134,11 @@ impl Services {
     }
 
     pub async fn stop(self: Arc<Self>) -> Result<()> {
-        let _ = timeout(Duration::from_secs(2), self.membership.resign()).await; // Otherwise there is an election.
+        let _ = timeout(
+            Duration::from_secs(2),
+            self.membership.transfer_leaderships(),
+        )
+        .await; // Otherwise there is an election.
         self.node.set_stopped();
         let mut guard = self.groups.lock().await;
         let mut tasks = std::mem::take(&mut *lock(&self.tasks));

@@ -59,23 +59,23 @@ impl Planner {
     pub fn balance(&mut self) -> Plan {
         let before = self.loads.clone();
         self.repair();
-        let is_free = |id: &u64| {
+        let is_movable = |id: &u64| {
             self.placement(*id).policy.nodes.is_empty()
                 && self.nodes_of(*id).iter().all(|node| self.is_up(*node))
         };
-        let free = self
+        let movable = self
             .bytes
             .keys()
             .copied()
-            .filter(is_free)
+            .filter(is_movable)
             .collect::<Vec<_>>();
-        while self.spread(&free) | self.balance_bytes(&free) {}
-        while self.balance_leaders(&free) {}
-        self.fix_leaders();
+        while self.spread(&movable) | self.balance_bytes(&movable) {}
+        while self.balance_leaders(&movable) {}
+        self.pin_leaders();
         let moves = self.changes().map(|(id, placement)| Move {
             database: self.layout.databases[&id].name.clone(),
             bytes: self.weight(id),
-            from: self.layout.goal(&self.former[&id], &self.admin),
+            from: self.layout.goal(&self.original[&id], &self.admin),
             to: self.layout.goal(placement, &self.admin),
         });
         Plan {
@@ -88,16 +88,16 @@ impl Planner {
     /// Reverts changes so that each node receives at most one replica.
     pub fn keep_first_round(&mut self) {
         let mut busy = Nodes::new();
-        for (id, former) in self.former.clone() {
+        for (id, original) in self.original.clone() {
             let added = self
                 .nodes_of(id)
                 .into_iter()
-                .filter(|node| !former.includes(*node))
+                .filter(|node| !original.includes(*node))
                 .collect::<Nodes>();
             if added.is_disjoint(&busy) {
                 busy.extend(added);
             } else {
-                self.change(id, |placement| *placement = former);
+                self.change(id, |placement| *placement = original);
             }
         }
     }
@@ -131,11 +131,14 @@ impl Planner {
             self.placement(id),
             &self.nodes_of(id) - &Nodes::from([from]),
         );
-        let neighbours_max = self.layout.neighbours(from, &others).checked_sub(fewer)?;
+        let in_zone_max = self
+            .layout
+            .count_in_zone(from, &others)
+            .checked_sub(fewer)?;
         nodes.map(|(_, node)| *node).find(|node| {
             !placement.includes(*node)
-                && self.fits(*node, &placement.policy)
-                && self.layout.neighbours(*node, &others) <= neighbours_max
+                && self.is_eligible(*node, &placement.policy)
+                && self.layout.count_in_zone(*node, &others) <= in_zone_max
         })
     }
 
@@ -156,9 +159,9 @@ impl Planner {
     }
 
     /// Separates replicas in one failure domain. Like the next two methods, it returns whether anything moved.
-    fn spread(&mut self, free: &[u64]) -> bool {
+    fn spread(&mut self, movable: &[u64]) -> bool {
         let (mut ranking, mut has_moved) = (self.ranking(), false);
-        for &id in free {
+        for &id in movable {
             for from in self.nodes_of(id) {
                 if let Some(to) = self.target(id, from, 1, ranking.iter()) {
                     self.move_replica(id, from, to, &mut ranking);
@@ -170,9 +173,9 @@ impl Planner {
     }
 
     /// Repeatedly moves the largest replica that improves the balance off the fullest node.
-    fn balance_bytes(&mut self, free: &[u64]) -> bool {
+    fn balance_bytes(&mut self, movable: &[u64]) -> bool {
         let mut held = BTreeMap::<NodeId, BTreeSet<(u64, u64)>>::new();
-        for &id in free {
+        for &id in movable {
             for node in self.nodes_of(id) {
                 held.entry(node).or_default().insert((self.weight(id), id));
             }
@@ -198,9 +201,9 @@ impl Planner {
         has_moved
     }
 
-    fn balance_leaders(&mut self, free: &[u64]) -> bool {
+    fn balance_leaders(&mut self, movable: &[u64]) -> bool {
         let mut has_moved = false;
-        for &id in free {
+        for &id in movable {
             let goal = self.layout.goal(self.placement(id), &self.admin);
             let leaders = |node: &NodeId| self.loads[node].leaders;
             let least = goal
@@ -221,7 +224,7 @@ impl Planner {
     }
 
     /// Pins all leaders if anything has changed. Otherwise some would follow the next leader of `_admin`.
-    pub fn fix_leaders(&mut self) {
+    pub fn pin_leaders(&mut self) {
         if self.changes().next().is_some() {
             for id in self.ids() {
                 let leader = self.layout.goal(self.placement(id), &self.admin).leader;

@@ -7,11 +7,11 @@ use crate::{Mode, NodeId};
 impl Planner {
     pub fn set_policy(&mut self, id: u64, policy: PlacementPolicy) -> Result<(), String> {
         self.check(&self.layout.databases[&id].name, &policy)?;
-        let present = self.placement(id);
+        let current = self.placement(id);
         if let Some(node) = policy
             .nodes
             .iter()
-            .find(|node| !self.is_up(**node) && !present.includes(**node))
+            .find(|node| !self.is_up(**node) && !current.includes(**node))
         {
             return Err(format!("node {node:016x} is missing: see `cluster status`"));
         }
@@ -19,7 +19,7 @@ impl Planner {
             .nodes
             .first()
             .copied()
-            .or(self.layout.goal(present, &self.admin).leader);
+            .or(self.layout.goal(current, &self.admin).leader);
         self.change(id, |placement| {
             (placement.policy, placement.leader) = (policy, leader);
         });
@@ -91,7 +91,7 @@ impl Planner {
         if !is_current
             || !(&one.to.nodes - &nodes)
                 .iter()
-                .all(|node| self.fits(*node, &placement.policy))
+                .all(|node| self.is_eligible(*node, &placement.policy))
         {
             return Err(format!(
                 "the plan for database `{}` is out of date: make another one",
@@ -111,7 +111,7 @@ impl Planner {
             labels: policy.labels.clone(),
             ..PlacementPolicy::default()
         };
-        let such = if policy.labels.is_empty() {
+        let with_labels = if policy.labels.is_empty() {
             String::new()
         } else {
             format!(" with {labels}")
@@ -120,32 +120,38 @@ impl Planner {
             self.admin.nodes.contains(node) && !policy.allows(self.layout.labels(**node))
         }) {
             return Err(format!(
-                "database `{name}` is for nodes{such}, and {node:016x} is not one of them: `cluster place` changes that"
+                "database `{name}` is for nodes{with_labels}, and {node:016x} is not one of them: `cluster place` changes that"
             ));
         }
-        if let Some(node) = policy.nodes.iter().find(|node| !self.fits(**node, policy)) {
+        if let Some(node) = policy
+            .nodes
+            .iter()
+            .find(|node| !self.is_eligible(**node, policy))
+        {
             return Err(format!(
                 "there is no node {node:016x}, or it is leaving: `cluster status` lists them"
             ));
         }
-        let fitting = self.eligible(policy).count();
+        let eligible = self.eligible(policy).count();
         let count = match self.layout.replicas(name, policy) {
             Replicas::Count(count) if policy.replicas.is_some() || !policy.labels.is_empty() => {
                 count
             }
-            Replicas::Count(count) => count.min(fitting),
-            Replicas::All => fitting,
+            Replicas::Count(count) => count.min(eligible),
+            Replicas::All => eligible,
         };
         Err(match count {
-            _ if fitting == 0 => {
-                format!("there is no node{such} for database `{name}`: `cluster label` sets labels")
+            _ if eligible == 0 => {
+                format!(
+                    "there is no node{with_labels} for database `{name}`: `cluster label` sets labels"
+                )
             }
             _ if policy.nodes.iter().copied().collect::<Nodes>().len() < policy.nodes.len() => {
                 "a node is named twice".to_owned()
             }
             0 => format!("database `{name}` needs one replica at least"),
-            _ if count > fitting => format!(
-                "database `{name}` cannot have {count} replicas: the number of nodes{such} is {fitting}"
+            _ if count > eligible => format!(
+                "database `{name}` cannot have {count} replicas: the number of nodes{with_labels} is {eligible}"
             ),
             1 | 2 if policy.mode == Some(Mode::Quorum) => {
                 format!(

@@ -17,7 +17,7 @@ pub(crate) struct Layout {
     pub settings: Settings,
     pub nodes: BTreeMap<NodeId, NodeRecord>,
     /// By the ids of their groups. `_admin` is not among them.
-    pub databases: BTreeMap<u64, Listing>,
+    pub databases: BTreeMap<u64, DatabaseRecord>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub(crate) struct NodeRecord {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Listing {
+pub(crate) struct DatabaseRecord {
     pub name: String,
     pub placement: Placement,
 }
@@ -97,7 +97,7 @@ impl Layout {
     }
 
     /// The number of `others` in the failure domain of `node`.
-    pub fn neighbours(&self, node: NodeId, others: &Nodes) -> usize {
+    pub fn count_in_zone(&self, node: NodeId, others: &Nodes) -> usize {
         let zone = |node| self.labels(node).get(&self.settings.spread_by);
         let own = zone(node);
         let is_near = |other: &&NodeId| own.is_some() && zone(**other) == own;
@@ -112,8 +112,8 @@ impl Layout {
             followers.find_map(|&from| {
                 let mut others = voters - &Nodes::from([from]);
                 let spare = ready.difference(voters).copied();
-                let to = spare.min_by_key(|node| self.neighbours(*node, &others))?;
-                let is_better = self.neighbours(to, &others) < self.neighbours(from, &others);
+                let to = spare.min_by_key(|node| self.count_in_zone(*node, &others))?;
+                let is_better = self.count_in_zone(to, &others) < self.count_in_zone(from, &others);
                 others.insert(to);
                 is_better.then_some(others)
             })

@@ -22,7 +22,9 @@ mod tests;
 
 pub use self::balance::{Load, Move, Plan};
 pub use self::layout::Goal;
-pub(crate) use self::layout::{AdminGroup, FailoverRecord, Layout, Listing, NodeRecord, Placement};
+pub(crate) use self::layout::{
+    AdminGroup, DatabaseRecord, FailoverRecord, Layout, NodeRecord, Placement,
+};
 pub(crate) use self::planner::{Health, Planner};
 pub use self::policy::{Labels, PlacementPolicy, Replicas, SelectNodes};
 pub use self::settings::{Hours, Settings};

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{AdminGroup, Layout, Listing, Load, Nodes, Placement, PlacementPolicy, Replicas};
+use super::{
+    AdminGroup, DatabaseRecord, Layout, Load, Nodes, Placement, PlacementPolicy, Replicas,
+};
 use crate::NodeId;
 use crate::member::VOTERS_MAX;
 
@@ -21,13 +23,13 @@ pub(crate) enum Health {
 
 /// The rank of a candidate for a replica, best first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Claim {
+enum Rank {
     Pinned,
     Holder,
-    Fits,
+    Eligible,
     /// It should lose its replica, but no other node can take it.
     UnreplaceableHolder,
-    FitsButDown,
+    EligibleButDown,
 }
 
 /// A layout that is being changed.
@@ -39,7 +41,7 @@ pub(crate) struct Planner {
     pub(super) bytes: BTreeMap<u64, u64>,
     pub(super) loads: BTreeMap<NodeId, Load>,
     /// The original values of the changed placements.
-    pub(super) former: BTreeMap<u64, Placement>,
+    pub(super) original: BTreeMap<u64, Placement>,
 }
 
 impl Planner {
@@ -53,13 +55,13 @@ impl Planner {
         let mut planner = Self {
             health: nodes().map(|node| (node, health(node))).collect(),
             loads: nodes().map(|node| (node, Load::default())).collect(),
-            former: BTreeMap::new(),
+            original: BTreeMap::new(),
             layout,
             admin,
             bytes,
         };
         for id in planner.ids() {
-            planner.count(id, u64::saturating_add);
+            planner.update_loads(id, u64::saturating_add);
         }
         planner
     }
@@ -75,22 +77,22 @@ impl Planner {
 
     pub fn changes(&self) -> impl Iterator<Item = (u64, &Placement)> {
         let changed = self
-            .former
+            .original
             .iter()
-            .filter(|(id, former)| self.placement(**id) != *former);
+            .filter(|(id, original)| self.placement(**id) != *original);
         changed.map(|(id, _)| (*id, self.placement(*id)))
     }
 
     pub fn change(&mut self, id: u64, change: impl FnOnce(&mut Placement)) {
-        self.count(id, u64::saturating_sub);
-        if let Some(Listing { placement, .. }) = self.layout.databases.get_mut(&id) {
-            self.former.entry(id).or_insert_with(|| placement.clone());
+        self.update_loads(id, u64::saturating_sub);
+        if let Some(DatabaseRecord { placement, .. }) = self.layout.databases.get_mut(&id) {
+            self.original.entry(id).or_insert_with(|| placement.clone());
             change(placement);
         }
-        self.count(id, u64::saturating_add);
+        self.update_loads(id, u64::saturating_add);
     }
 
-    fn count(&mut self, id: u64, combine: fn(u64, u64) -> u64) {
+    fn update_loads(&mut self, id: u64, combine: fn(u64, u64) -> u64) {
         let (goal, bytes) = (
             self.layout.goal(self.placement(id), &self.admin),
             self.weight(id),
@@ -112,7 +114,7 @@ impl Planner {
     }
 
     /// Whether a node may have a database with this policy.
-    pub fn fits(&self, node: NodeId, policy: &PlacementPolicy) -> bool {
+    pub fn is_eligible(&self, node: NodeId, policy: &PlacementPolicy) -> bool {
         self.admin.nodes.contains(&node)
             && !self.layout.is_leaving(node)
             && policy.allows(self.layout.labels(node))
@@ -120,7 +122,7 @@ impl Planner {
 
     pub(super) fn eligible(&self, policy: &PlacementPolicy) -> impl Iterator<Item = NodeId> {
         let nodes = self.admin.nodes.iter().copied();
-        nodes.filter(move |node| self.fits(*node, policy))
+        nodes.filter(move |node| self.is_eligible(*node, policy))
     }
 
     /// Reassigns each database whose policy is not satisfied, where possible.
@@ -131,7 +133,7 @@ impl Planner {
     }
 
     pub fn place(&mut self, id: u64) {
-        let Listing { name, placement } = &self.layout.databases[&id];
+        let DatabaseRecord { name, placement } = &self.layout.databases[&id];
         let chosen = self.choose(name, placement);
         if chosen != *placement {
             self.change(id, |placement| *placement = chosen);
@@ -160,15 +162,15 @@ impl Planner {
         placement
     }
 
-    fn choose(&self, name: &str, present: &Placement) -> Placement {
-        let (policy, mut chosen) = (&present.policy, present.clone());
+    fn choose(&self, name: &str, current: &Placement) -> Placement {
+        let (policy, mut chosen) = (&current.policy, current.clone());
         chosen.nodes = match self.layout.replicas(name, policy) {
             Replicas::All if policy.labels.is_empty() => None,
             Replicas::All => Some(self.eligible(policy).collect()),
-            Replicas::Count(count) => Some(self.choose_nodes(present, count)),
+            Replicas::Count(count) => Some(self.choose_nodes(current, count)),
         };
         if chosen.nodes.as_ref().is_some_and(Nodes::is_empty) {
-            return present.clone();
+            return current.clone();
         }
         chosen.dead.clear();
         let nodes = chosen.nodes.as_ref().unwrap_or(&self.admin.nodes);
@@ -185,7 +187,7 @@ impl Planner {
                 && self.health.contains_key(node)
                 && !self.layout.is_leaving(*node)
         };
-        let mut leader = present
+        let mut leader = current
             .leader
             .into_iter()
             .chain(policy.nodes.first().copied())
@@ -195,7 +197,7 @@ impl Planner {
             leader = nodes.min_by_key(|node| {
                 (
                     self.health[node],
-                    !present.includes(*node),
+                    !current.includes(*node),
                     self.loads[node].leaders,
                 )
             });
@@ -203,33 +205,35 @@ impl Planner {
         Placement { leader, ..chosen }
     }
 
-    fn choose_nodes(&self, present: &Placement, count: usize) -> Nodes {
-        let best = if present.policy.nodes.is_empty() {
-            Claim::Holder
+    fn choose_nodes(&self, current: &Placement, count: usize) -> Nodes {
+        let best = if current.policy.nodes.is_empty() {
+            Rank::Holder
         } else {
-            Claim::Pinned
+            Rank::Pinned
         };
-        if let Some(nodes) = &present.nodes
+        if let Some(nodes) = &current.nodes
             && nodes.len() == count
             && nodes
                 .iter()
-                .all(|node| self.claim(*node, present) == Some(best))
+                .all(|node| self.rank(*node, current) == Some(best))
         {
             return nodes.clone();
         }
-        let claims = self
+        let candidates = self
             .admin
             .nodes
             .iter()
-            .filter_map(|node| Some((self.claim(*node, present)?, self.health[node], *node)));
-        let (claims, mut chosen) = (claims.collect::<Vec<_>>(), Nodes::new());
-        for _ in 0..count.min(claims.len()) {
-            let free = claims.iter().filter(|(.., node)| !chosen.contains(node));
-            let next = free.min_by_key(|(claim, health, node)| {
+            .filter_map(|node| Some((self.rank(*node, current)?, self.health[node], *node)));
+        let (candidates, mut chosen) = (candidates.collect::<Vec<_>>(), Nodes::new());
+        for _ in 0..count.min(candidates.len()) {
+            let free = candidates
+                .iter()
+                .filter(|(.., node)| !chosen.contains(node));
+            let next = free.min_by_key(|(rank, health, node)| {
                 (
-                    *claim,
+                    *rank,
                     *health,
-                    self.layout.neighbours(*node, &chosen),
+                    self.layout.count_in_zone(*node, &chosen),
                     self.loads[node].bytes,
                 )
             });
@@ -238,20 +242,24 @@ impl Planner {
         chosen
     }
 
-    fn claim(&self, node: NodeId, present: &Placement) -> Option<Claim> {
-        let (has_it, fits) = (present.includes(node), self.fits(node, &present.policy));
+    fn rank(&self, node: NodeId, current: &Placement) -> Option<Rank> {
+        let (has_replica, is_eligible) = (
+            current.includes(node),
+            self.is_eligible(node, &current.policy),
+        );
         let health = *self.health.get(&node)?;
-        let is_named = present.policy.nodes.contains(&node);
-        match (fits && health != Health::Dead, has_it) {
+        let is_pinned = current.policy.nodes.contains(&node);
+        match (is_eligible && health != Health::Dead, has_replica) {
             (true, _)
-                if is_named && (has_it || health == Health::Up || present.leader.is_none()) =>
+                if is_pinned
+                    && (has_replica || health == Health::Up || current.leader.is_none()) =>
             {
-                Some(Claim::Pinned)
+                Some(Rank::Pinned)
             }
-            (true, true) => Some(Claim::Holder),
-            (true, false) if health == Health::Up => Some(Claim::Fits),
-            (_, true) if !self.layout.is_leaving(node) => Some(Claim::UnreplaceableHolder),
-            _ => fits.then_some(Claim::FitsButDown),
+            (true, true) => Some(Rank::Holder),
+            (true, false) if health == Health::Up => Some(Rank::Eligible),
+            (_, true) if !self.layout.is_leaving(node) => Some(Rank::UnreplaceableHolder),
+            _ => is_eligible.then_some(Rank::EligibleButDown),
         }
     }
 }

@@ -50,7 +50,7 @@ pub struct Hours {
 }
 
 impl Hours {
-    pub(crate) fn contain(self, unix_seconds: u64) -> bool {
+    pub(crate) fn contains(self, unix_seconds: u64) -> bool {
         let minute = unix_seconds / 60 % DAY_MINUTES;
         if self.from_minute < self.to_minute {
             (self.from_minute..self.to_minute).contains(&minute)
@@ -111,7 +111,7 @@ mod tests {
             let hours = text.parse::<Hours>().unwrap();
             assert_eq!(hours.to_string(), text);
             (0..24)
-                .filter(|hour| hours.contain((48 + hour) * 3_600))
+                .filter(|hour| hours.contains((48 + hour) * 3_600))
                 .collect::<Vec<_>>()
         };
         assert_eq!(within("02:00-04:00"), [2, 3]);

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{
-    AdminGroup, Health, Layout, Listing, Nodes, Placement, PlacementPolicy, Planner, Replicas,
+    AdminGroup, DatabaseRecord, Health, Layout, Nodes, Placement, PlacementPolicy, Planner,
+    Replicas,
 };
 use crate::{Mode, NodeId};
 
@@ -31,7 +32,7 @@ impl Fleet {
             };
             fleet.layout.databases.insert(
                 *id,
-                Listing {
+                DatabaseRecord {
                     name: id.to_string(),
                     placement,
                 },

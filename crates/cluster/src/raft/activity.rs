@@ -22,7 +22,7 @@ pub(crate) struct Activity {
     used_at: Mutex<Option<Instant>>,
     woken: Notify,
     /// Whether the leader suspends its heartbeats.
-    is_muted: AtomicBool,
+    heartbeats_paused: AtomicBool,
 }
 
 impl Activity {
@@ -58,11 +58,12 @@ impl Activity {
         let _ = timeout(PROBE_INTERVAL, self.awake()).await;
     }
 
-    pub fn set_muted(&self, is_muted: bool) {
-        self.is_muted.store(is_muted, Ordering::Relaxed);
+    pub fn pause_heartbeats(&self, heartbeats_paused: bool) {
+        self.heartbeats_paused
+            .store(heartbeats_paused, Ordering::Relaxed);
     }
 
-    pub(super) fn is_muted(&self) -> bool {
-        self.is_muted.load(Ordering::Relaxed)
+    pub(super) fn heartbeats_paused(&self) -> bool {
+        self.heartbeats_paused.load(Ordering::Relaxed)
     }
 }

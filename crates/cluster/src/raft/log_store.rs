@@ -98,15 +98,15 @@ pub(crate) fn term_of(replica: &Replica) -> u64 {
 }
 
 /// Assigns a replica to a group. It keeps an existing assignment.
-pub(crate) fn claim(replica: &Replica, group: u64) -> io::Result<()> {
+pub(crate) fn assign_group(replica: &Replica, group: u64) -> io::Result<()> {
     match HardState::of(replica)? {
         Some(_) => Ok(()),
-        None => forget_vote(replica, group),
+        None => clear_vote(replica, group),
     }
 }
 
 /// Clears the vote, which is safe only in a new epoch.
-pub(crate) fn forget_vote(replica: &Replica, group: u64) -> io::Result<()> {
+pub(crate) fn clear_vote(replica: &Replica, group: u64) -> io::Result<()> {
     HardState { group, vote: None }.save(replica)?;
     replica.entries().sync().map_err(io::Error::other)
 }

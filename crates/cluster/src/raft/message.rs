@@ -47,7 +47,7 @@ enum Header {
 struct Append {
     leader: StoredVote,
     /// The entry before these.
-    before: Position,
+    previous: Position,
     committed: Position,
     entries: Vec<EntryHeader>,
 }
@@ -93,7 +93,7 @@ impl Request {
                 }
                 Header::Append(Append {
                     leader: (&request.vote).into(),
-                    before: position(request.prev_log_id.as_ref()),
+                    previous: position(request.prev_log_id.as_ref()),
                     committed: position(request.leader_commit.as_ref()),
                     entries,
                 })
@@ -120,7 +120,7 @@ impl Request {
                 let entries = entries.map(|head| take_entry(&head, &mut contents));
                 Self::Append(AppendEntriesRequest {
                     vote: header.leader.into(),
-                    prev_log_id: id_at(header.before),
+                    prev_log_id: id_at(header.previous),
                     entries: entries.collect::<io::Result<_>>()?,
                     leader_commit: id_at(header.committed),
                 })
@@ -191,22 +191,22 @@ impl From<Candidate> for VoteRequest<Types> {
 /// The response to an append.
 #[derive(Serialize, Deserialize)]
 pub(super) enum AppendResult {
-    All,
+    Success,
     /// The entries were accepted up to this one.
-    Some(Position),
+    Partial(Position),
     /// The follower lacks the preceding entry.
     Conflict,
     /// The follower has a higher vote.
-    Higher(StoredVote),
+    HigherVote(StoredVote),
 }
 
 impl From<AppendEntriesResponse<Types>> for AppendResult {
     fn from(response: AppendEntriesResponse<Types>) -> Self {
         match response {
-            AppendEntriesResponse::Success => Self::All,
-            AppendEntriesResponse::PartialSuccess(last) => Self::Some(position(last.as_ref())),
+            AppendEntriesResponse::Success => Self::Success,
+            AppendEntriesResponse::PartialSuccess(last) => Self::Partial(position(last.as_ref())),
             AppendEntriesResponse::Conflict => Self::Conflict,
-            AppendEntriesResponse::HigherVote(vote) => Self::Higher((&vote).into()),
+            AppendEntriesResponse::HigherVote(vote) => Self::HigherVote((&vote).into()),
         }
     }
 }
@@ -214,10 +214,10 @@ impl From<AppendEntriesResponse<Types>> for AppendResult {
 impl From<AppendResult> for AppendEntriesResponse<Types> {
     fn from(appended: AppendResult) -> Self {
         match appended {
-            AppendResult::All => Self::Success,
-            AppendResult::Some(last) => Self::PartialSuccess(id_at(last)),
+            AppendResult::Success => Self::Success,
+            AppendResult::Partial(last) => Self::PartialSuccess(id_at(last)),
             AppendResult::Conflict => Self::Conflict,
-            AppendResult::Higher(vote) => Self::HigherVote(vote.into()),
+            AppendResult::HigherVote(vote) => Self::HigherVote(vote.into()),
         }
     }
 }

@@ -28,7 +28,7 @@ use {openraft::TokioRuntime as Runtime, tokio::task::spawn_blocking};
 
 pub(crate) use self::activity::Activity;
 pub(crate) use self::log_store::{
-    LogStore, LogSyncer, bootstrap, claim, forget_vote, group_of, term_of,
+    LogStore, LogSyncer, assign_group, bootstrap, clear_vote, group_of, term_of,
 };
 pub(crate) use self::network::{Network, serve};
 pub(crate) use self::pacing::Pacing;

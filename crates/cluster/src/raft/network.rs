@@ -101,7 +101,7 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> RpcResult<AppendEntriesResponse<Types>> {
         let has_entries = !request.entries.is_empty();
-        if !has_entries && self.network.activity.is_muted() {
+        if !has_entries && self.network.activity.heartbeats_paused() {
             return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(
                 "no quorum responds",
             ))));
@@ -193,41 +193,43 @@ impl RaftNetworkV2<Types> for Peer {
 /// The response to a leadership transfer.
 #[derive(Serialize, Deserialize)]
 enum TransferResult {
-    Yes,
+    Accepted,
     /// The expected and the actual vote.
     VoteChanged(StoredVote, StoredVote),
     /// The expected and the actual end of the log.
-    Behind((u64, u64), (u64, u64)),
+    LogNotFlushed((u64, u64), (u64, u64)),
 }
 
 impl From<TransferLeaderResponse<Types>> for TransferResult {
     fn from(response: TransferLeaderResponse<Types>) -> Self {
         match response {
-            Ok(()) => Self::Yes,
+            Ok(()) => Self::Accepted,
             Err(TransferLeaderError::VoteChanged { expected, actual }) => {
                 Self::VoteChanged((&expected).into(), (&actual).into())
             }
             Err(TransferLeaderError::LogNotFlushed { expected, actual }) => {
-                Self::Behind(position(expected.as_ref()), position(actual.as_ref()))
+                Self::LogNotFlushed(position(expected.as_ref()), position(actual.as_ref()))
             }
         }
     }
 }
 
 impl From<TransferResult> for TransferLeaderResponse<Types> {
-    fn from(taken: TransferResult) -> Self {
-        match taken {
-            TransferResult::Yes => Ok(()),
+    fn from(result: TransferResult) -> Self {
+        match result {
+            TransferResult::Accepted => Ok(()),
             TransferResult::VoteChanged(expected, actual) => {
                 Err(TransferLeaderError::VoteChanged {
                     expected: expected.into(),
                     actual: actual.into(),
                 })
             }
-            TransferResult::Behind(expected, actual) => Err(TransferLeaderError::LogNotFlushed {
-                expected: id_at(expected),
-                actual: id_at(actual),
-            }),
+            TransferResult::LogNotFlushed(expected, actual) => {
+                Err(TransferLeaderError::LogNotFlushed {
+                    expected: id_at(expected),
+                    actual: id_at(actual),
+                })
+            }
         }
     }
 }
@@ -268,8 +270,8 @@ pub(crate) async fn serve(
                 return Err(io::Error::other("this node must not lead yet"));
             }
             Request::TransferLeader(request) => {
-                let taken = raft.handle_transfer_leader(request).await;
-                encode(&TransferResult::from(taken.map_err(io::Error::other)?))?
+                let result = raft.handle_transfer_leader(request).await;
+                encode(&TransferResult::from(result.map_err(io::Error::other)?))?
             }
         };
         stream.write(&response).await?;

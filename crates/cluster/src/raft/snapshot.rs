@@ -76,7 +76,7 @@ impl SnapshotTransfer {
     }
 
     /// The received and the estimated total bytes of an incoming snapshot.
-    pub fn received(&self) -> Option<(u64, u64)> {
+    pub fn snapshot_progress(&self) -> Option<(u64, u64)> {
         let progress = lock(&self.progress).upgrade()?;
         let done = progress.done_bytes.load(Ordering::Relaxed);
         Some((done, progress.estimated_bytes.max(done)))
@@ -159,7 +159,7 @@ impl SnapshotTransfer {
         let copy = tokio::select! {
             biased;
             () = superseded => return Err(io::ErrorKind::Interrupted.into()),
-            copy = fill(copy, &mut stream, &progress.done_bytes) => copy?,
+            copy = receive_rows(copy, &mut stream, &progress.done_bytes) => copy?,
         };
         let vote = install(raft, header, copy).await?;
         stream.write(&encode(&StoredVote::from(&vote))?).await
@@ -167,7 +167,7 @@ impl SnapshotTransfer {
 }
 
 /// Receives all parts.
-async fn fill(
+async fn receive_rows(
     mut copy: SnapshotReceiver,
     stream: &mut Chunks<'_>,
     done_bytes: &AtomicU64,

@@ -186,8 +186,8 @@ impl RaftStateMachine<Types> for StateMachine {
         SnapshotBuilder(self.handle.clone())
     }
 
-    async fn install_snapshot(&mut self, meta: &Meta, copied: SnapshotData) -> io::Result<()> {
-        let SnapshotData::Incoming(copy) = copied else {
+    async fn install_snapshot(&mut self, meta: &Meta, data: SnapshotData) -> io::Result<()> {
+        let SnapshotData::Incoming(copy) = data else {
             return Err(io::Error::other("a snapshot that was not received"));
         };
         if let Some(last) = meta.last_log_id

@@ -13,7 +13,7 @@ use bonsaidb_store::{EntryId, write_secret};
 use tokio::time::sleep;
 
 use super::running_group::RunningGroup;
-use super::{GroupRegistry, LifecycleGuard, NOT_SYNCED, group_on};
+use super::{GroupRegistry, LifecycleGuard, NOT_SYNCED, group_of_channel};
 use crate::catalog::{ADMIN_GROUP, Catalog};
 use crate::epoch::generation;
 use crate::group::Group;
@@ -27,7 +27,7 @@ const FORWARDED_READS_MAX: usize = 32;
 impl GroupRegistry {
     /// Starts and stops groups to match the catalog, if that may have changed.
     pub async fn sync_catalog(self: &Arc<Self>) -> Result<()> {
-        if self.synced.load(Ordering::Acquire) != self.admin()?.group.applied()? {
+        if self.synced_index.load(Ordering::Acquire) != self.admin()?.group.applied()? {
             let this = Arc::clone(self);
             // Spawned, so that cancellation leaves no group half started.
             tokio::spawn(async move { this.start_groups(&mut *this.lock().await).await }).await??;
@@ -38,7 +38,7 @@ impl GroupRegistry {
     /// Syncs the catalog for a lease renewal. If file operations are slow, it returns once the layout as of `index` is
     /// applied.
     pub async fn await_layout(self: &Arc<Self>, index: u64) -> Result<()> {
-        let in_force = async {
+        let applied = async {
             loop {
                 sleep(POLL_INTERVAL * 2).await;
                 let catalog = self.catalog();
@@ -53,7 +53,7 @@ impl GroupRegistry {
         tokio::select! {
             biased;
             synced = self.sync_catalog() => synced,
-            result = in_force => result,
+            result = applied => result,
         }
     }
 
@@ -63,28 +63,30 @@ impl GroupRegistry {
         self.start_group(ADMIN_GROUP, guard).await;
         if let Err(error) = self.reload_catalog(guard).await {
             // A new node has nothing to read yet.
-            if self.admin()?.is_initialized() && !std::mem::replace(&mut guard.is_reported, true) {
+            if self.admin()?.is_initialized()
+                && !std::mem::replace(&mut guard.is_error_logged, true)
+            {
                 tracing::error!(%error, "this node cannot read the list of databases, and takes no writes until it can");
             }
             return Err(error);
         }
-        guard.is_reported = false;
-        let (catalog, first_origin) = (self.catalog(), self.files.first_origin());
+        guard.is_error_logged = false;
+        let (catalog, precluster_origin) = (self.catalog(), self.files.precluster_origin());
         for &id in catalog.layout.databases.keys() {
-            let is_founder = self
+            let is_initial_member = self
                 .files
-                .is_founder(catalog.origins.get(&id).unwrap_or(&first_origin));
-            let takes_part = {
+                .is_initial_member(catalog.origins.get(&id).unwrap_or(&precluster_origin));
+            let is_member = {
                 let state = &self.node.file().state;
-                state.groups.contains(&id) || is_founder && !state.was_member_of(id)
+                state.groups.contains(&id) || is_initial_member && !state.was_member_of(id)
             };
             // A failed bootstrap is retried as well.
-            if takes_part || self.failed().contains(&catalog.layout.databases[&id].name) {
+            if is_member || self.failed().contains(&catalog.layout.databases[&id].name) {
                 self.start_group(id, guard).await;
             }
         }
         catalog.is_applied.store(true, Ordering::Release);
-        self.synced.store(catalog.index, Ordering::Release);
+        self.synced_index.store(catalog.index, Ordering::Release);
         Ok(())
     }
 
@@ -93,7 +95,7 @@ impl GroupRegistry {
     }
 
     async fn reload_catalog(self: &Arc<Self>, _: &mut LifecycleGuard) -> Result<()> {
-        if self.synced.load(Ordering::Acquire) == self.admin()?.group.applied()? {
+        if self.synced_index.load(Ordering::Acquire) == self.admin()?.group.applied()? {
             return Ok(());
         }
         let catalog = Arc::new(self.read_catalog().await?);
@@ -106,14 +108,14 @@ impl GroupRegistry {
         for &id in catalog.layout.databases.keys().filter(|id| {
             self.node.first_term(&former, **id) != self.node.first_term(&catalog, **id)
         }) {
-            self.routes.forget(id); // The new generation reuses indexes.
+            self.routes.remove(id); // The new generation reuses indexes.
             is_applied = false; // The old generation still runs.
         }
         let mut deleted = Vec::from_iter(&former.layout.databases);
         deleted.retain(|(id, _)| catalog.placement(**id).is_none());
         for &(&id, listing) in &deleted {
             self.stop_group(id).await;
-            self.routes.forget(id);
+            self.routes.remove(id);
             lock(&self.failed).remove(&listing.name);
             // Its files must not be mistaken for those of the next database of this name.
             is_applied &= !catalog.ids.contains_key(&listing.name);
@@ -132,7 +134,7 @@ impl GroupRegistry {
     }
 
     pub async fn stop_groups(&self, _: &mut LifecycleGuard) {
-        self.synced.store(NOT_SYNCED, Ordering::Release);
+        self.synced_index.store(NOT_SYNCED, Ordering::Release);
         let groups = std::mem::take(&mut *lock(&self.groups));
         for running in groups.into_values() {
             running.group.stop().await;
@@ -150,10 +152,10 @@ impl GroupRegistry {
 
     /// Returns the group that a peer addresses, and starts it if it is assigned to this node.
     pub async fn start_on_demand(self: &Arc<Self>, on: u64) -> Result<Arc<RunningGroup>> {
-        let id = group_on(on);
+        let id = group_of_channel(on);
         let is_wanted = || self.group(id).is_err() && self.catalog().is_assigned(id, self.node.id);
         // While the node starts, thousands of calls would wait here.
-        if self.synced.load(Ordering::Acquire) != NOT_SYNCED && is_wanted() {
+        if self.synced_index.load(Ordering::Acquire) != NOT_SYNCED && is_wanted() {
             let mut guard = self.lock().await;
             if is_wanted() {
                 self.start_group(id, &mut guard).await;

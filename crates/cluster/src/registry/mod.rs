@@ -26,7 +26,7 @@ pub(crate) const LEASE: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(crate) struct LifecycleGuard {
     /// Whether an unreadable catalog was already logged.
-    is_reported: bool,
+    is_error_logged: bool,
 }
 
 /// The value of `synced` before the first catalog is loaded.
@@ -42,7 +42,7 @@ pub(crate) struct GroupRegistry {
     failed: Mutex<BTreeSet<String>>,
     lifecycle: tokio::sync::Mutex<LifecycleGuard>,
     /// The index of `_admin` whose catalog the groups follow.
-    synced: AtomicU64,
+    synced_index: AtomicU64,
     catalog: Mutex<Arc<Catalog>>,
     pub routes: Routes,
 }
@@ -60,7 +60,7 @@ impl GroupRegistry {
             groups: Mutex::default(),
             failed: Mutex::default(),
             lifecycle: tokio::sync::Mutex::default(),
-            synced: AtomicU64::new(NOT_SYNCED),
+            synced_index: AtomicU64::new(NOT_SYNCED),
             catalog: Mutex::default(),
             routes: Routes::default(),
         })
@@ -100,7 +100,7 @@ impl GroupRegistry {
 
     /// The group that a peer addresses, if it runs here in the same generation.
     pub fn on_channel(&self, on: u64) -> Result<Arc<RunningGroup>> {
-        Some(self.group(group_on(on))?)
+        Some(self.group(group_of_channel(on))?)
             .filter(|running| channel(running.id, running.floor.term) == on)
             .ok_or(Error::NoLeader)
     }
@@ -128,8 +128,11 @@ impl GroupRegistry {
     }
 
     pub fn holds_lease(&self) -> bool {
-        let passed = self.admin().ok().and_then(|admin| admin.barrier.passed());
-        passed.is_some_and(|passed| passed.elapsed() < LEASE)
+        let confirmed_at = self
+            .admin()
+            .ok()
+            .and_then(|admin| admin.barrier.confirmed_at());
+        confirmed_at.is_some_and(|confirmed_at| confirmed_at.elapsed() < LEASE)
     }
 
     /// Whether this node is eligible for replicas and leaderships.
@@ -144,7 +147,7 @@ impl GroupRegistry {
     }
 }
 
-fn group_on(channel: u64) -> u64 {
+fn group_of_channel(channel: u64) -> u64 {
     let low = u64::from(u32::MAX);
     if channel & low == low {
         ADMIN_GROUP

@@ -38,7 +38,7 @@ impl Routes {
         Arc::clone(lock(&self.0).entry(id).or_default())
     }
 
-    pub fn forget(&self, id: u64) {
+    pub fn remove(&self, id: u64) {
         lock(&self.0).remove(&id);
     }
 

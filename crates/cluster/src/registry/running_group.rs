@@ -27,7 +27,7 @@ pub(crate) struct RunningGroup {
     pub started: Instant,
     /// Whether the replica was empty at the start.
     pub is_new: bool,
-    pub barrier: Barrier,
+    pub barrier: ReadBarrier,
     /// Limits the concurrent reads for other nodes.
     pub forwarded_reads: tokio::sync::Semaphore,
     /// The reason that the last snapshot could not be written.
@@ -74,7 +74,7 @@ impl RunningGroup {
 
     /// Whether a new replica still lacks the writes since its snapshot.
     pub fn is_catching_up(&self) -> bool {
-        self.is_new && self.barrier.passed().is_none()
+        self.is_new && self.barrier.confirmed_at().is_none()
     }
 
     /// The default read level.
@@ -88,23 +88,23 @@ impl RunningGroup {
 }
 
 #[derive(Default)]
-pub(crate) struct Barrier {
+pub(crate) struct ReadBarrier {
     /// This node has every write that was acknowledged before this time.
-    passed: Mutex<Option<Instant>>,
+    confirmed_at: Mutex<Option<Instant>>,
     /// Held by the reader that requests the read index.
     guard: tokio::sync::Mutex<()>,
 }
 
-impl Barrier {
+impl ReadBarrier {
     pub async fn lock(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.guard.lock().await
     }
 
-    pub fn pass(&self, begun: Instant) {
-        *lock(&self.passed) = Some(begun);
+    pub fn confirm(&self, begun: Instant) {
+        *lock(&self.confirmed_at) = Some(begun);
     }
 
-    pub fn passed(&self) -> Option<Instant> {
-        *lock(&self.passed)
+    pub fn confirmed_at(&self) -> Option<Instant> {
+        *lock(&self.confirmed_at)
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! Invariants:
 //! 1. Generations exchange no messages. A leader of the old one takes no writes, since it has no lease without the decision.
-//! 2. A node keeps its log only if that is a prefix of the founder's. Otherwise it quarantines the database.
+//! 2. A node keeps its log only if that is a prefix of the source's. Otherwise it quarantines the database.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use crate::catalog::{ADMIN_GROUP, Catalog};
 use crate::epoch::{Fork, Lineage};
 use crate::node_file::Transition;
 use crate::placement::{FailoverRecord, Placement};
-use crate::raft::{bootstrap, forget_vote, term_of};
+use crate::raft::{bootstrap, clear_vote, term_of};
 use crate::{Error, Result};
 
 impl ReplicaFiles {
@@ -27,7 +27,7 @@ impl ReplicaFiles {
         let state = self.node.file().state.clone();
         match &state.transition {
             None => return Ok(()),
-            Some(Transition::Join) => self.empty(ADMIN_DATABASE_NAME)?,
+            Some(Transition::Join) => self.reset(ADMIN_DATABASE_NAME)?,
             Some(Transition::Bootstrap) => self.bootstrap_epoch(state.lineage)?,
             Some(Transition::Adopt(former)) => self.leave_epoch(former, &state.lineage)?,
         }
@@ -41,11 +41,11 @@ impl ReplicaFiles {
             lineage.0.push(epoch.clone());
             self.node.update_file(|state| state.lineage = lineage)?;
         }
-        let founders = (self.node.members(), [self.node.id].into());
+        let initial_members = (self.node.members(), [self.node.id].into());
         for (id, _, replica) in self.replicas()? {
-            if epoch.forks.get(&id).is_some_and(|fork| !fork.is_kept()) {
+            if epoch.forks.get(&id).is_some_and(|fork| !fork.is_unforked()) {
                 let term = epoch.id.first_term();
-                bootstrap(&replica, id, term, &founders, &apply_remote_entry)?;
+                bootstrap(&replica, id, term, &initial_members, &apply_remote_entry)?;
             }
         }
         Ok(())
@@ -55,8 +55,8 @@ impl ReplicaFiles {
         Self::apply_all(&self.node.store().replica(ADMIN_DATABASE_NAME)?)?;
         let catalog = Catalog::read(&self.node.storage)?;
         let ids = catalog.layout.databases.keys();
-        let kept = ids.map(|&id| (id, Fork::kept(catalog.first_term(former, id))));
-        let mut forks = kept.collect::<BTreeMap<_, _>>();
+        let unforked = ids.map(|&id| (id, Fork::unforked(catalog.first_term(former, id))));
+        let mut forks = unforked.collect::<BTreeMap<_, _>>();
         for (id, _, replica) in self.replicas()? {
             let follows_admin = catalog.placement(id) == Some(&Placement::default())
                 && replica.entries().last().index.as_u64() > 0;
@@ -78,17 +78,17 @@ impl ReplicaFiles {
     /// Quarantines all databases that do not continue unchanged, unless the new epoch has all their data.
     fn leave_epoch(&self, former: &Lineage, lineage: &Lineage) -> Result<()> {
         let mut replicas = self.replicas()?;
-        replicas.retain(|(id, _, replica)| !lineage.keeps(former, *id, term_of(replica)));
+        replicas.retain(|(id, _, replica)| !lineage.is_unaffected(former, *id, term_of(replica)));
         if replicas
             .iter()
-            .all(|(id, _, replica)| lineage.continues(former, *id, replica.entries().last()))
+            .all(|(id, _, replica)| lineage.extends_log(former, *id, replica.entries().last()))
         {
             return Ok(());
         }
         let folder = self.quarantine_folder(&format!(
             "epoch-{}-{:016x}",
             former.id().number,
-            former.id().founder
+            former.id().source
         ))?;
         // If the new epoch missed a database's own failover, no transaction is known to be common.
         self.export_lost(&folder, &replicas, |id| {
@@ -98,18 +98,20 @@ impl ReplicaFiles {
         })?;
         for (id, name, _) in &replicas {
             self.quarantine(name, &folder)?;
-            forget_vote(&self.node.store().replica(name)?, *id)?;
+            clear_vote(&self.node.store().replica(name)?, *id)?;
         }
         // The new epoch may give the same ids to other databases.
-        let is_kept =
-            |group| lineage.keeps(former, group, 0) && replicas.iter().all(|(id, ..)| *id != group);
-        self.node.update_file(|state| state.retain_groups(is_kept))
+        let is_unforked = |group| {
+            lineage.is_unaffected(former, group, 0) && replicas.iter().all(|(id, ..)| *id != group)
+        };
+        self.node
+            .update_file(|state| state.retain_groups(is_unforked))
     }
 
     /// Moves a stopped replica into the current generation. It is idempotent.
     pub fn enter_generation(&self, catalog: &Catalog, id: u64, name: &str) -> Result<()> {
         let replica = self.node.store().replica(name)?;
-        let is_due = |failover: &FailoverRecord| {
+        let is_pending = |failover: &FailoverRecord| {
             failover.first_term == self.node.first_term(catalog, id)
                 && term_of(&replica) < failover.first_term
         };
@@ -117,7 +119,7 @@ impl ReplicaFiles {
             first_term,
             source,
             fork,
-        }) = catalog.failover(id).filter(is_due)
+        }) = catalog.failover(id).filter(is_pending)
         else {
             return Ok(());
         };
@@ -130,9 +132,15 @@ impl ReplicaFiles {
             let mut members = self.node.members();
             members.retain(|node, _| *node == source);
             Self::apply_all(&replica)?;
-            let founders = (members, [source].into());
-            bootstrap(&replica, id, first_term, &founders, &apply_remote_entry)?;
-        } else if last.index.as_u64() > 0 && !fork.has(last) {
+            let initial_members = (members, [source].into());
+            bootstrap(
+                &replica,
+                id,
+                first_term,
+                &initial_members,
+                &apply_remote_entry,
+            )?;
+        } else if last.index.as_u64() > 0 && !fork.contains(last) {
             let folder = self.quarantine_folder(&format!("failover-{id}-{first_term:x}"))?;
             self.export_lost(&folder, &[(id, name.to_owned(), replica)], |_| {
                 fork.transaction

@@ -3,7 +3,7 @@
 //!
 //! Invariants:
 //! 1. A group has the catalog id of its database, and a replica belongs to one group permanently.
-//! 2. All founders of a group bootstrap it with the same first entry.
+//! 2. All initial members of a group bootstrap it with the same first entry.
 //! 3. Files are deleted only when their group is known to be gone from the catalog. Other conflicting files are
 //!    quarantined.
 //! 4. A node never rejoins a group whose files it has lost, since it has lost its votes.
@@ -17,9 +17,9 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::node_support::apply_remote_entry;
 use bonsaidb_store::Replica;
 
-use crate::catalog::{Catalog, Origin};
+use crate::catalog::{BootstrapConfig, Catalog};
 use crate::local_node::LocalNode;
-use crate::raft::{bootstrap, claim, group_of};
+use crate::raft::{assign_group, bootstrap, group_of};
 use crate::{Error, Result};
 
 /// Creates, quarantines and deletes replicas. Methods block, and changes require the lifecycle lock of the registry.
@@ -47,20 +47,23 @@ impl ReplicaFiles {
                 self.create_replica(
                     id,
                     name,
-                    catalog.origins.get(&id).unwrap_or(&self.first_origin()),
+                    catalog
+                        .origins
+                        .get(&id)
+                        .unwrap_or(&self.precluster_origin()),
                 )
             }
         }
     }
 
-    pub fn is_founder(&self, origin: &Origin) -> bool {
+    pub fn is_initial_member(&self, origin: &BootstrapConfig) -> bool {
         origin.epoch == self.node.epoch()
-            && origin.founders.0.contains_key(&self.node.id)
+            && origin.initial_members.0.contains_key(&self.node.id)
             && origin.source.is_none_or(|node| node == self.node.id)
     }
 
     /// The origin of the databases that predate the cluster.
-    pub fn first_origin(&self) -> Origin {
+    pub fn precluster_origin(&self) -> BootstrapConfig {
         let first = self
             .node
             .file()
@@ -70,18 +73,18 @@ impl ReplicaFiles {
             .first()
             .map(|epoch| epoch.id);
         let epoch = first.unwrap_or_default();
-        Origin {
+        BootstrapConfig {
             epoch,
-            founders: (self.node.members(), [epoch.founder].into()),
-            source: Some(epoch.founder),
+            initial_members: (self.node.members(), [epoch.source].into()),
+            source: Some(epoch.source),
             is_encrypted: false,
         }
     }
 
-    fn create_replica(&self, id: u64, name: &str, origin: &Origin) -> Result<()> {
+    fn create_replica(&self, id: u64, name: &str, origin: &BootstrapConfig) -> Result<()> {
         let store = self.node.store();
-        let is_founder = self.is_founder(origin);
-        if is_founder && origin.source.is_some() {
+        let is_initial_member = self.is_initial_member(origin);
+        if is_initial_member && origin.source.is_some() {
             if !store.database_exists(name)? {
                 return Err(bonsaidb_store::Error::DatabaseNotFound(name.to_owned()).into());
             }
@@ -94,16 +97,16 @@ impl ReplicaFiles {
         }
         store.replicate(name, None)?;
         let replica = store.replica(name)?;
-        if is_founder {
+        if is_initial_member {
             bootstrap(
                 &replica,
                 id,
                 origin.epoch.first_term(),
-                &origin.founders,
+                &origin.initial_members,
                 &apply_remote_entry,
             )?;
         } else {
-            claim(&replica, id)?;
+            assign_group(&replica, id)?;
         }
         Ok(())
     }

@@ -20,12 +20,12 @@ const STORAGE_FILES: [&str; 4] = ["storage-id", "server-id", "master-keys", "vau
 const LOST_WRITES: &str = "lost-writes.jsonl";
 
 impl ReplicaFiles {
-    /// Exports the transactions of each group after the last one that is `kept`.
+    /// Exports the transactions of each group after the last one that is `target`.
     pub fn export_lost(
         &self,
         folder: &Path,
         replicas: &[(u64, String, Replica)],
-        kept: impl Fn(u64) -> u64,
+        last_common: impl Fn(u64) -> u64,
     ) -> Result<()> {
         let path = folder.join(LOST_WRITES);
         if path.exists() {
@@ -35,7 +35,10 @@ impl ReplicaFiles {
             let (mut file, mut transactions) = (BufWriter::new(file), 0);
             for (id, name, replica) in replicas {
                 Self::apply_all(replica)?;
-                transactions += self.node.storage.export_after(name, kept(*id), &mut file)?;
+                transactions +=
+                    self.node
+                        .storage
+                        .export_after(name, last_common(*id), &mut file)?;
             }
             tracing::warn!(transactions, path = %path.display(), "this node has writes that the cluster has lost");
             Ok(file.flush()?)
@@ -69,21 +72,22 @@ impl ReplicaFiles {
     pub fn quarantine(&self, name: &str, folder: &Path) -> Result<()> {
         self.node.store().replicate(name, None)?;
         self.node.store().replica(name)?.complete_file()?;
-        let kept = folder.join(name).join(DATA_FILE);
+        let target = folder.join(name).join(DATA_FILE);
         fs::create_dir_all(folder.join(name))?;
-        if !kept.exists() {
-            fs::hard_link(self.node.storage.path().join(name).join(DATA_FILE), &kept)?;
+        if !target.exists() {
+            fs::hard_link(self.node.storage.path().join(name).join(DATA_FILE), &target)?;
         }
-        kept.ancestors()
+        target
+            .ancestors()
             .skip(1)
             .take(2)
             .try_for_each(|path| DiskFolder::new(path).sync(""))?;
-        tracing::warn!(db.namespace = name, path = %kept.display(), "quarantined a database");
-        self.empty(name)
+        tracing::warn!(db.namespace = name, path = %target.display(), "quarantined a database");
+        self.reset(name)
     }
 
     /// Replaces a database with an empty replica.
-    pub fn empty(&self, name: &str) -> Result<()> {
+    pub fn reset(&self, name: &str) -> Result<()> {
         let store = self.node.store();
         store.replicate(name, None)?;
         let empty = store.receive(name, RaftSnapshotMeta::default())?;

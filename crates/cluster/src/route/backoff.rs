@@ -4,20 +4,20 @@
 
 use std::time::Duration;
 
-const FIRST: Duration = Duration::from_millis(10);
-const LONGEST: Duration = Duration::from_millis(250);
+const DELAY_MIN: Duration = Duration::from_millis(10);
+const DELAY_MAX: Duration = Duration::from_millis(250);
 
 /// The next pause is about an eighth of the time waited so far, which is the most that it adds to an outage.
 pub(super) struct Backoff(Duration);
 
 impl Backoff {
     pub fn new() -> Self {
-        Self(FIRST)
+        Self(DELAY_MIN)
     }
 
     pub fn advance(&mut self) -> Duration {
         let pause = self.0;
-        self.0 = LONGEST.min(pause + pause / 8);
+        self.0 = DELAY_MAX.min(pause + pause / 8);
         pause
     }
 }
@@ -32,7 +32,10 @@ mod tests {
         let (mut backoff, mut waited, mut attempts) = (Backoff::new(), Duration::ZERO, 0);
         while waited < LEADER_TIMEOUT {
             let pause = backoff.advance();
-            assert!(pause <= FIRST + waited / 8, "{pause:?} after {waited:?}");
+            assert!(
+                pause <= DELAY_MIN + waited / 8,
+                "{pause:?} after {waited:?}"
+            );
             waited += pause;
             attempts += 1;
         }

@@ -32,9 +32,9 @@ pub(super) async fn send(
 ) -> WriteResult {
     let (mut until, mut backoff) = (None, Backoff::new());
     loop {
-        let here = existing(local).await?;
-        let result = if here.access().engine.store.takes_writes() {
-            lead(peers, &here, &request).await
+        let replica = current_replica(local).await?;
+        let result = if replica.access().engine.store.takes_writes() {
+            execute_as_leader(peers, &replica, &request).await
         } else {
             peers.forward(local.name(), &request).await
         };
@@ -52,32 +52,32 @@ pub(super) async fn send(
 }
 
 /// Returns the current replica. Fails if the database was deleted: its handles must not reach a later one of its name.
-pub(super) async fn existing(local: &LocalService) -> Result<LocalService, Error> {
-    let here = local.current().await?;
-    let engine = here.access().engine;
+pub(super) async fn current_replica(local: &LocalService) -> Result<LocalService, Error> {
+    let replica = local.current().await?;
+    let engine = replica.access().engine;
     match engine.store.snapshot_if_open() {
         Err(deleted) if !engine.is_outdated() => Err(deleted.into()),
-        _ => Ok(here),
+        _ => Ok(replica),
     }
 }
 
 /// Executes a request on this node. It is [unavailable](core::Error::is_unavailable) if the node does not lead.
-pub(crate) async fn lead(
+pub(crate) async fn execute_as_leader(
     peers: &dyn Peers,
     local: &LocalService,
     request: &LeaderRequest,
 ) -> WriteResult {
-    let here = prepared(local).await.map_err(retryable)?;
+    let replica = prepared(local).await.map_err(retryable)?;
     let LeaderRequest::Write(write, is_retry) = request else {
-        return here
+        return replica
             .run(build_eager_views)
             .await
             .map(|()| None)
             .map_err(retryable);
     };
-    let result = decide(peers, &here, write, *is_retry).await;
+    let result = commit_write(peers, &replica, write, *is_retry).await;
     // Also after a refusal: the caller is about to read the state that caused it.
-    if here.name() == ADMIN_DATABASE_NAME
+    if replica.name() == ADMIN_DATABASE_NAME
         && !result.as_ref().is_err_and(core::Error::is_unavailable)
     {
         peers.await_admin_applied().await?;
@@ -88,49 +88,50 @@ pub(crate) async fn lead(
 async fn prepared(local: &LocalService) -> Result<LocalService, Error> {
     // Once to create tables, once to open them.
     for _ in 0..2 {
-        let here = local.current().await?;
-        let engine = here.access().engine;
+        let replica = local.current().await?;
+        let engine = replica.access().engine;
         if !(engine.store.takes_writes() && engine.is_prepared()) {
             engine.key_value.flush_async().await?; // Entries from before the database was replicated.
-            let migration = here.commit(false, |access| access.engine.submit_migration());
+            let migration = replica.commit(false, |access| access.engine.submit_migration());
             let remote_writes = migration.await?;
-            here.run(move |here| {
-                here.access().engine.set_prepared(remote_writes);
-                Ok::<_, Error>(())
-            })
-            .await?;
+            replica
+                .run(move |replica| {
+                    replica.access().engine.set_prepared(remote_writes);
+                    Ok::<_, Error>(())
+                })
+                .await?;
         }
         if !engine.is_outdated() {
-            return Ok(here);
+            return Ok(replica);
         }
     }
     Err(core::Error::unavailable("the leader cannot open the tables of the database").into())
 }
 
 /// A view that cannot be built does not stop the others.
-fn build_eager_views(here: &Database) -> Result<(), Error> {
-    let engine = here.access().engine;
+fn build_eager_views(replica: &Database) -> Result<(), Error> {
+    let engine = replica.access().engine;
     let eager = engine.views().filter(|view| view.policy.is_eager());
     eager
         .map(|view| view.build(engine))
         .fold(Ok(()), Result::and)
 }
 
-async fn decide(
+async fn commit_write(
     peers: &dyn Peers,
-    here: &LocalService,
+    replica: &LocalService,
     write: &Arc<Write>,
     is_retry: bool,
 ) -> WriteResult {
-    let engine = here.access().engine;
+    let engine = replica.access().engine;
     let foreign_writes = engine.store.foreign_writes();
     let keys = write
         .keys
         .as_ref()
         .map_or(0, |keys| keys.conditions.len() + keys.operations.len());
-    let is_quick = keys <= INLINE_KEYS_MAX && here.is_quick_to_plan(&write.documents.operations);
+    let is_quick = keys <= INLINE_KEYS_MAX && replica.is_quick_to_plan(&write.documents.operations);
     let (planned, refused) = (Arc::clone(write), Arc::clone(write));
-    let committed = here.commit(is_quick, move |access| {
+    let committed = replica.commit(is_quick, move |access| {
         access.engine.writer.submit(planned.borrowed(access.wait))
     });
     let refusal = match committed.await.map_err(retryable) {
@@ -140,7 +141,7 @@ async fn decide(
     };
     if is_retry {
         // This commit confirms it.
-        let recorded = here.commit(false, move |access| {
+        let recorded = replica.commit(false, move |access| {
             let writer = &access.engine.writer;
             writer.submit_refusal(
                 refused.borrowed(access.wait),
@@ -150,7 +151,7 @@ async fn decide(
         return recorded.await.map_err(retryable);
     }
     let current = RequestContext::at(ReadLevel::Current);
-    if peers.catch_up(here.name(), &current, deadline()).await?
+    if peers.catch_up(replica.name(), &current, deadline()).await?
         && engine.store.foreign_writes() == foreign_writes
         && !engine.store.is_replaced()
     {

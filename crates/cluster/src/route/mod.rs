@@ -23,7 +23,7 @@ use bonsaidb_core::connection::{AsyncPages, Selection};
 use bonsaidb_core::request::{AsyncService, Request, Response, Scope};
 use bonsaidb_local::DatabaseNonBlocking;
 use bonsaidb_local::node_support::LocalService;
-pub(crate) use leader::{lead, retryable};
+pub(crate) use leader::{execute_as_leader, retryable};
 pub(crate) use peers::{
     ForwardedRead, LeaderRequest, Peers, ReadOutput, ReplicaRead, WriteResult, deadline,
 };
@@ -31,7 +31,7 @@ pub(crate) use read::Reader;
 pub(crate) use tokens::Tokens;
 pub(crate) use write::Writer;
 
-use crate::outbox::Published;
+use crate::outbox::PubSubMessage;
 
 /// A replicated database as a service.
 pub(crate) struct Route {
@@ -56,7 +56,7 @@ impl AsyncService for Route {
                 }
             }
             (_, Request::Publish(topics, payload)) => {
-                peers.publish(Published {
+                peers.publish(PubSubMessage {
                     database: local.name().to_owned(),
                     topics,
                     payload,

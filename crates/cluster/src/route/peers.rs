@@ -14,7 +14,7 @@ use bonsaidb_engine::write::Restored;
 use serde::{Deserialize, Serialize};
 
 use super::tokens::Tokens;
-use crate::outbox::Published;
+use crate::outbox::PubSubMessage;
 
 /// The time that a request waits for a leader. An election takes less than two seconds.
 pub(super) const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -53,7 +53,7 @@ pub(crate) trait Peers: Send + Sync {
     fn watch(&self, database: &str);
 
     /// Delivers a message to the subscribers on all nodes, once for each token.
-    fn publish(&self, message: Published);
+    fn publish(&self, message: PubSubMessage);
 
     /// Returns the time by the leader's clock.
     fn now(&self) -> Timestamp;

@@ -42,13 +42,13 @@ impl<'a> Reader<'a> {
     pub async fn read(&self, read: ReplicaRead) -> Result<ReadOutput> {
         let (name, until, mut backoff) = (self.local.name(), deadline(), Backoff::new());
         loop {
-            if let Some((_, output)) = self.read_here(&read).await? {
+            if let Some((_, output)) = self.read_local(&read).await? {
                 return Ok(output);
             }
             if let ReplicaRead::Request(Request::FollowTransactions { .. }) = read {
                 self.peers.watch(name);
             }
-            leader::existing(self.local).await?;
+            leader::current_replica(self.local).await?;
             let forwarded = ForwardedRead {
                 read: read.clone(),
                 context: self.context,
@@ -64,7 +64,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads this node's replica, and returns it with the output. Returns `None` if the node has none.
-    pub async fn read_here(
+    pub async fn read_local(
         &self,
         read: &ReplicaRead,
     ) -> Result<Option<(LocalService, ReadOutput)>> {
@@ -78,8 +78,8 @@ impl<'a> Reader<'a> {
             {
                 return Ok(None);
             }
-            let here = self.local.current().await?;
-            let engine = here.access().engine;
+            let replica = self.local.current().await?;
+            let engine = replica.access().engine;
             if before.store.is_replaced() && !engine.store.is_replaced() {
                 continue; // The database may have moved away meanwhile.
             }
@@ -87,7 +87,7 @@ impl<'a> Reader<'a> {
                 let text = format!("this node has no replica of database `{name}` yet");
                 Err(Error::unavailable(text))
             } else {
-                self.execute(&here, read.clone()).await
+                self.execute(&replica, read.clone()).await
             };
             match output {
                 Err(_) if engine.is_outdated() && Instant::now() < until => {}
@@ -99,18 +99,18 @@ impl<'a> Reader<'a> {
                         Some(leader::send(self.peers, self.local, LeaderRequest::Prepare).await);
                     (until, context) = (deadline(), RequestContext::at(ReadLevel::Current));
                 }
-                output => return Ok(Some((here, output?))),
+                output => return Ok(Some((replica, output?))),
             }
         }
     }
 
-    async fn execute(&self, here: &LocalService, read: ReplicaRead) -> Result<ReadOutput> {
+    async fn execute(&self, replica: &LocalService, read: ReplicaRead) -> Result<ReadOutput> {
         // Entries expire by the leader's clock.
         let now = self.peers.now();
         Ok(match read {
             ReplicaRead::Request(Request::KeyOperation(get)) => {
-                let read = move |here: &Database| {
-                    Ok::<_, Error>(match here.access().engine.key_value.committed(&get)? {
+                let read = move |replica: &Database| {
+                    Ok::<_, Error>(match replica.access().engine.key_value.committed(&get)? {
                         // Only the leader decides that, by a write.
                         Some(entry) if entry.expires_soon(now) => {
                             ReadOutput::NeedsLeader(Request::KeyOperation(get))
@@ -120,19 +120,19 @@ impl<'a> Reader<'a> {
                         ),
                     })
                 };
-                here.run(read).await?
+                replica.run(read).await?
             }
             ReplicaRead::Request(Request::ListKeys(range)) => {
-                let keys =
-                    here.run(move |here| here.access().engine.key_value.list_at(&range, now));
+                let keys = replica
+                    .run(move |replica| replica.access().engine.key_value.list_at(&range, now));
                 ReadOutput::Response(keys.await?.into())
             }
-            ReplicaRead::Request(request) => ReadOutput::Response(here.call(request).await?),
+            ReplicaRead::Request(request) => ReadOutput::Response(replica.call(request).await?),
             ReplicaRead::Scan(selection, page_bytes) => {
-                ReadOutput::Pages(Some(here.scan(selection, page_bytes).await?))
+                ReadOutput::Pages(Some(replica.scan(selection, page_bytes).await?))
             }
             ReplicaRead::Deletions(query) => {
-                let deletions = here.run(move |here| here.access().deletions(&query));
+                let deletions = replica.run(move |replica| replica.access().deletions(&query));
                 ReadOutput::NeedsLeader(Request::Transaction(deletions.await?))
             }
         })

@@ -15,20 +15,20 @@ pub(crate) struct Tokens(Arc<Mutex<Vec<WriteToken>>>);
 /// The token of a write that is under way.
 pub(crate) struct Slot {
     pub token: WriteToken,
-    home: Option<Tokens>,
+    pool: Option<Tokens>,
 }
 
 impl Tokens {
     /// Returns the caller's token, or one of this node.
     pub fn take(&self, given: Option<WriteToken>) -> Result<Slot> {
         if let Some(token) = given {
-            return Ok(Slot { token, home: None });
+            return Ok(Slot { token, pool: None });
         }
         let free = lock(&self.0).pop();
         let mut token = free.map_or_else(new_slot, Ok)?;
         token.number += 1;
-        let home = Some(self.clone());
-        Ok(Slot { token, home })
+        let pool = Some(self.clone());
+        Ok(Slot { token, pool })
     }
 }
 
@@ -44,8 +44,8 @@ fn new_slot() -> Result<WriteToken> {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        if let Some(home) = &self.home {
-            lock(&home.0).push(self.token);
+        if let Some(pool) = &self.pool {
+            lock(&pool.0).push(self.token);
         }
     }
 }

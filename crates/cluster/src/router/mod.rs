@@ -26,7 +26,7 @@ use crate::control::Placer;
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
-use crate::outbox::Published;
+use crate::outbox::PubSubMessage;
 use crate::peers::PeerTable;
 use crate::protocol::PeerRequest;
 use crate::pubsub::PubSub;
@@ -87,10 +87,10 @@ impl Router {
 
     /// Whether the local replica serves reads. Otherwise they are forwarded.
     fn serves_reads(&self, running: &RunningGroup) -> bool {
-        let has_arrived = !running.is_catching_up() || self.leases.is_isolated();
+        let is_caught_up = !running.is_catching_up() || self.leases.is_isolated();
         running.id == ADMIN_GROUP
             || running.group.is_elected() && !running.group.is_terminated()
-            || has_arrived
+            || is_caught_up
                 && self.groups.catalog().is_assigned(running.id, self.node.id)
                 && running.is_initialized()
     }
@@ -103,7 +103,7 @@ impl Router {
 
     /// Whether a read can proceed without contacting the leader.
     fn may_read(&self, running: &RunningGroup, context: &RequestContext) -> bool {
-        let (group, passed) = (&running.group, running.barrier.passed());
+        let (group, confirmed_at) = (&running.group, running.barrier.confirmed_at());
         if group.is_sole_voter() && !group.is_terminated() {
             // No other node can lead. But after a start, this one has not applied all that it has acknowledged.
             return group.is_leading();
@@ -116,18 +116,20 @@ impl Router {
                 }
                 // Only the leader knows the writes that went through this node before its restart.
                 let has_no_voter = || group.voters().iter().all(|node| self.peers.is_down(*node));
-                (passed.is_some() || self.leases.is_isolated() || has_no_voter())
+                (confirmed_at.is_some() || self.leases.is_isolated() || has_no_voter())
                     && running.is_initialized()
                     && group.applied().is_ok_and(|applied| applied >= needed)
             }
             ReadLevel::Within(Duration::MAX) => running.is_initialized(),
-            ReadLevel::Within(time) => passed.is_some_and(|passed| passed.elapsed() <= time),
+            ReadLevel::Within(time) => {
+                confirmed_at.is_some_and(|confirmed_at| confirmed_at.elapsed() <= time)
+            }
             _ => false,
         }
     }
 
     /// Runs `work` on the runtime of the node.
-    async fn spawned<T: Send + 'static, F>(&self, work: impl FnOnce(Arc<Self>) -> F) -> Result<T>
+    async fn on_runtime<T: Send + 'static, F>(&self, work: impl FnOnce(Arc<Self>) -> F) -> Result<T>
     where
         F: Future<Output = Result<T>> + Send + 'static,
     {
@@ -147,7 +149,7 @@ impl Router {
         since: Instant,
         deadline: Instant,
     ) -> bool {
-        let confirmed = self.spawned(|this| async move {
+        let confirmed = self.on_runtime(|this| async move {
             let is_needless = || {
                 context.is_some_and(|context| {
                     !this.serves_reads(&running) || this.may_read(&running, &context)
@@ -167,7 +169,7 @@ impl Router {
             return;
         }
         for leader in self.peers.leaders_of(database) {
-            let response = self.spawned(|this| async move {
+            let response = self.on_runtime(|this| async move {
                 let request = PeerRequest::ReadIndex {
                     group: this.groups.channel(id),
                     from: this.node.id,
@@ -226,7 +228,7 @@ impl Router {
 #[async_trait]
 impl Peers for Router {
     async fn acquire_lease(&self, level: Option<ReadLevel>) -> Result<(), core::Error> {
-        let (since, deadline) = (Instant::now(), self.leases.limit(deadline()));
+        let (since, deadline) = (Instant::now(), self.leases.cap_deadline(deadline()));
         while !self.groups.holds_lease() {
             if let Ok(admin) = self.groups.admin() {
                 let is_done = if level.unwrap_or_else(|| admin.level()) == ReadLevel::Current {
@@ -245,8 +247,9 @@ impl Peers for Router {
     }
 
     async fn await_admin_applied(&self) -> Result<(), core::Error> {
-        let spread = self.spawned(|this| async move { this.leases.await_admin_applied().await });
-        spread.await.map_err(core::Error::unavailable)
+        let applied =
+            self.on_runtime(|this| async move { this.leases.await_admin_applied().await });
+        applied.await.map_err(core::Error::unavailable)
     }
 
     async fn catch_up(
@@ -255,7 +258,7 @@ impl Peers for Router {
         context: &RequestContext,
         deadline: Instant,
     ) -> Result<bool, core::Error> {
-        let (since, deadline) = (Instant::now(), self.leases.limit(deadline));
+        let (since, deadline) = (Instant::now(), self.leases.cap_deadline(deadline));
         loop {
             if let Some(running) = self.readable(database) {
                 if self.may_read(&running, context)
@@ -283,7 +286,7 @@ impl Peers for Router {
         let is_current =
             database == ADMIN_DATABASE_NAME || catalog.is_applied.load(Ordering::Acquire);
         let (group, request) = (catalog.id(database).filter(|_| is_current), request.clone());
-        let response = self.spawned(|this| async move {
+        let response = self.on_runtime(|this| async move {
             let group = group.ok_or(Error::NoLeader)?;
             let request = PeerRequest::Forward {
                 group: this.groups.channel(group),
@@ -306,8 +309,9 @@ impl Peers for Router {
     ) -> Result<ReadOutput, core::Error> {
         read.context.bookmark = read.context.bookmark.max(self.bookmark(database));
         let id = self.groups.catalog().id(database);
-        let begun = self
-            .spawned(|this| async move { this.begin_read(id.ok_or(Error::NoLeader)?, read).await });
+        let begun = self.on_runtime(|this| async move {
+            this.begin_read(id.ok_or(Error::NoLeader)?, read).await
+        });
         let (mut output, call) = begun.await.map_err(|_| self.unavailable(database))?;
         if let Ok(ReadOutput::Pages(pages)) = &mut output {
             *pages = Some(Box::new(RemotePages(Some(call))));
@@ -316,7 +320,7 @@ impl Peers for Router {
     }
 
     async fn sleep(&self, time: Duration) -> Result<(), core::Error> {
-        let slept = self.spawned(|_| async move {
+        let slept = self.on_runtime(|_| async move {
             tokio::time::sleep(time).await;
             Ok(())
         });
@@ -331,7 +335,7 @@ impl Peers for Router {
         }
     }
 
-    fn publish(&self, message: Published) {
+    fn publish(&self, message: PubSubMessage) {
         self.pubsub.broadcast(message);
     }
 

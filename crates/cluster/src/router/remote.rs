@@ -14,7 +14,9 @@ use tokio::time::{sleep, timeout};
 use super::Router;
 use crate::mesh::{Call, Responder, encode};
 use crate::protocol::PeerRequest;
-use crate::route::{ForwardedRead, LeaderRequest, Peers, ReadOutput, Reader, lead, retryable};
+use crate::route::{
+    ForwardedRead, LeaderRequest, Peers, ReadOutput, Reader, execute_as_leader, retryable,
+};
 use crate::tasks::{Offload, POLL_INTERVAL, abort_if};
 use crate::{Error, Result};
 
@@ -34,7 +36,7 @@ impl Router {
             return Err(Error::NoLeader); // The name may have been reused by another database.
         }
         let result = match local {
-            Ok(local) => lead(self, &local, &request).await,
+            Ok(local) => execute_as_leader(self, &local, &request).await,
             Err(error) => Err(retryable(error)),
         };
         Ok(encode(&(result, running.group.applied()?))?)
@@ -110,7 +112,7 @@ impl Router {
             context: read.context,
         };
         Ok(reader
-            .read_here(&read.read)
+            .read_local(&read.read)
             .await?
             .map(|(_, output)| output))
     }

@@ -46,18 +46,18 @@ impl Cluster for Router {
     fn local_replica(&self, database: &Database) -> Result<Database, core::Error> {
         let (local, name) = (LocalService::from(database), database.name());
         self.await_lease(database.context().level)?;
-        let error = match block_on(Reader::new(self, &local).read_here(&BARRIER)) {
-            Ok(Some((here, _))) => return Ok(Database::clone(&here)),
+        let error = match block_on(Reader::new(self, &local).read_local(&BARRIER)) {
+            Ok(Some((replica, _))) => return Ok(Database::clone(&replica)),
             Ok(None) => bonsaidb_local::Error::Elsewhere(name.to_owned()).into(),
             Err(error) if error.is_unavailable() && self.has_lease() => error,
             Err(error) => return Err(error),
         };
-        let here = block_on(local.current())?;
+        let replica = block_on(local.current())?;
         if !self.is_initialized(name) {
             return Err(error);
         }
         tracing::warn!(db.namespace = name, "this replica may lack the last writes");
-        Ok(Database::clone(&here))
+        Ok(Database::clone(&replica))
     }
 
     fn restore(
@@ -84,7 +84,7 @@ impl Cluster for Router {
 
 impl bonsaidb_local::node_support::Placement for Router {
     fn provide(&self, database: &str) -> Result<(), core::Error> {
-        let provided = self.spawned(|_| Arc::clone(&self.groups).provide(database.to_owned()));
+        let provided = self.on_runtime(|_| Arc::clone(&self.groups).provide(database.to_owned()));
         block_on(provided).map_err(core::Error::unavailable)
     }
 
@@ -100,12 +100,12 @@ impl bonsaidb_local::node_support::Placement for Router {
     fn origins(
         &self,
         database: &str,
-        parts: usize,
-        is_filled: bool,
+        shards: usize,
+        has_data: bool,
         is_encrypted: bool,
     ) -> Result<Vec<Vec<u8>>, core::Error> {
-        let origin = |placement| self.placer.origin(&placement, is_filled, is_encrypted);
-        let placements = self.placer.place_new(database, parts);
+        let origin = |placement| self.placer.origin(&placement, has_data, is_encrypted);
+        let placements = self.placer.place_new(database, shards);
         let origins = placements.and_then(|all| all.into_iter().map(origin).collect());
         origins.map_err(|error| match error {
             Error::Refused(text) => core::Error::invalid_request(text),

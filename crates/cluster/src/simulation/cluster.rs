@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::history::History;
 use super::network::Network;
-use super::node::{DATABASES, FOUNDERS, Node};
+use super::node::{DATABASES, INITIAL_NODES, Node};
 use crate::{Member, NodeId};
 
 /// The timeout for progress in a cluster without faults.
@@ -21,7 +21,7 @@ pub(super) struct Cluster {
     pub nodes: Vec<Node>,
     pub network: Network,
     pub history: History,
-    /// Whether the voters may differ from the founders, or a founder has been lost.
+    /// Whether the voters may differ from the initial nodes, or one of them has been lost.
     pub has_other_members: bool,
     change: Option<JoinHandle<()>>,
 }
@@ -30,7 +30,7 @@ impl Cluster {
     /// Starts three voters, and waits for a leader.
     pub async fn start(configure: impl Fn(&mut Node)) -> Self {
         let mut cluster = Self {
-            nodes: FOUNDERS.map(Node::founder).collect(),
+            nodes: INITIAL_NODES.map(Node::initial).collect(),
             network: Network::default(),
             history: History::default(),
             has_other_members: false,
@@ -211,7 +211,7 @@ impl Cluster {
             let group = node.group()?;
             Some(format!(
                 "  node {}: leader {:?}, admits {}, over {}, voters {:?}, applied {:?}, replicated {:?}",
-                node.id, group.leader(), group.is_leading(), group.is_terminated(), group.members().1, group.applied(), group.replicated(),
+                node.id, group.leader(), group.is_leading(), group.is_terminated(), group.members().1, group.applied(), group.match_indexes(),
             ))
         });
         lines.collect::<Vec<_>>().join("\n")

@@ -21,7 +21,7 @@ use crate::{Member, NodeId};
 
 /// The databases, by the numbers of their groups. Writers use the first.
 pub(super) const DATABASES: [&str; 2] = ["busy", "idle"];
-pub(super) const FOUNDERS: RangeInclusive<NodeId> = 1..=3;
+pub(super) const INITIAL_NODES: RangeInclusive<NodeId> = 1..=3;
 /// The most pending transactions on a node. They must fit into half a memtable, or `submit` would block the only
 /// thread.
 const WAITING_MAX: usize = 8;
@@ -35,14 +35,15 @@ const RETENTION: Retention = Retention {
     ack_timeout: Duration::from_millis(500),
 };
 
-/// The disk that each founder begins with.
+/// The disk that each initial node begins with.
 static FOUNDED: LazyLock<FaultyFolder> = LazyLock::new(|| {
     let folder = FaultyFolder::new(0);
     let store = open(&folder);
-    let nodes = FOUNDERS
+    let nodes = INITIAL_NODES
         .map(|id| (id, Member::default()))
         .collect::<BTreeMap<_, _>>();
-    let members = encode_members(&Members::new(vec![FOUNDERS.collect()], nodes).unwrap()).unwrap();
+    let members =
+        encode_members(&Members::new(vec![INITIAL_NODES.collect()], nodes).unwrap()).unwrap();
     for name in DATABASES {
         let database = store.database(name).unwrap();
         database
@@ -84,7 +85,7 @@ pub(super) struct Up {
 }
 
 impl Node {
-    pub fn founder(id: NodeId) -> Self {
+    pub fn initial(id: NodeId) -> Self {
         Self {
             folder: FOUNDED.crash_image(0),
             ..Self::empty(id)

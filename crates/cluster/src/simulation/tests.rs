@@ -240,7 +240,8 @@ fn a_snapshot_reports_progress_and_resumes_after_both_nodes_crash() {
         cluster.load(30, 2).await;
         cluster.network.links().snapshot_delay = Duration::from_millis(200);
         cluster.heal().await;
-        let received = |cluster: &Cluster| cluster.nodes[follower].group().unwrap().received();
+        let received =
+            |cluster: &Cluster| cluster.nodes[follower].group().unwrap().snapshot_progress();
         let has_begun = |cluster: &Cluster| received(cluster).is_some_and(|(done, _)| done > 0);
         while received(&cluster).is_none() {
             cluster.load(1, 1).await;

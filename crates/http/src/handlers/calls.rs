@@ -9,7 +9,7 @@ pub async fn call(context: RequestContext<'_>, _: &mut Query) -> Result<Response
         return Err(Problem::new(404, "api-not-found", detail));
     };
     let response = apis
-        .call(context.name(0), context.request.body.clone())
+        .call(context.param(0), context.request.body.clone())
         .await?;
     Ok(Response::new(200, response))
 }

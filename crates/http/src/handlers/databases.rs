@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Problem, Query, RequestContext, Response, Result};
-use crate::lookup::{Collection, short};
+use crate::lookup::{Collection, short_name};
 
 /// Lists the databases.
 pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
@@ -44,26 +44,26 @@ pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
         false,
     );
     created.await?;
-    Ok(Response::done())
+    Ok(Response::no_content())
 }
 
 /// Deletes a database.
 pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
-    if query.take("confirm").as_deref() != Some(context.name(0)) {
+    if query.take("confirm").as_deref() != Some(context.param(0)) {
         return Err(Problem::invalid(format!(
             "to delete this database, repeat its name: `?confirm={}`",
-            context.name(0)
+            context.param(0)
         )));
     }
-    context.storage.delete_database(context.name(0)).await?;
-    Ok(Response::done())
+    context.storage.delete_database(context.param(0)).await?;
+    Ok(Response::no_content())
 }
 
 /// The file and index statistics of a database.
 struct FileStatistics {
     bytes: u64,
     /// The number of documents that each view has not indexed yet.
-    behind: HashMap<ViewName, u64>,
+    lag: HashMap<ViewName, u64>,
     index_bytes: HashMap<ViewName, u64>,
 }
 
@@ -75,13 +75,13 @@ impl FileStatistics {
             .iter()
             .filter_map(|view| Some((view.clone(), inspection.index_bytes(view).ok()?)))
             .collect();
-        let behind = views.into_iter().filter_map(|view| {
-            let behind = inspection.documents_behind(&view).transpose()?;
-            Some(behind.map(|behind| (view, behind)))
+        let lag = views.into_iter().filter_map(|view| {
+            let lag = inspection.documents_behind(&view).transpose()?;
+            Some(lag.map(|lag| (view, lag)))
         });
         Ok(Self {
             bytes: inspection.file_bytes()?,
-            behind: behind.collect::<Result<_, _>>()?,
+            lag: lag.collect::<Result<_, _>>()?,
             index_bytes,
         })
     }
@@ -99,11 +99,11 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
         .iter()
         .flat_map(|name| schematic.views_in_collection(name));
     let views = views.map(view::Serialized::view_name).collect::<Vec<_>>();
-    let (storage, database_name) = (context.storage.to_blocking(), context.name(0).to_owned());
+    let (storage, database_name) = (context.storage.to_blocking(), context.param(0).to_owned());
     let read = move || FileStatistics::read(&storage, &database_name, views);
-    let stored = match local::run_blocking(read).await {
+    let statistics = match local::run_blocking(read).await {
         Err(local::Error::Core(Error::PermissionDenied(_)) | local::Error::Elsewhere(_)) => None,
-        stored => Some(stored?),
+        statistics => Some(statistics?),
     };
     for name in names {
         let collection = Collection::of(schematic, name);
@@ -116,21 +116,21 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
             }
         }
         let views = schematic.views_in_collection(name).map(|view| {
-            let behind = stored.as_ref().map(|stored| {
-                let behind = stored.behind.get(&view.view_name()).copied();
-                behind.map_or_else(|| documents.clone(), Value::from)
+            let lag = statistics.as_ref().map(|statistics| {
+                let lag = statistics.lag.get(&view.view_name()).copied();
+                lag.map_or_else(|| documents.clone(), Value::from)
             });
             json!({
                 "name": view.view_name().name.to_string(),
-                "behind": behind,
-                "bytes": stored.as_ref().and_then(|stored| stored.index_bytes.get(&view.view_name())),
+                "behind": lag,
+                "bytes": statistics.as_ref().and_then(|statistics| statistics.index_bytes.get(&view.view_name())),
                 "key": view.key_layout().to_string(),
                 "policy": format!("{:?}", view.update_policy()).to_lowercase(),
                 "version": view.version(),
             })
         });
         collections.push(json!({
-            "name": short(name),
+            "name": short_name(name),
             "id": collection.layout.to_string(),
             "documents": documents,
             "version": schematic.collection_version(name),
@@ -138,9 +138,9 @@ pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<
         }));
     }
     let mut description = json!({
-        "name": context.name(0),
+        "name": context.param(0),
         "schema": schematic.name.to_string(),
-        "bytes": stored.as_ref().map(|stored| stored.bytes),
+        "bytes": statistics.as_ref().map(|statistics| statistics.bytes),
         "collections": collections,
     });
     if let shards @ 2.. = database.count_shards().await? {

@@ -8,7 +8,7 @@ use bonsaidb_local::AsyncDatabase;
 use serde_json::{Value, json};
 
 use super::{Problem, Query, Request, RequestContext, Response, Result, import};
-use crate::lookup::{Collection, is_revision};
+use crate::lookup::{Collection, matches_revision};
 
 /// The maximum number of attempts of an unconditional change that conflicts with other writers.
 const ATTEMPTS_MAX: usize = 64;
@@ -21,16 +21,16 @@ pub async fn get(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
     let document = target.stored().await?;
     let revision = format!("\"{}\"", document.header.revision);
     // A proxy that compresses makes the tag weak.
-    let known = context
+    let etags = context
         .request
         .header("if-none-match")
         .unwrap_or_default()
         .split(',');
-    if known
+    if etags
         .map(|tag| tag.trim().trim_start_matches("W/"))
         .any(|tag| tag == revision)
     {
-        return Ok(Response::unchanged().with_header("etag", revision));
+        return Ok(Response::not_modified().with_header("etag", revision));
     }
     let mut body = Vec::new();
     target.collection.write(&document.contents, &mut body)?;
@@ -40,7 +40,7 @@ pub async fn get(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
 /// Adds one or several documents.
 pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let database = context.database().await?;
-    let collection = Collection::find(&database, context.name(1))?;
+    let collection = Collection::find(&database, context.param(1))?;
     if context.request.is_ndjson() {
         return import::add(&database, collection, context.request, query).await;
     }
@@ -65,7 +65,7 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
     let operation = match conditions {
         [Some(_), None] => {
             let header = target.stored().await.map_err(precondition_failed)?.header;
-            target.check(expected(context.request), &header)?;
+            target.check(expected_revision(context.request), &header)?;
             let update = Operation::update(name, header, contents);
             let updated = apply(database, collection, update, 200, &document.ignored).await;
             return updated.map_err(precondition_failed);
@@ -85,7 +85,7 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
 pub async fn patch(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let target = DocumentRef::of(&context).await?;
 
-    let revision = expected(context.request);
+    let revision = expected_revision(context.request);
     target
         .change(revision, |document| {
             let contents = target
@@ -100,7 +100,7 @@ pub async fn patch(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
 /// Deletes a document.
 pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let target = DocumentRef::of(&context).await?;
-    let revision = expected(context.request);
+    let revision = expected_revision(context.request);
     let name = &target.collection.name;
     let delete = |document: OwnedDocument| Ok(Operation::delete(name.clone(), document.header));
     target.change(revision, delete).await
@@ -115,7 +115,7 @@ fn precondition_failed(mut problem: Problem) -> Problem {
 }
 
 /// The revision that a change expects.
-fn expected(request: &Request) -> Option<&str> {
+fn expected_revision(request: &Request) -> Option<&str> {
     let revision = request.header("if-match")?;
     let revision = revision.strip_prefix("W/").unwrap_or(revision);
     Some(revision.trim_matches('"')).filter(|revision| *revision != "*")
@@ -131,8 +131,8 @@ struct DocumentRef {
 impl DocumentRef {
     async fn of(context: &RequestContext<'_>) -> Result<Self> {
         let database = context.database().await?;
-        let collection = Collection::find(&database, context.name(1))?;
-        let id = collection.id(context.name(2))?;
+        let collection = Collection::find(&database, context.param(1))?;
+        let id = collection.id(context.param(2))?;
         Ok(Self {
             database,
             collection,
@@ -153,9 +153,9 @@ impl DocumentRef {
         revision: Option<&str>,
         change: impl Fn(OwnedDocument) -> Result<Operation>,
     ) -> Result<Response> {
-        let mut tries = 0;
+        let mut attempts = 0;
         loop {
-            tries += 1;
+            attempts += 1;
             let if_expected = |problem| match revision {
                 Some(_) => precondition_failed(problem),
                 None => problem,
@@ -166,7 +166,7 @@ impl DocumentRef {
             let outcome = apply(&self.database, &self.collection, operation, 200, &[]).await;
             let is_conflict =
                 |problem: &Problem| problem.status == 409 && problem.revision.is_some();
-            let may_retry = revision.is_none() && tries < ATTEMPTS_MAX;
+            let may_retry = revision.is_none() && attempts < ATTEMPTS_MAX;
             if !(may_retry && outcome.as_ref().is_err_and(is_conflict)) {
                 return outcome.map_err(if_expected);
             }
@@ -176,7 +176,7 @@ impl DocumentRef {
     /// Fails with 412 unless the document has the expected revision.
     fn check(&self, expected: Option<&str>, header: &Header) -> Result<()> {
         match expected {
-            Some(expected) if !is_revision(header.revision, expected) => {
+            Some(expected) if !matches_revision(header.revision, expected) => {
                 self.database.as_blocking().count_conflict();
                 let revision = header.revision.to_string();
                 let detail = format!(
@@ -202,7 +202,7 @@ async fn apply(
 ) -> Result<Response> {
     let results = database.apply_transaction(Transaction::from(operation));
     let Some(OperationResult::DocumentUpdated { header, .. }) = results.await?.pop() else {
-        return Ok(Response::done());
+        return Ok(Response::no_content());
     };
     let response = Response::json(status, &written(collection, &header, ignored))?;
     Ok(response.with_header("etag", format!("\"{}\"", header.revision)))

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{BodyStream, Problem, Query, Request, RequestContext, Response, Result};
-use crate::lookup::{Collection, short};
+use crate::lookup::{Collection, short_name};
 use crate::server_sent::{COMMENT, HEARTBEAT_INTERVAL, event};
 
 /// The route that produces its own events, instead of a live query.
@@ -30,9 +30,9 @@ pub const PATH: &str = "/db/{database}/events";
 /// Publishes the body to the topic in the path.
 pub async fn publish(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let message = Json::parse(&context.request.body)?;
-    let topic = context.name(1).to_owned();
+    let topic = context.param(1).to_owned();
     context.database().await?.publish(&topic, &message).await?;
-    Ok(Response::done())
+    Ok(Response::no_content())
 }
 
 /// Streams the messages of `topics` and the changes of the collections in `changes`. Both may be repeated. Changes
@@ -57,19 +57,19 @@ pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Re
             "`after` applies only to `changes`: pub/sub messages are not stored",
         ));
     }
-    let after = last_seen(context.request)?.or(after);
-    let changes = Changes::begin(database, collections, after).await?;
-    let has_events = context.request.accepts_events();
+    let after = last_event_id(context.request)?.or(after);
+    let changes = ChangeFeed::begin(database, collections, after).await?;
+    let is_sse = context.request.accepts_events();
     let stream = EventStream {
         subscriber,
         topics,
         changes,
         lost: 0,
-        has_events,
+        is_sse,
         is_new: true,
         is_finished: false,
     };
-    Ok(if has_events {
+    Ok(if is_sse {
         Response::event_stream(stream)
     } else {
         Response::ndjson(stream)
@@ -77,7 +77,7 @@ pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Re
 }
 
 /// Returns the `Last-Event-ID` of a reconnecting client. It overrides `after`, since the URL is unchanged.
-fn last_seen(request: &Request) -> Result<Option<u64>> {
+fn last_event_id(request: &Request) -> Result<Option<u64>> {
     let id = request.header("last-event-id");
     let id = id.filter(|id| !id.is_empty()).map(str::parse);
     let invalid = |_| Problem::invalid("`Last-Event-ID` must be a transaction id");
@@ -87,7 +87,7 @@ fn last_seen(request: &Request) -> Result<Option<u64>> {
 type PendingRead = Pin<Box<dyn Future<Output = Result<TransactionsAfter, Error>> + Send>>;
 
 /// The changes of some collections.
-struct Changes {
+struct ChangeFeed {
     database: AsyncDatabase,
     collections: Vec<Collection>,
     /// The last transaction that was read.
@@ -96,7 +96,7 @@ struct Changes {
     pending_read: PendingRead,
 }
 
-impl Changes {
+impl ChangeFeed {
     async fn begin(
         database: AsyncDatabase,
         collections: Vec<Collection>,
@@ -116,13 +116,13 @@ impl Changes {
             changes.last = last.unwrap_or_default();
         }
         // Read now, so that an error can still set the status.
-        let first = changes.after_last(false).await?;
+        let first = changes.read_next(false).await?;
         changes.check(&first)?;
         changes.pending_read = Box::pin(ready(Ok(first)));
         Ok(changes)
     }
 
-    fn after_last(&self, wait: bool) -> PendingRead {
+    fn read_next(&self, wait: bool) -> PendingRead {
         let (database, last) = (self.database.clone(), self.last);
         let only = match self.collections.as_slice() {
             [only] => Some(only.name.clone()),
@@ -146,7 +146,7 @@ impl Changes {
         let after = after?;
         self.check(&after)?;
         self.last = after.last_id;
-        self.pending_read = self.after_last(true);
+        self.pending_read = self.read_next(true);
         let executed = after.executed.iter();
         Ok(executed.filter_map(|one| self.item(one)).collect())
     }
@@ -156,7 +156,7 @@ impl Changes {
         let changes = changes.filter_map(|(name, changed)| {
             let collection = self.collections.iter().find(|one| one.name == *name)?;
             let mut change = json!({
-                "collection": short(name),
+                "collection": short_name(name),
                 "id": collection.id_json(&changed.id),
             });
             if changed.deleted {
@@ -177,11 +177,11 @@ type Item = (Option<u64>, Value);
 struct EventStream {
     subscriber: Subscriber,
     topics: Vec<String>,
-    changes: Changes,
+    changes: ChangeFeed,
     /// The number of lost messages that were reported to the client.
     lost: u64,
     /// Whether the format is server-sent events rather than NDJSON.
-    has_events: bool,
+    is_sse: bool,
     is_new: bool,
     is_finished: bool,
 }
@@ -193,7 +193,7 @@ impl BodyStream for EventStream {
     }
 
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        if self.has_events && std::mem::take(&mut self.is_new) {
+        if self.is_sse && std::mem::take(&mut self.is_new) {
             return Ok(Some(self.position_event()));
         }
         while !self.is_finished {
@@ -209,7 +209,7 @@ impl BodyStream for EventStream {
                 },
                 // A heartbeat, since proxies close idle connections. NDJSON readers skip empty lines.
                 () = sleep(HEARTBEAT_INTERVAL) => return match self.check_permissions().await {
-                    Ok(()) => Ok(Some(if self.has_events { self.position_event() } else { b"\n".to_vec() })),
+                    Ok(()) => Ok(Some(if self.is_sse { self.position_event() } else { b"\n".to_vec() })),
                     Err(error) => self.end(&error.into()).map(Some),
                 },
             };
@@ -262,24 +262,24 @@ impl EventStream {
     }
 
     fn write(&self, items: &[Item]) -> Vec<u8> {
-        let mut part = Vec::new();
+        let mut chunk = Vec::new();
         for (id, value) in items {
             let value = value.to_string().into_bytes();
-            if self.has_events {
+            if self.is_sse {
                 let id = id.map(|id| id.to_string());
-                part.extend(event(id.as_deref(), None, &value));
+                chunk.extend(event(id.as_deref(), None, &value));
             } else {
-                part.extend(value);
-                part.push(b'\n');
+                chunk.extend(value);
+                chunk.push(b'\n');
             }
         }
-        part
+        chunk
     }
 
     /// Ends the stream with an error.
     fn end(&mut self, problem: &Problem) -> Result<Vec<u8>, Error> {
         self.is_finished = true;
-        if !self.has_events {
+        if !self.is_sse {
             return Err(Error::internal(&problem.detail));
         }
         let problem = serde_json::to_vec(problem).map_err(Error::internal)?;

@@ -48,13 +48,13 @@ pub struct FilteredItems<I> {
     items: I,
     filter: Filter,
     /// Items that were read and not yet tested.
-    untested: std::vec::IntoIter<Item>,
+    pending: std::vec::IntoIter<Item>,
     /// The remaining limit.
-    left: usize,
+    remaining: usize,
     /// The deadline of a page.
-    until: Option<Instant>,
+    deadline: Option<Instant>,
     /// The cursor of the last item tested, until the source is exhausted.
-    tested_to: Option<Vec<u8>>,
+    last_cursor: Option<Vec<u8>>,
 }
 
 impl<I> FilteredItems<I> {
@@ -62,23 +62,23 @@ impl<I> FilteredItems<I> {
         Self {
             items,
             filter,
-            untested: Vec::new().into_iter(),
-            left: limit.map_or(usize::MAX, |limit| limit as usize),
-            until: is_page.then(|| Instant::now() + SCAN_TIMEOUT),
-            tested_to: None,
+            pending: Vec::new().into_iter(),
+            remaining: limit.map_or(usize::MAX, |limit| limit as usize),
+            deadline: is_page.then(|| Instant::now() + SCAN_TIMEOUT),
+            last_cursor: None,
         }
     }
 
     /// Tests items for one [`SLICE`], and returns those that match.
     fn filter_slice(&mut self) -> Result<Vec<Item>, Error> {
         let (begun, mut found) = (Instant::now(), Vec::new());
-        for item in self.untested.by_ref() {
-            self.tested_to = Some(item.cursor.clone());
+        for item in self.pending.by_ref() {
+            self.last_cursor = Some(item.cursor.clone());
             if matches(&self.filter, &item)? {
                 found.push(item);
-                self.left -= 1;
+                self.remaining -= 1;
             }
-            if self.left == 0 || begun.elapsed() >= SLICE {
+            if self.remaining == 0 || begun.elapsed() >= SLICE {
                 break;
             }
         }
@@ -90,16 +90,18 @@ impl<I> FilteredItems<I> {
 impl<I: Items> Items for FilteredItems<I> {
     /// Returns after each slice, even without a match, so that a stream releases its worker.
     async fn next(&mut self) -> Result<Option<Vec<Item>>, Error> {
-        let is_late = self.until.is_some_and(|until| Instant::now() >= until);
-        if self.left == 0 || (is_late && self.tested_to.is_some()) {
+        let is_timed_out = self
+            .deadline
+            .is_some_and(|deadline| Instant::now() >= deadline);
+        if self.remaining == 0 || (is_timed_out && self.last_cursor.is_some()) {
             return Ok(None);
         }
-        if self.untested.len() == 0 {
+        if self.pending.len() == 0 {
             let Some(items) = self.items.next().await? else {
-                self.tested_to = None;
+                self.last_cursor = None;
                 return Ok(None);
             };
-            self.untested = items.into_iter();
+            self.pending = items.into_iter();
         }
         let found = run_cpu_bound(usize::MAX, || self.filter_slice())?;
         tokio::task::yield_now().await;
@@ -107,6 +109,6 @@ impl<I: Items> Items for FilteredItems<I> {
     }
 
     fn stopped_at(&self) -> Option<&[u8]> {
-        self.tested_to.as_deref()
+        self.last_cursor.as_deref()
     }
 }

@@ -31,8 +31,8 @@ struct Group {
 /// Creates a group, or replaces its statements.
 pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let statements = context.body::<Group>()?.statements.into_iter();
-    named::check(context.name(0))?;
-    let group = PermissionGroup::named(context.name(0));
+    named::check(context.param(0))?;
+    let group = PermissionGroup::named(context.param(0));
     let mut group = group.with_group_ids(statements.map(Statement::from));
     for resource in group
         .statements
@@ -46,7 +46,7 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
 
 /// Deletes a group.
 pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    named::delete::<PermissionGroup>(&context.storage.admin().await, context.name(0)).await
+    named::delete::<PermissionGroup>(&context.storage.admin().await, context.param(0)).await
 }
 
 /// Lists the roles.
@@ -73,12 +73,12 @@ pub async fn put_role(context: RequestContext<'_>, _: &mut Query) -> Result<Resp
     let admin = context.storage.admin().await;
     let groups = context.body::<Membership>()?.groups;
     let groups = named::ids::<PermissionGroup>(&admin, &groups).await?;
-    named::check(context.name(0))?;
-    let role = Role::named(context.name(0)).with_group_ids(groups);
+    named::check(context.param(0))?;
+    let role = Role::named(context.param(0)).with_group_ids(groups);
     named::put(&admin, role).await
 }
 
 /// Deletes a role.
 pub async fn delete_role(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    named::delete::<Role>(&context.storage.admin().await, context.name(0)).await
+    named::delete::<Role>(&context.storage.admin().await, context.param(0)).await
 }

@@ -16,7 +16,7 @@ use serde_json::json;
 use super::{Problem, Query, RequestContext, Response, Result};
 use crate::block_in_place::run_cpu_bound;
 
-const PAGE: u32 = 1_000;
+const PAGE_KEYS_MAX: u32 = 1_000;
 /// A page ends early at this many bytes of values.
 const PAGE_BYTES: usize = 4 << 20;
 
@@ -60,7 +60,7 @@ async fn execute_in(
 ) -> Result<Output> {
     let operation = KeyOperation {
         namespace,
-        key: context.name(1).to_owned(),
+        key: context.param(1).to_owned(),
         command,
     };
     let database = context.database().await?;
@@ -71,16 +71,16 @@ fn missing(context: &RequestContext<'_>) -> Problem {
     Problem::new(
         404,
         "key-not-found",
-        format!("there is no key `{}`", context.name(1)),
+        format!("there is no key `{}`", context.param(1)),
     )
 }
 
 /// Lists keys. With `values`, it includes their values and TTLs in seconds.
 pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
-    let limit = query.take_number("limit")?.unwrap_or(PAGE);
-    if limit > PAGE {
+    let limit = query.take_number("limit")?.unwrap_or(PAGE_KEYS_MAX);
+    if limit > PAGE_KEYS_MAX {
         return Err(Problem::invalid(format!(
-            "a page is limited to {PAGE} keys"
+            "a page is limited to {PAGE_KEYS_MAX} keys"
         )));
     }
     let with_values = query.take_flag("values")?;
@@ -193,10 +193,10 @@ pub async fn set(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
     let command = set.expiring_in(ttl.map(Duration::from_secs));
     match execute_in(&context, namespace, command).await? {
         Output::Status(KeyStatus::NotChanged) => {
-            let detail = format!("there is a key `{}` already", context.name(1));
+            let detail = format!("there is a key `{}` already", context.param(1));
             Err(Problem::new(412, "key-exists", detail))
         }
-        _ => Ok(Response::done()),
+        _ => Ok(Response::no_content()),
     }
 }
 
@@ -216,14 +216,14 @@ pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
         }
         _ => None,
     };
-    match execute(change(stored, amount)).await? {
+    match execute(increment_command(stored, amount)).await? {
         Output::Value(Some(value)) => Ok(Response::json(200, &to_json(&value))?),
-        _ => Ok(Response::done()),
+        _ => Ok(Response::no_content()),
     }
 }
 
 /// The change that adds an amount to a number of the type of `stored`.
-fn change(stored: Option<&Numeric>, amount: Numeric) -> Command {
+fn increment_command(stored: Option<&Numeric>, amount: Numeric) -> Command {
     let saturating = true;
     let amount = match (stored, amount) {
         (Some(Numeric::Float(_)), amount) => Numeric::Float(amount.as_f64_lossy()),
@@ -243,6 +243,6 @@ fn change(stored: Option<&Numeric>, amount: Numeric) -> Command {
 pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     match execute_in(&context, query.take("ns"), Command::Delete).await? {
         Output::Status(KeyStatus::NotChanged) => Err(missing(&context)),
-        _ => Ok(Response::done()),
+        _ => Ok(Response::no_content()),
     }
 }

@@ -17,7 +17,7 @@ use super::{BodyStream, Problem, Query, Request, RequestContext, Response, Resul
 use crate::lookup::Collection;
 
 /// The default and maximum number of items per page.
-const PAGE: u32 = 100;
+const PAGE_DEFAULT: u32 = 100;
 const PAGE_MAX: u32 = 1_000;
 /// A page ends early at this size.
 const PAGE_BYTES: usize = 16 << 20;
@@ -57,7 +57,7 @@ impl Pagination {
         let (after, epoch) = query
             .take("after")
             .as_deref()
-            .map(token)
+            .map(parse_cursor)
             .transpose()?
             .unzip();
         let limit = query.take_number("limit")?;
@@ -69,7 +69,7 @@ impl Pagination {
                 );
                 return Err(Problem::invalid(detail));
             }
-            false => Some(limit.unwrap_or(PAGE)),
+            false => Some(limit.unwrap_or(PAGE_DEFAULT)),
         };
         Ok(Self {
             order,
@@ -113,7 +113,7 @@ impl Pagination {
         if request.accepts_ndjson() {
             return Ok(Response::ndjson(NdjsonBody(items)));
         }
-        let limit = self.limit.unwrap_or(PAGE) as usize;
+        let limit = self.limit.unwrap_or(PAGE_DEFAULT) as usize;
         let mut read = Vec::new();
         let mut bytes = 0;
         while bytes < PAGE_BYTES
@@ -141,7 +141,7 @@ impl Pagination {
                 HEXLOWER.encode(cursor),
                 self.epoch.unwrap_or_default()
             );
-            let next = link(&request.target, &after);
+            let next = next_link(&request.target, &after);
             body.extend_from_slice(format!(r#","next":"{next}","after":"{after}""#).as_bytes());
         }
         body.push(b'}');
@@ -150,7 +150,7 @@ impl Pagination {
 }
 
 /// Returns the query string of the next page. It needs no escaping in JSON.
-fn link(target: &str, after: &str) -> String {
+fn next_link(target: &str, after: &str) -> String {
     let query = target.split_once('?').map_or("", |(_, query)| query);
     let others = query.split('&');
     let others = others.filter(|pair| !pair.is_empty() && !pair.starts_with("after="));
@@ -160,7 +160,7 @@ fn link(target: &str, after: &str) -> String {
 }
 
 /// Parses `after`: a hexadecimal cursor, a dot and the epoch.
-fn token(text: &str) -> Result<(Vec<u8>, Option<u64>)> {
+fn parse_cursor(text: &str) -> Result<(Vec<u8>, Option<u64>)> {
     let parse = || {
         let (cursor, epoch) = match text.split_once('.') {
             Some((cursor, epoch)) => (cursor, Some(u64::from_str_radix(epoch, 16).ok()?)),
@@ -241,7 +241,7 @@ pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>
 /// Lists documents.
 pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let database = context.database().await?;
-    let collection = Collection::find(&database, context.name(1))?;
+    let collection = Collection::find(&database, context.param(1))?;
     let range = take_range(query, &collection.layout)?;
     let mut ids = range.map_result(|id| DocumentId::try_from(&*id))?;
     if query.take_flag("count")? {

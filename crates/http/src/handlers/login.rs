@@ -106,7 +106,7 @@ pub async fn complete_setup(context: RequestContext<'_>, _: &mut Query) -> Resul
 /// Ends the session.
 pub async fn log_out(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let cookie = logins(&context)?.log_out().await?;
-    Ok(Response::done().with_header("set-cookie", cookie))
+    Ok(Response::no_content().with_header("set-cookie", cookie))
 }
 
 /// Issues a ticket.

@@ -8,13 +8,13 @@ use bonsaidb_local as local;
 use serde::Deserialize;
 
 use super::{Problem, Query, RequestContext, Response, Result};
-use crate::lookup::short;
+use crate::lookup::short_name;
 use crate::tasks::problem_json;
 
 /// Compacts a database.
 pub async fn compact(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     AsyncConnection::compact(&context.database().await?).await?;
-    Ok(Response::done())
+    Ok(Response::no_content())
 }
 
 /// Verifies all databases.
@@ -31,7 +31,7 @@ struct BackupRequest {
 }
 
 /// Fails if the client may not name folders.
-pub fn check_folders(context: &RequestContext<'_>) -> Result<()> {
+pub fn require_local(context: &RequestContext<'_>) -> Result<()> {
     if context.access.is_local {
         return Ok(());
     }
@@ -40,7 +40,7 @@ pub fn check_folders(context: &RequestContext<'_>) -> Result<()> {
 }
 
 fn location(context: &RequestContext<'_>) -> Result<local::DynLocation> {
-    check_folders(context)?;
+    require_local(context)?;
     let location = serde_json::from_slice::<BackupRequest>(&context.request.body);
     Ok(local::DynLocation::open(
         &location.map_err(Error::invalid_json)?.path,
@@ -50,7 +50,7 @@ fn location(context: &RequestContext<'_>) -> Result<local::DynLocation> {
 /// Backs up all databases.
 pub async fn back_up(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     context.storage.backup(location(&context)?).await?;
-    Ok(Response::done())
+    Ok(Response::no_content())
 }
 
 /// Restores a backup.
@@ -58,11 +58,11 @@ pub async fn restore(context: RequestContext<'_>, _: &mut Query) -> Result<Respo
     let restored = context.storage.restore(location(&context)?).await;
     restored.map_err(|error| match Error::from(error) {
         Error::DocumentConflict(collection, header) => {
-            let (collection, id) = (short(&collection), &header.id);
+            let (collection, id) = (short_name(&collection), &header.id);
             let detail = format!("there is document {id} of `{collection}` already: restore into a new folder, or delete the database before");
             Problem::new(409, "document-conflict", detail)
         }
         error => error.into(),
     })?;
-    Ok(Response::done())
+    Ok(Response::no_content())
 }

@@ -8,7 +8,7 @@ use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb_local::{AsyncDatabase, delete_with_references_async};
 
 use super::{Problem, Response, Result};
-use crate::lookup::{OTHERS_MAX, not_found};
+use crate::lookup::{ALTERNATIVES_MAX, not_found};
 
 /// A named document of the admin database.
 pub trait Named:
@@ -47,7 +47,10 @@ pub async fn find<C: Named>(admin: &AsyncDatabase, name: &str) -> Result<Collect
 
 /// Returns a 404 that lists the existing names.
 pub async fn missing<C: Named>(admin: &AsyncDatabase, name: &str) -> Problem {
-    let others = C::all_async(admin).limit(OTHERS_MAX + 1).query().await;
+    let others = C::all_async(admin)
+        .limit(ALTERNATIVES_MAX + 1)
+        .query()
+        .await;
     // The session may lack the permission to list them.
     let others = others.unwrap_or_default().into_iter();
     not_found(
@@ -98,13 +101,13 @@ pub async fn put<C: Named>(admin: &AsyncDatabase, contents: C) -> Result<Respons
         let stored = contents.push_into_async(admin).await;
         stored.map_err(|error| error.error)?;
     }
-    Ok(Response::done())
+    Ok(Response::no_content())
 }
 
 /// Deletes a document by name, and the references to it.
 pub async fn delete<C: Named>(admin: &AsyncDatabase, name: &str) -> Result<Response> {
     delete_with_references_async(&find::<C>(admin, name).await?, admin).await?;
-    Ok(Response::done())
+    Ok(Response::no_content())
 }
 
 /// The maximum length of a name, in bytes.

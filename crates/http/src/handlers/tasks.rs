@@ -8,7 +8,7 @@ use super::{Problem, Query, RequestContext, Response, Result, maintenance};
 use crate::tasks::{Kind, TaskRequest, Tasks};
 
 /// Returns the tasks, if the caller may compact all databases.
-fn allowed<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks> {
+fn authorized_tasks<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks> {
     let compact = BonsaiAction::Database(DatabaseAction::Compact);
     context
         .storage
@@ -22,16 +22,16 @@ fn allowed<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks> {
 /// Lists the tasks.
 #[allow(clippy::unused_async)] // the signature of all handlers
 pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    Ok(Response::json(200, &allowed(&context)?.list())?)
+    Ok(Response::json(200, &authorized_tasks(&context)?.list())?)
 }
 
 /// Begins a task.
 pub async fn begin(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    let tasks = allowed(&context)?;
+    let tasks = authorized_tasks(&context)?;
     let request = context.body::<TaskRequest>()?;
     let backups = tasks.backups.get();
     match (request.name, &request.path) {
-        (Kind::Backup, Some(_)) => maintenance::check_folders(&context)?,
+        (Kind::Backup, Some(_)) => maintenance::require_local(&context)?,
         (Kind::Backup, None) if backups.is_none() => {
             let detail = "this server has no folder for backups: name a `path`, or serve with `--backups FOLDER`";
             return Err(Problem::invalid(detail));
@@ -57,6 +57,6 @@ pub async fn begin(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
 /// Cancels a running task, or removes a finished one.
 #[allow(clippy::unused_async)] // the signature of all handlers
 pub async fn cancel(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    allowed(&context)?.cancel(context.name(0))?;
-    Ok(Response::done())
+    authorized_tasks(&context)?.cancel(context.param(0))?;
+    Ok(Response::no_content())
 }

@@ -57,7 +57,7 @@ pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response
 /// The request for a token, with either a user or a role.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Owner {
+struct TokenRequest {
     #[serde(default, deserialize_with = "non_null")]
     user: Option<String>,
     #[serde(default, deserialize_with = "non_null")]
@@ -70,8 +70,8 @@ struct Owner {
 /// Creates a token. Its text is not shown again.
 pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
-    let owner = context.body::<Owner>()?;
-    let identity = match (&owner.user, &owner.role) {
+    let request = context.body::<TokenRequest>()?;
+    let identity = match (&request.user, &request.role) {
         (Some(user), None) => {
             IdentityReference::user(named::find::<User>(&admin, user).await?.header.id)
         }
@@ -83,7 +83,7 @@ pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
             return Err(Problem::invalid(detail));
         }
     };
-    let lifetime = owner
+    let lifetime = request
         .expires_in
         .map(|seconds| std::time::Duration::from_secs(seconds.get().into()));
     let token = AuthenticationToken::create_expiring_async(&identity?, lifetime, &admin).await?;
@@ -97,8 +97,8 @@ pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
 pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let admin = context.storage.admin().await;
     // The full token is accepted too. Errors must not echo its secret.
-    let text = AuthenticationToken::from_text(context.name(0))
-        .map_or_else(|| context.name(0).to_owned(), |(id, _)| id.to_string());
+    let text = AuthenticationToken::from_text(context.param(0))
+        .map_or_else(|| context.param(0).to_owned(), |(id, _)| id.to_string());
     let token = match text.parse::<u64>() {
         Ok(id) => AuthenticationToken::get_async(&id, &admin).await?,
         Err(_) => None,
@@ -108,5 +108,5 @@ pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
         return Err(Problem::new(404, "token-not-found", detail));
     };
     token.delete_async(&admin).await?;
-    Ok(Response::done())
+    Ok(Response::no_content())
 }

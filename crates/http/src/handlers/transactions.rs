@@ -12,15 +12,15 @@ use serde_json::Value;
 
 use super::documents::written;
 use super::{Problem, Query, RequestContext, Response, Result};
-use crate::lookup::{Collection, is_revision};
+use crate::lookup::{Collection, matches_revision};
 
-const STEPS_MAX: usize = 100_000;
+const OPERATIONS_MAX: usize = 100_000;
 
 /// An operation. Exactly one of the first five fields names its collection. `id` and `doc` are read from the
 /// JSON text, by the types of that collection.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Step {
+struct OperationJson {
     insert: Option<String>,
     update: Option<String>,
     overwrite: Option<String>,
@@ -36,15 +36,15 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
     let database = context.database().await?;
     // Counted first, which takes no memory: a step is a hundred times as large as the shortest JSON of one.
     if serde_json::from_slice::<Vec<IgnoredAny>>(&context.request.body)
-        .is_ok_and(|steps| steps.len() > STEPS_MAX)
+        .is_ok_and(|steps| steps.len() > OPERATIONS_MAX)
     {
         return Err(Problem::new(
             413,
             "body-too-long",
-            format!("a transaction is limited to {STEPS_MAX} changes"),
+            format!("a transaction is limited to {OPERATIONS_MAX} changes"),
         ));
     }
-    let steps = serde_json::from_slice::<Vec<Step>>(&context.request.body);
+    let steps = serde_json::from_slice::<Vec<OperationJson>>(&context.request.body);
     let steps = steps.map_err(Error::invalid_json)?;
     let (mut transaction, mut ignored) = (Transaction::new(), vec![Vec::new(); steps.len()]);
     let texts = Json::parse(&context.request.body)?.children();
@@ -73,7 +73,7 @@ pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Respons
 /// Returns the operation of a step, and records the fields of its document that are `ignored`.
 async fn operation(
     database: &AsyncDatabase,
-    step: &Step,
+    step: &OperationJson,
     json: Json<'_>,
     ignored: &mut Vec<String>,
 ) -> Result<Operation> {
@@ -126,7 +126,7 @@ async fn operation(
     let missing = || Error::DocumentNotFound(name.clone(), Box::new(id.clone()));
     let header: Header = stored.ok_or_else(missing)?.header;
     if let Some(revision) = &step.rev
-        && !is_revision(header.revision, revision)
+        && !matches_revision(header.revision, revision)
     {
         database.as_blocking().count_conflict();
         return Err(Error::DocumentConflict(name, Box::new(header)).into());

@@ -37,7 +37,7 @@ pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response
 /// The user fields of a request.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Fields {
+struct UserJson {
     #[serde(default, deserialize_with = "non_null")]
     name: Option<String>,
     #[serde(default, deserialize_with = "non_null")]
@@ -48,7 +48,7 @@ struct Fields {
     roles: Option<Vec<String>>,
 }
 
-impl Fields {
+impl UserJson {
     fn check(&self) -> Result<()> {
         if let Some(password) = &self.password {
             if password.is_empty() {
@@ -71,14 +71,14 @@ pub fn check_length(password: &SensitiveString) -> Result<()> {
 
 /// Creates a user.
 pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    let mut fields = context.body::<Fields>()?;
+    let mut fields = context.body::<UserJson>()?;
     fields.check()?;
     let name = fields.name.take();
     let name = name.ok_or_else(|| Error::invalid_json("`name` is missing"))?;
     let storage = context.storage;
-    let changes = Changes::find(&storage.admin().await, fields).await?;
+    let changes = UserUpdate::find(&storage.admin().await, fields).await?;
     let id = storage.create_user(&name).await;
-    let id = id.map_err(|error| taken(error, &name))?;
+    let id = id.map_err(|error| explain_duplicate(error, &name))?;
     if let Err(problem) = changes.apply(storage, id, &User::default()).await {
         // Roll back, so that no partly configured user remains.
         let _ = storage.delete_user(id).await;
@@ -89,10 +89,10 @@ pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
 
 /// Updates the fields that the body has.
 pub async fn change(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    let mut fields = context.body::<Fields>()?;
+    let mut fields = context.body::<UserJson>()?;
     fields.check()?;
     let (storage, admin) = (context.storage, context.storage.admin().await);
-    if let Fields {
+    if let UserJson {
         name: None,
         groups: None,
         roles: None,
@@ -100,38 +100,38 @@ pub async fn change(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
     } = fields
     {
         // This must work without the permission to read users.
-        let set = storage.set_user_password(context.name(0), password).await;
+        let set = storage.set_user_password(context.param(0), password).await;
         return match set {
-            Err(Error::UserNotFound) => Err(named::missing::<User>(&admin, context.name(0)).await),
-            set => Ok(set.map(|()| Response::done())?),
+            Err(Error::UserNotFound) => Err(named::missing::<User>(&admin, context.param(0)).await),
+            set => Ok(set.map(|()| Response::no_content())?),
         };
     }
     let new_name = fields.name.take();
-    let changes = Changes::find(&admin, fields).await?;
-    let mut user = named::find::<User>(&admin, context.name(0)).await?;
+    let changes = UserUpdate::find(&admin, fields).await?;
+    let mut user = named::find::<User>(&admin, context.param(0)).await?;
     if let Some(name) = new_name.filter(|name| *name != user.contents.username) {
         user.contents.username.clone_from(&name);
         let renamed = user.update_async(&admin).await;
-        renamed.map_err(|error| taken(error, &name))?;
+        renamed.map_err(|error| explain_duplicate(error, &name))?;
     }
     changes
         .apply(storage, user.header.id, &user.contents)
         .await?;
-    Ok(Response::done())
+    Ok(Response::no_content())
 }
 
 /// Deletes a user.
 pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
-    match context.storage.delete_user(context.name(0)).await {
+    match context.storage.delete_user(context.param(0)).await {
         Err(Error::UserNotFound) => {
             let admin = context.storage.admin().await;
-            Err(named::missing::<User>(&admin, context.name(0)).await)
+            Err(named::missing::<User>(&admin, context.param(0)).await)
         }
-        deleted => Ok(deleted.map(|()| Response::done())?),
+        deleted => Ok(deleted.map(|()| Response::no_content())?),
     }
 }
 
-fn taken(error: Error, name: &str) -> Problem {
+fn explain_duplicate(error: Error, name: &str) -> Problem {
     let is_taken = matches!(error, Error::UniqueKeyViolation { .. });
     let mut problem = Problem::from(error);
     if is_taken {
@@ -141,14 +141,14 @@ fn taken(error: Error, name: &str) -> Problem {
 }
 
 /// An update of a user, with group and role names resolved to ids.
-struct Changes {
+struct UserUpdate {
     password: Option<SensitiveString>,
     groups: Option<Vec<u64>>,
     roles: Option<Vec<u64>>,
 }
 
-impl Changes {
-    async fn find(admin: &AsyncDatabase, fields: Fields) -> Result<Self> {
+impl UserUpdate {
+    async fn find(admin: &AsyncDatabase, fields: UserJson) -> Result<Self> {
         let groups = match &fields.groups {
             Some(names) => Some(named::ids::<PermissionGroup>(admin, names).await?),
             None => None,
@@ -169,18 +169,18 @@ impl Changes {
             storage.set_user_password(id, password).await?;
         }
         if let Some(groups) = &self.groups {
-            for group in without(groups, &user.groups) {
+            for group in difference(groups, &user.groups) {
                 storage.add_permission_group_to_user(id, group).await?;
             }
-            for group in without(&user.groups, groups) {
+            for group in difference(&user.groups, groups) {
                 storage.remove_permission_group_from_user(id, group).await?;
             }
         }
         if let Some(roles) = &self.roles {
-            for role in without(roles, &user.roles) {
+            for role in difference(roles, &user.roles) {
                 storage.add_role_to_user(id, role).await?;
             }
-            for role in without(&user.roles, roles) {
+            for role in difference(&user.roles, roles) {
                 storage.remove_role_from_user(id, role).await?;
             }
         }
@@ -189,7 +189,7 @@ impl Changes {
 }
 
 /// Returns the `ids` that are not in `others`.
-fn without(ids: &[u64], others: &[u64]) -> impl Iterator<Item = u64> {
+fn difference(ids: &[u64], others: &[u64]) -> impl Iterator<Item = u64> {
     let ids = ids.iter().filter(|id| !others.contains(id));
     ids.copied().collect::<Vec<_>>().into_iter()
 }

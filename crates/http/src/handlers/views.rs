@@ -22,8 +22,8 @@ const GROUPS_BYTES_MAX: usize = 64 << 20;
 /// Queries a view.
 pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
     let database = context.database().await?;
-    let collection = Collection::find(&database, context.name(1))?;
-    let view = View::find(&database, &collection, context.name(2))?;
+    let collection = Collection::find(&database, context.param(1))?;
+    let view = View::find(&database, &collection, context.param(2))?;
     let range = take_range(query, &view.layout)?.map(Bytes::from);
     let key = Some(SerializedQueryKey::Range(range));
     let access_policy = if query.take_flag("stale")? {
@@ -43,8 +43,8 @@ pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Res
         }
         let groups = database.reduce_selected_grouped(selected).await?;
         let mut body = vec![b'['];
-        for some in groups.chunks(GROUPS_PER_YIELD) {
-            for group in some {
+        for chunk in groups.chunks(GROUPS_PER_YIELD) {
+            for group in chunk {
                 let (key, value) = (view.key_json(&group.key), view.value_json(&group.value));
                 body.extend_from_slice(format!(r#"{{"key":{key},"value":{value}}},"#).as_bytes());
             }

@@ -41,13 +41,13 @@ impl Feeds {
         let (pages, receiver) = broadcast::channel(PAGES);
         all.insert(database.name().to_owned(), pages.clone());
         drop(all);
-        let follower = Feed {
+        let feed = Feed {
             feeds: self.clone(),
             database: database.clone(),
             last,
             pages,
         };
-        tokio::spawn(follower.run());
+        tokio::spawn(feed.run());
         Ok(receiver)
     }
 }

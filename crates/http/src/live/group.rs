@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::source::Source;
-use super::{INTERVAL, Live, OwnerQuota, QueryKey, SHARE_BYTES, too_many};
+use super::{INTERVAL, Live, OWNER_BYTES_MAX, OwnerQuota, QueryKey, too_many};
 use crate::message::{Body, Method, Request};
 use crate::problem::{Problem, Result};
 use crate::server_sent::event;
@@ -62,7 +62,7 @@ pub struct Group {
     pub live: Live,
     pub key: QueryKey,
     pub source: Source,
-    pub share: Arc<OwnerQuota>,
+    pub quota: Arc<OwnerQuota>,
     pub latest: Arc<watch::Sender<Latest>>,
 }
 
@@ -88,15 +88,15 @@ impl Group {
         let begun = Instant::now();
         self.publish(Evaluation::new(self.evaluate().await));
         // Limit a slow query to a duty cycle of 50 %.
-        let taken = begun.elapsed();
-        sleep(taken.max(INTERVAL.saturating_sub(taken))).await;
+        let elapsed = begun.elapsed();
+        sleep(elapsed.max(INTERVAL.saturating_sub(elapsed))).await;
     }
 
     /// Runs the query with the group's permissions.
     async fn evaluate(&self) -> Result<Vec<u8>> {
         let live = &self.live.0;
         let _permits = (
-            self.share.permits.acquire().await,
+            self.quota.permits.acquire().await,
             live.permits.acquire().await,
         );
         live.evaluations.fetch_add(1, Ordering::Relaxed);
@@ -121,13 +121,13 @@ impl Group {
     fn publish(&self, mut result: Evaluation) {
         self.latest.send_if_modified(|latest| {
             let former = latest.as_ref().map_or(0, |former| former.event.len());
-            let of_others = self.share.bytes.load(Ordering::Relaxed) - former;
-            if of_others + result.event.len() > SHARE_BYTES && result.event.len() > former {
+            let other_bytes = self.quota.bytes.load(Ordering::Relaxed) - former;
+            if other_bytes + result.event.len() > OWNER_BYTES_MAX && result.event.len() > former {
                 result = Evaluation::new(Err(too_many()));
             }
             let is_new = latest.as_ref().is_none_or(|latest| latest.id != result.id);
             if is_new {
-                for bytes in [&self.live.0.bytes, &self.share.bytes] {
+                for bytes in [&self.live.0.bytes, &self.quota.bytes] {
                     bytes.fetch_add(result.event.len(), Ordering::Relaxed);
                     bytes.fetch_sub(former, Ordering::Relaxed);
                 }
@@ -145,6 +145,6 @@ impl Drop for Group {
         let latest = self.latest.borrow();
         let bytes = latest.as_ref().map_or(0, |latest| latest.event.len());
         self.live.0.bytes.fetch_sub(bytes, Ordering::Relaxed);
-        self.share.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.quota.bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 }

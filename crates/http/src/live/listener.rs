@@ -18,7 +18,7 @@ use crate::message::{BodyStream, Request, Response};
 use crate::problem::{Problem, Result};
 use crate::server_sent::{COMMENT, HEARTBEAT_INTERVAL};
 
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// Starts a live query. `pattern` is the path pattern of its route.
 pub async fn listen(
@@ -26,10 +26,10 @@ pub async fn listen(
     storage: &AsyncStorage,
     request: &Request,
     pattern: &str,
-    names: &[String],
+    params: &[String],
 ) -> Result<Response> {
     let missing = |detail| Problem::new(406, "not-live", detail);
-    let source = Source::of(pattern, names);
+    let source = Source::of(pattern, params);
     let source = source.ok_or_else(|| missing("this route does not support live queries"))?;
 
     let live = live.ok_or_else(|| missing("live queries need a server"))?;
@@ -103,15 +103,15 @@ impl Listener {
         let is_refusal = |problem: &Problem| matches!(problem.status, 401 | 403);
         self.is_finished = result.problem.as_ref().is_some_and(is_refusal);
         self.sending = Some((result, 0));
-        self.next_piece()
+        self.next_chunk()
     }
 
-    fn next_piece(&mut self) -> Option<Vec<u8>> {
+    fn next_chunk(&mut self) -> Option<Vec<u8>> {
         let (result, sent) = self.sending.take()?;
-        let end = result.event.len().min(sent + PIECE_BYTES);
-        let piece = result.event[sent..end].to_vec();
+        let end = result.event.len().min(sent + CHUNK_BYTES);
+        let chunk = result.event[sent..end].to_vec();
         self.sending = (end < result.event.len()).then_some((result, end));
-        Some(piece)
+        Some(chunk)
     }
 }
 
@@ -122,8 +122,8 @@ impl BodyStream for Listener {
     }
 
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        if let Some(piece) = self.next_piece() {
-            return Ok(Some(piece));
+        if let Some(chunk) = self.next_chunk() {
+            return Ok(Some(chunk));
         }
         while !self.is_finished {
             let permissions = permissions(&self.storage);

@@ -35,9 +35,9 @@ const GROUPS_MAX: usize = 10_000;
 /// New groups are refused while results take more memory than this.
 const BYTES_MAX: usize = 256 << 20;
 /// The limits per identity on memory, concurrent evaluations and groups. All anonymous clients count as one identity.
-const SHARE_BYTES: usize = BYTES_MAX / 4;
-const SHARE_EVALUATIONS: usize = EVALUATIONS_MAX / 8;
-const SHARE_GROUPS: usize = GROUPS_MAX / 2;
+const OWNER_BYTES_MAX: usize = BYTES_MAX / 4;
+const OWNER_EVALUATIONS_MAX: usize = EVALUATIONS_MAX / 8;
+const OWNER_GROUPS_MAX: usize = GROUPS_MAX / 2;
 /// The maximum number of concurrent evaluations, which leaves threads for other requests.
 const EVALUATIONS_MAX: usize = 32;
 
@@ -58,7 +58,7 @@ struct Registry {
     respond: Box<Responder>,
     spawn: Box<Spawner>,
     groups: Mutex<Groups>,
-    shares: Mutex<HashMap<Owner, Weak<OwnerQuota>>>,
+    quotas: Mutex<HashMap<Owner, Weak<OwnerQuota>>>,
     feeds: Feeds,
     /// The total size of the latest results.
     bytes: AtomicUsize,
@@ -109,7 +109,7 @@ impl Live {
             respond: Box::new(respond),
             spawn: Box::new(spawn),
             groups: Mutex::default(),
-            shares: Mutex::default(),
+            quotas: Mutex::default(),
             feeds: Feeds::default(),
             bytes: AtomicUsize::new(0),
             permits: Semaphore::new(EVALUATIONS_MAX),
@@ -146,9 +146,9 @@ impl Live {
                 return Ok((listener, false));
             }
         }
-        let share = self.share(owner.cloned());
+        let quota = self.quota(owner.cloned());
         if groups.len() >= GROUPS_MAX
-            || Arc::strong_count(&share) > SHARE_GROUPS
+            || Arc::strong_count(&quota) > OWNER_GROUPS_MAX
             || self.0.bytes.load(Ordering::Relaxed) > BYTES_MAX
         {
             return Err(too_many());
@@ -161,27 +161,27 @@ impl Live {
             live: self.clone(),
             key: key.clone(),
             source: source.clone(),
-            share,
+            quota,
             latest,
         };
         (self.0.spawn)(owner, Box::pin(group.run()));
         Ok((listener, true))
     }
 
-    fn share(&self, owner: Owner) -> Arc<OwnerQuota> {
-        let mut shares = lock(&self.0.shares);
-        if let Some(share) = shares.get(&owner).and_then(Weak::upgrade) {
-            return share;
+    fn quota(&self, owner: Owner) -> Arc<OwnerQuota> {
+        let mut quotas = lock(&self.0.quotas);
+        if let Some(quota) = quotas.get(&owner).and_then(Weak::upgrade) {
+            return quota;
         }
-        if shares.len().is_power_of_two() {
-            shares.retain(|_, share| share.strong_count() > 0);
+        if quotas.len().is_power_of_two() {
+            quotas.retain(|_, quota| quota.strong_count() > 0);
         }
-        let share = Arc::new(OwnerQuota {
+        let quota = Arc::new(OwnerQuota {
             bytes: AtomicUsize::new(0),
-            permits: Semaphore::new(SHARE_EVALUATIONS),
+            permits: Semaphore::new(OWNER_EVALUATIONS_MAX),
         });
-        shares.insert(owner, Arc::downgrade(&share));
-        share
+        quotas.insert(owner, Arc::downgrade(&quota));
+        quota
     }
 
     /// Removes a group without listeners. The lock keeps new ones from joining.

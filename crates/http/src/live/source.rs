@@ -37,8 +37,8 @@ pub enum Source {
 
 impl Source {
     /// Returns the source of the route with this path pattern, or `None` if it cannot be live.
-    pub fn of(pattern: &str, names: &[String]) -> Option<Self> {
-        let name = |index: usize| names.get(index).cloned();
+    pub fn of(pattern: &str, params: &[String]) -> Option<Self> {
+        let name = |index: usize| params.get(index).cloned();
         let documents = |database| Self::Documents {
             database,
             collection: name(1),
@@ -78,8 +78,8 @@ impl Source {
             // Watch for its creation.
             let list = storage.admin().await;
             let list = ChangeWatch::after_now(&list, feeds, None, None).await?;
-            let is_there = storage.database_by_name(name).await.is_ok();
-            return Ok(if is_there { ChangeWatch::Changed } else { list });
+            let exists = storage.database_by_name(name).await.is_ok();
+            return Ok(if exists { ChangeWatch::Changed } else { list });
         };
         let Self::Documents { collection, id, .. } = self else {
             return Ok(ChangeWatch::KeyValue(database.next_key_change()));
@@ -99,8 +99,8 @@ impl Source {
 
 /// Returns whether the route with this path pattern supports live queries.
 pub fn is_live(pattern: &str) -> bool {
-    let names = pattern.split('/').map(str::to_owned);
-    Source::of(pattern, &names.collect::<Vec<_>>()).is_some()
+    let params = pattern.split('/').map(str::to_owned);
+    Source::of(pattern, &params.collect::<Vec<_>>()).is_some()
 }
 
 /// A watch for the next change of a source.
@@ -149,12 +149,12 @@ impl ChangeWatch {
                 collection,
                 id,
             } => {
-                let is_other = |executed: &Executed| {
+                let is_irrelevant = |executed: &Executed| {
                     executed.id <= last || !touches(executed, collection.as_ref(), id.as_ref())
                 };
                 // A gap in the feed counts as a change.
                 while let Ok(Some(page)) = transactions.recv().await
-                    && page.iter().all(is_other)
+                    && page.iter().all(is_irrelevant)
                 {}
             }
         }
@@ -189,8 +189,8 @@ mod tests {
     #[test]
     fn the_path_determines_the_source() {
         let source = |path| {
-            let (route, names) = find(Method::Get, path).unwrap();
-            Source::of(route.path, &names)
+            let (route, params) = find(Method::Get, path).unwrap();
+            Source::of(route.path, &params)
         };
         let documents = |database: &str, collection: Option<&str>, id: Option<&str>| {
             Some(Source::Documents {
@@ -217,7 +217,7 @@ mod tests {
     /// A new route is either added to those above, or here.
     #[test]
     fn routes_without_live_queries_are_listed() {
-        let names = ["a", "b", "c"].map(str::to_owned);
+        let params = ["a", "b", "c"].map(str::to_owned);
         let known = [
             "/db/{database}/events",
             "/problems",
@@ -226,7 +226,7 @@ mod tests {
             "/openapi.json",
         ];
         for route in ROUTES.iter().filter(|route| route.method == Method::Get) {
-            let is_live = Source::of(route.path, &names).is_some();
+            let is_live = Source::of(route.path, &params).is_some();
             assert!(is_live != known.contains(&route.path), "{}", route.path);
         }
     }

@@ -34,7 +34,7 @@ pub(crate) fn text(status: &Status) -> String {
             .filter(|name| !status.has_quorum(name))
             .count(),
     );
-    let mut of_nodes = |metric, value: &dyn Fn(NodeId) -> Option<u64>| {
+    let mut per_node = |metric, value: &dyn Fn(NodeId) -> Option<u64>| {
         let mut samples = text.begin(metric);
         for (id, node) in &status.nodes {
             if let Some(value) = value(*id) {
@@ -45,10 +45,10 @@ pub(crate) fn text(status: &Status) -> String {
             }
         }
     };
-    of_nodes(UP, &|node| Some(status.nodes.get(&node)?.is_up.into()));
-    of_nodes(LAG, &|node| status.lag(node));
-    of_nodes(BYTES, &|node| Some(status.nodes.get(&node)?.load().bytes));
-    of_nodes(LEADERS, &|node| {
+    per_node(UP, &|node| Some(status.nodes.get(&node)?.is_up.into()));
+    per_node(LAG, &|node| status.lag(node));
+    per_node(BYTES, &|node| Some(status.nodes.get(&node)?.load().bytes));
+    per_node(LEADERS, &|node| {
         Some(status.nodes.get(&node)?.load().leaders)
     });
     text.into_text()

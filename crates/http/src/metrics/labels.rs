@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use bonsaidb_local::statistics::{DatabaseStatistics, ViewStatistics};
 
 /// The maximum number of databases with their own label.
-const NAMED_MAX: usize = 200;
+const LABELS_MAX: usize = 200;
 /// The shared label. A database of this name also gets it.
 const OTHER: &str = "_other";
 
@@ -19,20 +19,20 @@ pub(crate) struct DatabaseMetrics {
     pub commits: u64,
     pub conflicts: u64,
     pub file_bytes: u64,
-    pub views: BTreeMap<String, View>,
+    pub views: BTreeMap<String, ViewMetrics>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct View {
-    pub behind_documents: u64,
+pub(crate) struct ViewMetrics {
+    pub lag_documents: u64,
     pub errors: u64,
 }
 
 impl From<&DatabaseStatistics> for DatabaseMetrics {
     fn from(statistics: &DatabaseStatistics) -> Self {
         let view = |view: &ViewStatistics| {
-            let counted = View {
-                behind_documents: view.behind_documents,
+            let counted = ViewMetrics {
+                lag_documents: view.behind_documents,
                 errors: view.errors,
             };
             (view.name.to_string(), counted)
@@ -60,18 +60,18 @@ pub(crate) struct Labels {
 impl Labels {
     /// Assigns labels, and merges the databases beyond the limit into one entry.
     pub fn assign(&mut self, databases: Vec<DatabaseMetrics>) -> Vec<DatabaseMetrics> {
-        let present = databases.iter().map(|database| &*database.database);
-        let present = present.collect::<BTreeSet<_>>();
-        self.named.retain(|name| present.contains(&**name));
-        self.others.retain(|name, _| present.contains(&**name));
+        let existing = databases.iter().map(|database| &*database.database);
+        let existing = existing.collect::<BTreeSet<_>>();
+        self.named.retain(|name| existing.contains(&**name));
+        self.others.retain(|name, _| existing.contains(&**name));
         self.other.file_bytes = 0;
         for view in self.other.views.values_mut() {
-            view.behind_documents = 0;
+            view.lag_documents = 0;
         }
         let mut labelled = Vec::new();
         for database in databases {
             let has_label = self.named.contains(&database.database)
-                || self.named.len() < NAMED_MAX && database.database != OTHER;
+                || self.named.len() < LABELS_MAX && database.database != OTHER;
             if has_label {
                 self.others.remove(&database.database);
                 self.named.insert(database.database.clone());
@@ -95,7 +95,7 @@ impl Labels {
         other.file_bytes += now.file_bytes;
         for (name, view) in &now.views {
             let sum = other.views.entry(name.clone()).or_default();
-            sum.behind_documents += view.behind_documents;
+            sum.lag_documents += view.lag_documents;
             let before = before.views.get(name).map_or(0, |view| view.errors);
             sum.errors += increase(before, view.errors);
         }
@@ -113,8 +113,8 @@ mod tests {
     use super::*;
 
     fn database(number: usize, commits: u64) -> DatabaseMetrics {
-        let view = View {
-            behind_documents: 1,
+        let view = ViewMetrics {
+            lag_documents: 1,
             errors: commits,
         };
         DatabaseMetrics {
@@ -140,7 +140,7 @@ mod tests {
         assert_eq!((&*other.database, other.commits), (OTHER, 6));
         assert_eq!(other.file_bytes, 30);
         let view = other.views["view"];
-        assert_eq!((view.behind_documents, view.errors), (3, 6));
+        assert_eq!((view.lag_documents, view.errors), (3, 6));
     }
 
     #[test]

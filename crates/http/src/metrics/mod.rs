@@ -49,7 +49,7 @@ metrics! {
     LOG_BYTES Gauge "log_bytes" "The size of the WAL";
     MEMTABLE_BYTES Gauge "memtable_bytes" "The size of all memtables";
     DISK_FREE_BYTES Gauge "disk_free_bytes" "Free disk space";
-    VIEW_BEHIND Gauge "view_behind_documents" "Documents that the index of a view does not have yet, up to 100000";
+    VIEW_LAG Gauge "view_behind_documents" "Documents that the index of a view does not have yet, up to 100000";
     VIEW_ERRORS Counter "view_errors_total" "Documents that a view could not read or map, each time";
     MESSAGES_LOST Counter "messages_lost_total" "Pub/sub messages dropped for slow subscribers";
     LAST_BACKUP Gauge "backup_last_success_timestamp_seconds" "The time of the last complete backup";
@@ -145,23 +145,23 @@ fn write_storage(text: &mut Exposition, statistics: &Statistics) {
 type Count = fn(&DatabaseMetrics) -> u64;
 
 fn write_databases(text: &mut Exposition, databases: &[DatabaseMetrics]) {
-    let of_each: [(Metric, Count); 3] = [
+    let per_database: [(Metric, Count); 3] = [
         (COMMITS, |database| database.commits),
         (CONFLICTS, |database| database.conflicts),
         (FILE_BYTES, |database| database.file_bytes),
     ];
-    for (metric, count) in of_each {
+    for (metric, count) in per_database {
         let mut samples = text.begin(metric);
         for database in databases {
             samples.add(&[("database", &*database.database)], count(database));
         }
     }
-    for (index, metric) in [VIEW_BEHIND, VIEW_ERRORS].into_iter().enumerate() {
+    for (index, metric) in [VIEW_LAG, VIEW_ERRORS].into_iter().enumerate() {
         let mut samples = text.begin(metric);
         for database in databases {
             for (name, view) in &database.views {
                 let labels = [("database", &*database.database), ("view", &**name)];
-                samples.add(&labels, [view.behind_documents, view.errors][index]);
+                samples.add(&labels, [view.lag_documents, view.errors][index]);
             }
         }
     }

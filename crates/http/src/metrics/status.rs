@@ -20,7 +20,7 @@ impl ServerStatus for ServerState {
         let slowest = slowest.iter().map(describe).collect::<Result<Vec<_>, _>>();
         let mut status = Map::new();
         let mut add = |name: &str, value| status.insert(name.to_owned(), value);
-        add("uptime_seconds", json!(metrics.begun.elapsed().as_secs()));
+        add("uptime_seconds", json!(metrics.started.elapsed().as_secs()));
         add("connections", Value::Object(connections.collect()));
         add("logins", Value::Object(logins.collect()));
         // A self-signed certificate expires beyond the range of timestamps.

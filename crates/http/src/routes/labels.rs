@@ -19,11 +19,11 @@ impl RequestLabels {
     #[must_use]
     pub fn request(method: Method, target: &str) -> Option<Self> {
         let path = target.split('?').next().unwrap_or_default();
-        let (route, names) = super::find(method, path).ok()?;
+        let (route, params) = super::find(method, path).ok()?;
         let find = |wanted| {
             Some(
                 route
-                    .named(&names, wanted)?
+                    .path_param(&params, wanted)?
                     .chars()
                     .take(255)
                     .collect::<String>(),

@@ -65,7 +65,7 @@ pub const PATH_PARAMETERS: &[(&str, &str, &str)] = &[
 ];
 
 /// Returns the parameter name of a pattern segment such as `{id}`.
-pub fn name_of(segment: &str) -> Option<&str> {
+pub fn param_name(segment: &str) -> Option<&str> {
     segment.strip_prefix('{')?.strip_suffix('}')
 }
 
@@ -84,7 +84,7 @@ impl Route {
     }
 
     /// Returns the value of a path parameter, such as `{database}`.
-    pub(crate) fn named<'a>(&self, names: &'a [String], name: &str) -> Option<&'a str> {
+    pub(crate) fn path_param<'a>(&self, names: &'a [String], name: &str) -> Option<&'a str> {
         let mut segments = self
             .path
             .split('/')
@@ -113,7 +113,7 @@ impl Route {
     /// Returns an example request.
     pub fn example(&self) -> Request {
         let names = self.path.split('/').skip(1).map(|segment| {
-            let name = name_of(segment);
+            let name = param_name(segment);
             let example = PATH_PARAMETERS
                 .iter()
                 .find(|(other, ..)| Some(*other) == name);
@@ -138,7 +138,7 @@ impl Route {
 }
 
 macro_rules! routes {
-    ($($method:ident $path:literal $needs:ident $summary:literal => $function:path $({ $($fact:ident: $value:expr),* })?;)*) => {
+    ($($method:ident $path:literal $needs:ident $summary:literal => $function:path $({ $($field:ident: $value:expr),* })?;)*) => {
         /// All routes.
         pub const ROUTES: &[Route] = &[$(Route {
             method: $method,
@@ -146,7 +146,7 @@ macro_rules! routes {
             operation: concat!(stringify!($method), " ", $path),
             summary: $summary,
             needs: needs::$needs,
-            spec: RouteSpec { $($($fact: $value,)*)? ..DEFAULT_SPEC },
+            spec: RouteSpec { $($($field: $value,)*)? ..DEFAULT_SPEC },
             handle: |context, query| Box::pin($function(context, query)),
         }),*];
     };
@@ -206,7 +206,7 @@ DELETE "/db/{database}/docs/{collection}/{id}" DELETE "Delete a document" => doc
         headers: &[IF_MATCH], errors: &[409, 412]
     };
 GET "/db/{database}/views/{collection}/{view}" QUERY "Query a view" => views::query {
-        query: &[RANGE, PAGE, OF_VIEW], response: MAPPINGS, returns_ndjson: true
+        query: &[RANGE, PAGE, VIEW_OPTIONS], response: MAPPINGS, returns_ndjson: true
     };
 POST "/db/{database}/transaction" CHANGE "Apply a transaction" => transactions::apply {
         body: CHANGES, response: r#"[{"|": [{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}, null]}]"#, errors: &[405, 409]
@@ -300,7 +300,7 @@ POST "/restore" CREATE_DATABASE "Restore the databases of a backup" => maintenan
 /// Returns the route of a request, and its path parameters.
 pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>)> {
     for route in ROUTES.iter().filter(|route| route.method == method) {
-        if let Some(names) = names(route.path, path)? {
+        if let Some(names) = match_path(route.path, path)? {
             return Ok((route, names));
         }
     }
@@ -316,13 +316,13 @@ pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>)>
 /// Returns the `Allow` header for a path. It is empty for an unknown path.
 pub fn methods(path: &str) -> String {
     let routes = ROUTES.iter();
-    let routes = routes.filter(|route| matches!(names(route.path, path), Ok(Some(_))));
+    let routes = routes.filter(|route| matches!(match_path(route.path, path), Ok(Some(_))));
     let methods = routes.filter_map(|route| route.operation.split(' ').next());
     methods.collect::<Vec<_>>().join(", ")
 }
 
 /// Returns the path parameters, if `path` matches `pattern`.
-fn names(pattern: &str, path: &str) -> Result<Option<Vec<String>>> {
+fn match_path(pattern: &str, path: &str) -> Result<Option<Vec<String>>> {
     let (mut expected, mut found) = (pattern.split('/'), path.split('/'));
     let mut names = Vec::new();
     loop {

@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 
 use super::shape::{self, example, schema};
 use super::spec::{Parameter, Presence};
-use super::{PATH_PARAMETERS, ROUTES, Route, name_of};
+use super::{PATH_PARAMETERS, ROUTES, Route, param_name};
 use crate::handlers::events;
 use crate::live::is_live;
 use crate::message::{EVENT_STREAM, Method, NDJSON, Response};
@@ -81,7 +81,7 @@ fn method(method: Method) -> String {
 
 fn operation(route: &Route) -> Value {
     let spec = &route.spec;
-    let path_parameters = route.path.split('/').filter_map(name_of).map(|name| {
+    let path_parameters = route.path.split('/').filter_map(param_name).map(|name| {
         let known = PATH_PARAMETERS.iter().find(|(other, ..)| *other == name);
         let (_, example, description) = known.expect("a test knows all names");
         json!({
@@ -94,7 +94,7 @@ fn operation(route: &Route) -> Value {
     let words = route
         .path
         .split('/')
-        .map(|word| name_of(word).unwrap_or(word));
+        .map(|word| param_name(word).unwrap_or(word));
     let id = format!(
         "{}{}",
         method(route.method),
@@ -127,10 +127,10 @@ fn parameter(parameter: &Parameter, location: &str) -> Value {
 }
 
 /// Returns the media types of a body.
-fn content(shape: &Value, closed: bool, may_have_lines: bool) -> Value {
+fn content(shape: &Value, closed: bool, allows_ndjson: bool) -> Value {
     let json = json!({ "schema": schema(shape, closed), "example": example(shape) });
     let mut content = json!({ "application/json": json });
-    if may_have_lines {
+    if allows_ndjson {
         let description = "One JSON value per line, without pagination";
         content[NDJSON] = json!({ "schema": { "type": "string", "description": description } });
     }
@@ -146,21 +146,21 @@ fn responses(route: &Route) -> Value {
         0 => 200,
         status => status,
     };
-    let mut done = json!({ "description": "Done" });
+    let mut success = json!({ "description": "Done" });
     if let Some(response) = response {
-        done["content"] = content(&response, false, spec.returns_ndjson);
+        success["content"] = content(&response, false, spec.returns_ndjson);
         if route.method == Method::Get && (is_live(route.path) || route.path == events::PATH) {
             let description = "The current result, and a new one after each change";
-            done["content"][EVENT_STREAM] =
+            success["content"][EVENT_STREAM] =
                 json!({ "schema": { "type": "string", "description": description } });
         }
     }
     if spec.returns_etag {
         let description = "The revision of the document, for `If-Match`";
-        done["headers"] =
+        success["headers"] =
             json!({ "ETag": { "description": description, "schema": { "type": "string" } } });
     }
-    responses[status.to_string()] = done;
+    responses[status.to_string()] = success;
     if route.method == Method::Get && spec.returns_etag {
         responses["304"] = json!({ "description": "The client has this revision" });
     }
@@ -176,7 +176,7 @@ fn responses(route: &Route) -> Value {
     ];
     let common_errors = common_errors
         .iter()
-        .filter_map(|(status, can_be)| can_be.then_some(status));
+        .filter_map(|(status, applies)| applies.then_some(status));
     for status in common_errors.chain(spec.errors) {
         let problem = format!("#/components/responses/Problem{status}");
         responses[status.to_string()] = json!({ "$ref": problem });

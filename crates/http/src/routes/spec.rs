@@ -121,7 +121,7 @@ pub const FILTER: &[Parameter] = &parameters! {
     Optional "count" = "true", "Return only the count";
 };
 
-pub const OF_VIEW: &[Parameter] = &parameters! {
+pub const VIEW_OPTIONS: &[Parameter] = &parameters! {
     Optional "docs" = "true", "Include the documents";
     Optional "reduce" = "true", "Return the reduced value of all mappings";
     Optional "group" = "true", "Return the reduced value of each key";

@@ -32,18 +32,18 @@ impl Http {
         host: &str,
         request: Request<RequestBody>,
     ) -> Response<HttpBody> {
-        let site = Origin::of(request.headers(), host, &self.settings.origins);
+        let origin = Origin::of(request.headers(), host, &self.settings.origins);
         let uri = request.uri().clone();
         let mut response = if request.method() == hyper::Method::OPTIONS {
-            site.preflight()
+            origin.preflight()
         } else {
             let response = self
-                .call_gateway(caller, meter, (host, &site), request)
+                .call_gateway(caller, meter, (host, &origin), request)
                 .await;
             response.unwrap_or_else(problem_response)
         };
         add_challenge(&mut response);
-        site.allow(&mut response);
+        origin.allow(&mut response);
         if response.status() == StatusCode::TOO_MANY_REQUESTS {
             response
                 .headers_mut()
@@ -64,20 +64,20 @@ impl Http {
         &self,
         caller: &HttpClient,
         meter: &Arc<Meter>,
-        (host, site): (&str, &Origin),
+        (host, origin): (&str, &Origin),
         request: Request<RequestBody>,
     ) -> Result<Response<HttpBody>> {
         caller.admit(&self.server).await?;
         let method = method(request.method())?;
         // CSRF protection: a form on another site could act as its visitor, or as an anonymous local client.
-        if method != Method::Get && *site == Origin::Foreign {
+        if method != Method::Get && *origin == Origin::Foreign {
             let detail = "this origin is not allowed: add it with `--allow-origin`";
             return Err(Problem::new(403, "origin-not-allowed", detail));
         }
         let (target, ticket) = target(request.uri());
         let headers = request.headers();
         let auth =
-            Authenticator::find(self, caller, headers, (host, site), ticket.as_deref()).await?;
+            Authenticator::find(self, caller, headers, (host, origin), ticket.as_deref()).await?;
         let headers = headers.iter();
         let headers = headers
             .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())));
@@ -86,13 +86,14 @@ impl Http {
         let identity = auth.storage().session().and_then(Session::identity);
         let quota = if identity.is_some() {
             Some(meter.assign(state.quotas.of(Principal::of(identity))))
-        } else if caller.client.has_anonymous_rights() || names_api(&target, &self.server) {
+        } else if caller.client.has_anonymous_permissions() || is_custom_api(&target, &self.server)
+        {
             Some(meter.assign(state.quotas.of(Principal::Address(auth.address))))
         } else {
             None
         };
 
-        meter.yield_if_spent().await;
+        meter.yield_if_throttled().await;
         let apis = Caller {
             server: &self.server,
             client: &caller.client,
@@ -131,7 +132,7 @@ impl Http {
         let response = if quota.is_some() {
             Some(response.await)
         } else {
-            state.unproven.run(auth.address, response).await
+            state.unprivileged.run(auth.address, response).await
         };
         let mut response = response.ok_or_else(|| {
             Problem::new(
@@ -155,7 +156,7 @@ impl Http {
 }
 
 /// Returns whether the target is a registered custom API, which does its own authorization.
-fn names_api(target: &str, server: &ServerHandle) -> bool {
+fn is_custom_api(target: &str, server: &ServerHandle) -> bool {
     let name = target
         .strip_prefix("/call/")
         .and_then(|rest| rest.split('?').next());

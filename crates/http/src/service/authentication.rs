@@ -9,7 +9,7 @@ use bonsaidb_core::connection::{
     AsyncStorageConnection, Authentication, HasSession, Identity, SensitiveString,
 };
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_server::internal::{BearerSession, counted_address};
+use bonsaidb_server::internal::{BearerSession, rate_limit_address};
 use hyper::header::{self, HeaderMap};
 
 use super::Http;
@@ -39,15 +39,15 @@ impl<'a> Authenticator<'a> {
         http: &'a Http,
         caller: &'a HttpClient,
         headers: &HeaderMap,
-        (host, site): (&str, &Origin),
+        (host, origin): (&str, &Origin),
         ticket: Option<&str>,
     ) -> Result<Self> {
         let cookie = Cookie::of(host, caller.is_secure || caller.is_proxy);
         let bearer = headers.get(header::AUTHORIZATION);
-        let of_cookie = cookie.find(headers).filter(|_| *site == Origin::Same);
-        let has_credentials = bearer.is_some() || ticket.is_some() || of_cookie.is_some();
+        let cookie_secret = cookie.find(headers).filter(|_| *origin == Origin::Same);
+        let has_credentials = bearer.is_some() || ticket.is_some() || cookie_secret.is_some();
         if has_credentials {
-            caller.check_privacy()?;
+            caller.require_confidential()?;
         }
         let (sessions, anonymous) = (&http.server.state.sessions, caller.client.anonymous());
         let session = if let Some(bearer) = bearer {
@@ -67,7 +67,7 @@ impl<'a> Authenticator<'a> {
                 Some(session) if sessions.is_valid(&session).await? => Some(session),
                 _ => return Err(refused("the ticket was already used, or has expired")),
             }
-        } else if let Some(secret) = of_cookie {
+        } else if let Some(secret) = cookie_secret {
             // With an ended session the client is anonymous, and can log in again.
             sessions.find_bearer(anonymous, secret).await?
         } else {
@@ -76,7 +76,7 @@ impl<'a> Authenticator<'a> {
         Ok(Self {
             http,
             caller,
-            address: counted_address(caller.address(headers)),
+            address: rate_limit_address(caller.address(headers)),
             cookie,
             is_by_ticket: bearer.is_none() && ticket.is_some(),
             session,
@@ -95,7 +95,7 @@ impl<'a> Authenticator<'a> {
         password: SensitiveString,
     ) -> Result<AsyncStorage> {
         let http = self.http;
-        self.caller.check_privacy()?;
+        self.caller.require_confidential()?;
         let anonymous = self.caller.client.anonymous();
 
         if self.address.is_none() && self.caller.is_from_router {
@@ -164,7 +164,7 @@ impl Logins for Authenticator<'_> {
         username: &str,
         password: SensitiveString,
     ) -> Result<LoggedIn> {
-        self.caller.check_privacy()?;
+        self.caller.require_confidential()?;
         let (setup, storage) = (&self.http.state.setup, &self.http.server.state.storage);
         let created = setup.complete(storage, secret, username, password).await?;
         let Some(id) = created else {
@@ -176,7 +176,7 @@ impl Logins for Authenticator<'_> {
 
     async fn change_password(
         &self,
-        present: SensitiveString,
+        current: SensitiveString,
         new: SensitiveString,
     ) -> Result<LoggedIn> {
         let session = self.storage().session();
@@ -184,7 +184,7 @@ impl Logins for Authenticator<'_> {
         let Some(Identity::User { id, username }) = identity else {
             return Err(refused("log in as a user first"));
         };
-        drop(self.check_password(username, present).await?);
+        drop(self.check_password(username, current).await?);
         let storage = &self.http.server.state.storage;
         storage.set_user_password(*id, new).await?;
         self.log_in_again(username, *id).await

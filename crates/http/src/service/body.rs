@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bonsaidb_server::internal::{MemoryPermit, Progress, Quota, Unsent};
+use bonsaidb_server::internal::{ActivityFlag, MemoryPermit, Quota, Unsent};
 use futures_util::stream;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, StreamBody};
@@ -110,18 +110,18 @@ pub struct HttpBody {
 
 /// A guard for a request in flight.
 #[derive(Debug)]
-pub(super) struct RequestGuard(Progress);
+pub(super) struct RequestGuard(ActivityFlag);
 
 impl RequestGuard {
-    pub fn begin(progress: &Progress) -> Self {
-        progress.set_served(true);
-        Self(progress.clone())
+    pub fn begin(activity: &ActivityFlag) -> Self {
+        activity.set_active(true);
+        Self(activity.clone())
     }
 }
 
 impl Drop for RequestGuard {
     fn drop(&mut self) {
-        self.0.set_served(false);
+        self.0.set_active(false);
     }
 }
 
@@ -168,7 +168,7 @@ pub(super) fn response(
     let mut body = HttpBody::default();
     match response.body {
         gateway::Body::Whole(bytes) => {
-            body.unsent = quota.and_then(|quota| quota.hold(bytes.len()));
+            body.unsent = quota.and_then(|quota| quota.charge_unsent(bytes.len()));
             body.buffer = bytes.into();
         }
         gateway::Body::Stream(stream) => body.stream = Some(streaming(stream)),

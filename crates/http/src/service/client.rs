@@ -40,7 +40,7 @@ impl HttpClient {
     }
 
     /// Takes the address from a request extension: axum's `ConnectInfo<SocketAddr>`, or a `SocketAddr`.
-    pub fn of_router(http: &Http, extensions: &hyper::http::Extensions) -> Self {
+    pub fn from_router(http: &Http, extensions: &hyper::http::Extensions) -> Self {
         let peer = extensions
             .get::<ConnectInfo<SocketAddr>>()
             .map(|peer| &peer.0)
@@ -61,14 +61,14 @@ impl HttpClient {
     }
 
     /// Whether the connection is confidential, so that it may carry passwords and tokens.
-    pub fn is_private(&self) -> bool {
+    pub fn is_confidential(&self) -> bool {
         let is_local = self.client.address().ip().to_canonical().is_loopback();
         self.is_secure || self.is_from_router || self.is_proxy || is_local
     }
 
     /// Refuses credentials on a connection that others can read.
-    pub fn check_privacy(&self) -> Result<()> {
-        if self.is_private() {
+    pub fn require_confidential(&self) -> Result<()> {
+        if self.is_confidential() {
             return Ok(());
         }
         let detail = "passwords and tokens are accepted over HTTPS only: use `serve DOMAIN`, `--https`, or `--behind-proxy ADDRESS` if a proxy of yours terminates TLS";

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core::boxed;
-use bonsaidb_server::internal::{BoxedStream, Progress, Protocol};
+use bonsaidb_server::internal::{ActivityFlag, BoxedStream, Protocol};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -20,7 +20,7 @@ use super::write_timeout::WriteTimeout;
 /// The timeout for request headers, idle connections and blocked writes.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The size of hyper's buffers, which limits unsent stream data and request headers.
-const UNREAD_BYTES: usize = 64 << 10;
+const BUFFER_BYTES: usize = 64 << 10;
 
 impl Http {
     /// Serves a connection until it ends. With too many idle connections, the oldest is closed.
@@ -29,8 +29,8 @@ impl Http {
     pub async fn serve(&self, stream: BoxedStream, address: SocketAddr, is_secure: bool) {
         let (ended, end) = oneshot::channel::<()>();
         let http = self.clone();
-        self.idle.begin(move |progress| async move {
-            http.drive(stream, address, is_secure, progress).await;
+        self.idle.begin(move |activity| async move {
+            http.drive(stream, address, is_secure, activity).await;
             drop(ended);
         });
         let _ = end.await; // The sender is dropped when the task ends or is aborted.
@@ -41,15 +41,15 @@ impl Http {
         stream: BoxedStream,
         address: SocketAddr,
         is_secure: bool,
-        progress: Progress,
+        activity: ActivityFlag,
     ) {
         let shutdown = Arc::clone(&self.server.state.shutdown);
-        let _counted = shutdown.count();
+        let _counted = shutdown.track_connection();
         let _connected = self.server.state.metrics.connect(Protocol::Http);
         let caller = Arc::new(HttpClient::new(self, address, is_secure));
         let service = service_fn(|request: hyper::Request<_>| {
             let request = request.map(erase);
-            let serving = RequestGuard::begin(&progress);
+            let serving = RequestGuard::begin(&activity);
             let (http, caller) = (self.clone(), Arc::clone(&caller));
             async move {
                 let mut response = http.respond(&caller, request).await;
@@ -61,7 +61,7 @@ impl Http {
         builder
             .timer(TokioTimer::new())
             .header_read_timeout(IDLE_TIMEOUT);
-        builder.max_buf_size(UNREAD_BYTES);
+        builder.max_buf_size(BUFFER_BYTES);
         let connection = builder.serve_connection(
             TokioIo::new(WriteTimeout::new(stream, IDLE_TIMEOUT)),
             service,

@@ -12,7 +12,7 @@ use super::body::HttpBody;
 use crate::readiness::Checks;
 
 /// The time that the readiness check waits for a worker.
-const WORKER_WAIT: Duration = Duration::from_secs(2);
+const WORKER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Reports that the process is responsive.
 pub(super) fn live() -> Response<HttpBody> {
@@ -32,7 +32,7 @@ pub(super) async fn ready(server: &ServerHandle) -> Response<HttpBody> {
         checks.0.push(("cluster", problem));
     }
     // All workers can be stuck although the storage is healthy.
-    if !server.state.quotas.is_making_progress(WORKER_WAIT).await {
+    if !server.state.quotas.is_making_progress(WORKER_TIMEOUT).await {
         checks.0.push(("requests", Some("are not being served")));
     }
     let mut response = text(checks.text());

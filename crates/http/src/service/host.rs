@@ -26,7 +26,7 @@ impl Http {
         let host = host.or_else(|| Some(request.uri().authority()?.as_str()));
         let host = host.unwrap_or_default().to_ascii_lowercase();
         let is_validated_upstream = caller.is_from_router || caller.is_proxy;
-        if is_validated_upstream || self.is_ours(&host) {
+        if is_validated_upstream || self.is_known_host(&host) {
             return Ok(host);
         }
         let detail = format!(
@@ -35,7 +35,7 @@ impl Http {
         Err(Problem::new(421, "unknown-host", detail))
     }
 
-    fn is_ours(&self, host: &str) -> bool {
+    fn is_known_host(&self, host: &str) -> bool {
         let name = name(host);
         let is_allowed = |origin: &String| origin.split("//").nth(1) == Some(host);
         // An IP address cannot be rebound.

@@ -6,7 +6,7 @@ use std::time::SystemTime;
 
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_server::internal::{
-    Meter, Outcome, Principal, Protocol, SlowRequest, counted_address,
+    Meter, Outcome, Principal, Protocol, SlowRequest, rate_limit_address,
 };
 use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Request, Response};
@@ -33,13 +33,13 @@ impl Http {
         let labels = labels(&request);
         let is_check = matches!(request.uri().path(), "/livez" | "/readyz");
         let metrics = Arc::clone(&self.server.state.metrics);
-        let begun = metrics.begin(Protocol::Http, labels.operation);
-        let is_about_login = request.uri().path().starts_with("/api/login");
-        let address = counted_address(caller.address(request.headers()));
+        let timer = metrics.begin(Protocol::Http, labels.operation);
+        let is_login = request.uri().path().starts_with("/api/login");
+        let address = rate_limit_address(caller.address(request.headers()));
         let meter = Arc::<Meter>::default();
         let running = meter.begin();
         let mut response = meter.run(pin!(self.route(caller, &meter, request))).await;
-        running.end(response.status().as_u16() < 400 && !is_about_login);
+        running.end(response.status().as_u16() < 400 && !is_login);
         // A health check that reports a problem has itself succeeded.
         let outcome = match response.status().as_u16() {
             503 if is_check => Outcome::Ok,
@@ -50,7 +50,7 @@ impl Http {
             .write_alarm
             .observe(&self.server.state.storage, outcome)
             .await;
-        if let Some(time) = begun.end(outcome)
+        if let Some(time) = timer.end(outcome)
             && labels.operation != CALL
         {
             metrics.slow.add(SlowRequest {
@@ -63,14 +63,14 @@ impl Http {
             });
         }
         // A client without permissions has no quota. Delaying this response throttles its connection.
-        if meter.quota().is_none() && !self.settings.is_for_metrics {
+        if meter.quota().is_none() && !self.settings.is_metrics_only {
             let quota = self.server.state.quotas.of(Principal::Address(address));
-            quota.charge_without_rights(&meter);
+            quota.charge_unprivileged(&meter);
             if let Some(budget) = quota.penalty_budget()
                 && self
                     .server
                     .state
-                    .unproven
+                    .unprivileged
                     .run(address, budget.wait())
                     .await
                     .is_none()
@@ -90,10 +90,10 @@ impl Http {
         host: &str,
         headers: &HeaderMap,
     ) -> Response<HttpBody> {
-        let site = Origin::of(headers, host, &self.settings.origins);
+        let origin = Origin::of(headers, host, &self.settings.origins);
         let response = async {
             caller.admit(&self.server).await?;
-            let auth = Authenticator::find(self, caller, headers, (host, &site), None).await?;
+            let auth = Authenticator::find(self, caller, headers, (host, &origin), None).await?;
             let response = self.render_metrics(auth.storage()).await;
             response.map_err(|problem| match problem.status {
                 403 if auth.session.is_none() => problem.into_login_required(),
@@ -129,11 +129,11 @@ impl Http {
 /// Returns the labels of a request. The set of operations is bounded, whatever the path is.
 fn labels(request: &Request<RequestBody>) -> RequestLabels {
     let path = request.uri().path();
-    let pending = path.strip_prefix("/api").and_then(|target| {
+    let routed = path.strip_prefix("/api").and_then(|target| {
         let method = api::method(request.method()).ok()?;
         RequestLabels::request(method, target)
     });
-    pending.unwrap_or_else(|| RequestLabels {
+    routed.unwrap_or_else(|| RequestLabels {
         operation: match path.split('/').nth(1) {
             _ if is_upgrade(request) => "WebSocket",
             Some("admin") => "GET /admin",

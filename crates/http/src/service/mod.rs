@@ -92,21 +92,21 @@ impl Http {
         if self.server.state.shutdown.has_begun() {
             return Ok(empty(StatusCode::SERVICE_UNAVAILABLE));
         }
-        let caller = HttpClient::of_router(&self, request.extensions());
+        let caller = HttpClient::from_router(&self, request.extensions());
         Ok(self.respond(&caller, request).await)
     }
 
     /// Returns a one-time secret that creates the first administrator, or `None` if there are users.
     #[doc(hidden)]
     #[boxed]
-    pub async fn await_first(&self) -> Result<Option<String>, bonsaidb_core::Error> {
+    pub async fn begin_setup(&self) -> Result<Option<String>, bonsaidb_core::Error> {
         self.state.setup.begin(&self.server.state.storage).await
     }
 
     /// Sets the location of the backups that the console starts.
     #[doc(hidden)]
-    pub fn add_backups_to(&self, folder: std::path::PathBuf) {
-        self.state.tasks.add_backups_to(folder);
+    pub fn set_backup_location(&self, folder: std::path::PathBuf) {
+        self.state.tasks.set_backup_location(folder);
     }
 
     async fn route(
@@ -118,11 +118,11 @@ impl Http {
         match request.uri().path() {
             "/livez" => return health::live(),
             "/readyz" => return health::ready(&self.server).await,
-            "/metrics" if self.settings.is_for_metrics => {
+            "/metrics" if self.settings.is_metrics_only => {
                 let all = self.render_metrics(&self.server.state.storage).await;
                 return all.unwrap_or_else(problem_response);
             }
-            path if self.settings.is_for_metrics => {
+            path if self.settings.is_metrics_only => {
                 let detail = format!("there is nothing at `{path}`: this address is for /metrics");
                 return problem_response(Problem::new(404, "no-such-path", detail));
             }
@@ -151,7 +151,7 @@ impl Http {
         let headers = response.headers_mut();
         let no_sniffing = HeaderValue::from_static("nosniff");
         headers.insert(header::X_CONTENT_TYPE_OPTIONS, no_sniffing);
-        if caller.is_secure && self.settings.has_domain {
+        if caller.is_secure && self.settings.sends_hsts {
             let year = HeaderValue::from_static("max-age=31536000");
             headers.insert(header::STRICT_TRANSPORT_SECURITY, year);
         }
@@ -179,8 +179,9 @@ impl Http {
                 return problem_response(Problem::new(403, "origin-not-allowed", detail));
             }
         }
-        let (address, is_private) = (caller.address(headers), caller.is_private());
-        upgrade(&self.server, address, is_private, request.map(drop)).map(|()| HttpBody::default())
+        let (address, is_confidential) = (caller.address(headers), caller.is_confidential());
+        upgrade(&self.server, address, is_confidential, request.map(drop))
+            .map(|()| HttpBody::default())
     }
 }
 

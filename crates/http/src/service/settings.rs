@@ -10,10 +10,10 @@ use super::{Http, TrustedProxies};
 pub(super) struct Settings {
     pub has_console: bool,
     /// Whether to serve only metrics and health checks, without authentication.
-    pub is_for_metrics: bool,
+    pub is_metrics_only: bool,
     pub proxies: TrustedProxies,
     /// Whether to send `Strict-Transport-Security`.
-    pub has_domain: bool,
+    pub sends_hsts: bool,
     /// The allowed origins, such as `https://example.com`.
     pub origins: Vec<String>,
 }
@@ -55,12 +55,12 @@ impl Http {
     /// Serves only metrics and health checks, without authentication.
     #[doc(hidden)]
     pub fn for_metrics(self) -> Self {
-        self.with(|settings| settings.is_for_metrics = true)
+        self.with(|settings| settings.is_metrics_only = true)
     }
 
     #[doc(hidden)]
     pub fn for_domain(self) -> Self {
-        self.with(|settings| settings.has_domain = true)
+        self.with(|settings| settings.sends_hsts = true)
     }
 }
 

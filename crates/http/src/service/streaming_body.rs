@@ -35,7 +35,7 @@ impl GuardedStream {
         let mut next = self.inner.next();
         let next = pin!(quota.with_capacity(next.as_mut()));
         let chunk = self.meter.run(next).await?;
-        self.unsent = quota.hold(chunk.as_ref().map_or(0, Vec::len));
+        self.unsent = quota.charge_unsent(chunk.as_ref().map_or(0, Vec::len));
         Ok(chunk)
     }
 }

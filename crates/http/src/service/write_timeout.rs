@@ -13,7 +13,7 @@ pub(super) struct WriteTimeout<S> {
     stream: S,
     timeout: Duration,
     /// Runs while writes are blocked.
-    waiting: Option<Pin<Box<Sleep>>>,
+    timer: Option<Pin<Box<Sleep>>>,
 }
 
 impl<S> WriteTimeout<S> {
@@ -21,7 +21,7 @@ impl<S> WriteTimeout<S> {
         Self {
             stream,
             timeout,
-            waiting: None,
+            timer: None,
         }
     }
 
@@ -32,13 +32,13 @@ impl<S> WriteTimeout<S> {
         polled: Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
         if polled.is_ready() {
-            self.waiting = None;
+            self.timer = None;
             return polled;
         }
         let timeout = self.timeout;
-        let waiting = self.waiting.get_or_insert_with(|| Box::pin(sleep(timeout)));
-        ready!(waiting.as_mut().poll(context));
-        waiting.as_mut().reset(Instant::now() + timeout);
+        let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(timeout)));
+        ready!(timer.as_mut().poll(context));
+        timer.as_mut().reset(Instant::now() + timeout);
         let text = "the client has stopped reading";
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, text)))
     }

@@ -43,11 +43,11 @@ pub(super) async fn certificate(
     if let Err(instant_acme::Error::Api(problem)) = &order
         && problem.r#type.as_deref() == Some(ACCOUNT_UNKNOWN)
     {
-        forget_account(configuration, database).await?;
+        delete_account(configuration, database).await?;
     }
-    let mut order = order.map_err(refused)?;
-    prove(&mut order, name, challenge).await?;
-    finish(&mut order, name).await
+    let mut order = order.map_err(order_error)?;
+    authorize(&mut order, name, challenge).await?;
+    finalize(&mut order, name).await
 }
 
 /// Returns the account of this server, or makes one.
@@ -81,7 +81,7 @@ async fn account(configuration: &AcmeConfiguration, database: &AsyncDatabase) ->
     Ok(account)
 }
 
-async fn forget_account(configuration: &AcmeConfiguration, database: &AsyncDatabase) -> Result<()> {
+async fn delete_account(configuration: &AcmeConfiguration, database: &AsyncDatabase) -> Result<()> {
     let accounts = database.collection::<AcmeAccount>();
     if let Some(account) = accounts.get(&configuration.directory).await? {
         accounts.delete(&account).await?;
@@ -90,10 +90,10 @@ async fn forget_account(configuration: &AcmeConfiguration, database: &AsyncDatab
 }
 
 /// Completes the order's authorizations.
-async fn prove(order: &mut Order, name: &str, challenge: &CertificateSlot) -> Result<()> {
+async fn authorize(order: &mut Order, name: &str, challenge: &CertificateSlot) -> Result<()> {
     let mut authorizations = order.authorizations();
     while let Some(authorization) = authorizations.next().await {
-        let mut authorization = authorization.map_err(refused)?;
+        let mut authorization = authorization.map_err(order_error)?;
         if authorization.status == AuthorizationStatus::Valid {
             continue; // It is valid from an earlier order.
         }
@@ -106,17 +106,17 @@ async fn prove(order: &mut Order, name: &str, challenge: &CertificateSlot) -> Re
         let authorization = validation.key_authorization();
         let response = challenge::certificate(name, authorization.digest().as_ref())?;
         challenge.set(Some(response));
-        validation.set_ready().await.map_err(refused)?;
+        validation.set_ready().await.map_err(order_error)?;
     }
     let status = order.poll_ready(&RetryPolicy::new()).await;
-    match status.map_err(refused)? {
-        OrderStatus::Invalid => Err(Error::AcmeOrder(reason(order).await)),
+    match status.map_err(order_error)? {
+        OrderStatus::Invalid => Err(Error::AcmeOrder(failure_reason(order).await)),
         _ => Ok(()),
     }
 }
 
 /// Returns the reason why the validation failed.
-async fn reason(order: &mut Order) -> String {
+async fn failure_reason(order: &mut Order) -> String {
     let mut authorizations = order.authorizations();
     while let Some(Ok(mut authorization)) = authorizations.next().await {
         if let Ok(state) = authorization.refresh().await
@@ -129,12 +129,12 @@ async fn reason(order: &mut Order) -> String {
 }
 
 /// Finalizes the order with a new key, and downloads the certificate.
-async fn finish(order: &mut Order, name: &str) -> Result<KeyPair> {
+async fn finalize(order: &mut Order, name: &str) -> Result<KeyPair> {
     let (key, request) =
         signing_request(name).map_err(|error| Error::AcmeOrder(error.to_string()))?;
-    order.finalize_csr(&request).await.map_err(refused)?;
+    order.finalize_csr(&request).await.map_err(order_error)?;
     let chain = order.poll_certificate(&RetryPolicy::new()).await;
-    let chain = chain_from_pem(chain.map_err(refused)?.as_bytes())?;
+    let chain = chain_from_pem(chain.map_err(order_error)?.as_bytes())?;
     KeyPair::from_parts(chain, key).map_err(|_| Error::TlsSigningError)
 }
 
@@ -148,7 +148,7 @@ fn signing_request(name: &str) -> Result<(PrivateKey, Vec<u8>), rcgen::Error> {
 }
 
 #[allow(clippy::needless_pass_by_value)] // for `map_err`
-fn refused(error: instant_acme::Error) -> Error {
+fn order_error(error: instant_acme::Error) -> Error {
     Error::AcmeOrder(with_causes(&error))
 }
 

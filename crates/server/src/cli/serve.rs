@@ -175,7 +175,7 @@ impl Serve {
         self.log.install();
         server
             .state()
-            .when_available(|| self.prepare_certificate(server))
+            .retry_until_available(|| self.prepare_certificate(server))
             .await?;
         let mut quic =
             BonsaiListenConfig::default().reuse_address(self.reuse_address.unwrap_or_default());
@@ -198,9 +198,9 @@ impl Serve {
         }
         let serving = async {
             tokio::try_join!(
-                self.listen_by_quic(server, quic),
-                self.listen_by_http(server, service.clone()),
-                self.listen_by_https(server, service),
+                self.listen_quic(server, quic),
+                self.listen_http(server, service.clone()),
+                self.listen_https(server, service),
                 extension,
                 server.listen_for_shutdown()
             )
@@ -233,7 +233,7 @@ impl Serve {
             tracing::info!(path = %path.display(), "generated a certificate, which QUIC and HTTPS clients must trust");
         }
         // An earlier attempt may have stored one despite reporting a failure.
-        certificates.load_and_pin().await
+        certificates.load_and_export().await
     }
 
     #[cfg(feature = "acme")]
@@ -270,7 +270,7 @@ impl Serve {
     }
 
     /// Listens by QUIC as soon as there is a certificate.
-    async fn listen_by_quic(&self, server: &Server, address: BonsaiListenConfig) -> Result<()> {
+    async fn listen_quic(&self, server: &Server, address: BonsaiListenConfig) -> Result<()> {
         while self.orders_certificate(server) && server.certificate_chain().await.is_err() {
             tokio::select! {
                 () = sleep(Duration::from_secs(1)) => {}
@@ -280,7 +280,7 @@ impl Serve {
         server.listen_on(address).await
     }
 
-    async fn listen_by_http(&self, server: &Server, service: Arc<dyn AnyTcpService>) -> Result<()> {
+    async fn listen_http(&self, server: &Server, service: Arc<dyn AnyTcpService>) -> Result<()> {
         if let (Some(domain), Some(https)) = (self.domain(), self.https()) {
             let every = || (Ipv6Addr::UNSPECIFIED, 80).into();
             let address = self.http_port.unwrap_or_else(every);
@@ -297,11 +297,7 @@ impl Serve {
         listened.map_err(|error| with_address(error, &address))
     }
 
-    async fn listen_by_https(
-        &self,
-        server: &Server,
-        service: Arc<dyn AnyTcpService>,
-    ) -> Result<()> {
+    async fn listen_https(&self, server: &Server, service: Arc<dyn AnyTcpService>) -> Result<()> {
         let Some(address) = self.https() else {
             return Ok(());
         };
@@ -348,7 +344,7 @@ fn open_control_socket(server: &Server) {
     if server.as_blocking().is_memory_only() {
         return;
     }
-    if !state.keeps_vault_key_elsewhere
+    if !state.has_external_vault_key
         && let Some(owner) = server.with_effective_permissions(Permissions::allow_all())
     {
         let mut clients = state.control.admit_clients();

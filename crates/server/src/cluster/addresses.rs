@@ -17,12 +17,12 @@ pub fn host(address: &str) -> &str {
     parts.map_or(address, |(host, _)| host)
 }
 
-pub fn is_own(address: &str) -> bool {
+pub fn is_local(address: &str) -> bool {
     UdpSocket::bind(format!("{}:0", host(address))).is_ok()
 }
 
 /// Returns the local address of the route to `towards`.
-pub fn own_host(towards: &str) -> String {
+pub fn local_host(towards: &str) -> String {
     let from = |any: IpAddr| {
         let socket = UdpSocket::bind((any, 0))?;
         socket.connect(towards)?; // Nothing is sent.
@@ -53,6 +53,6 @@ pub fn no_free_port() -> NodeError {
 
 /// Returns a node's default client port: 5645 for the first node of a machine, then 5745, 5845 and so on.
 pub fn client_port(address: &str) -> u16 {
-    let place = port(address).filter(|port| PORTS.contains(port));
-    PORTS.start - 1 + 100 * place.map_or(0, |port| port - PORTS.start)
+    let peer_port = port(address).filter(|port| PORTS.contains(port));
+    PORTS.start - 1 + 100 * peer_port.map_or(0, |port| port - PORTS.start)
 }

@@ -81,7 +81,7 @@ async fn execute(
     storage: &AsyncStorage,
 ) -> Result<Value, NodeError> {
     let refuse = |text: &str| Err(NodeError::Refused(text.to_owned()));
-    let located = |address: String| json!((&address, addresses::is_own(&address)));
+    let located = |address: String| json!((&address, addresses::is_local(&address)));
     let request = serde_json::from_slice(body).map_err(io::Error::from)?;
     let admits_nodes = matches!(request, AdminRequest::Init(_) | AdminRequest::Invite);
     if admits_nodes && !cluster.allows_invitations.load(Ordering::Relaxed) {
@@ -104,7 +104,7 @@ async fn execute(
             located(node()?.address())
         }
         AdminRequest::Init(address) => {
-            let host = address.unwrap_or_else(|| addresses::own_host("192.0.2.1:9"));
+            let host = address.unwrap_or_else(|| addresses::local_host("192.0.2.1:9"));
             let address = addresses::candidates(&host).into_iter().next();
             let address = address.ok_or_else(addresses::no_free_port)?;
             cluster.bootstrap(storage, &address).await?;

@@ -51,10 +51,10 @@ impl Cluster {
     pub(crate) async fn open(
         storage: &AsyncStorage,
         selector: Selector,
-        keeps_vault_key_elsewhere: bool,
+        has_external_vault_key: bool,
     ) -> Result<Arc<Self>> {
         let cluster = Arc::new(Self {
-            allows_invitations: AtomicBool::new(!keeps_vault_key_elsewhere),
+            allows_invitations: AtomicBool::new(!has_external_vault_key),
             selector,
             ..Self::default()
         });
@@ -83,11 +83,11 @@ impl Cluster {
             let hosted = storage.create_database::<Hosted>(HOSTED, true).await?;
             Ok(hosted.last_transaction_id().await?)
         };
-        self.when_available(read).await.map(drop)
+        self.retry_until_available(read).await.map(drop)
     }
 
     /// Repeats a step of a server's start until the cluster is available, or this node stops: a leader can be lost at any moment.
-    pub(crate) async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T>
+    pub(crate) async fn retry_until_available<T, F>(&self, step: impl Fn() -> F) -> Result<T>
     where
         F: Future<Output = Result<T>>,
     {
@@ -144,7 +144,7 @@ impl Cluster {
 
 /// Adds advice to an error about lost files. Restoring older files is unsafe on a node, which must not forget its Raft
 /// vote.
-pub(crate) fn advise(folder: Option<&Path>, error: bonsaidb_local::Error) -> Error {
+pub(crate) fn add_recovery_advice(folder: Option<&Path>, error: bonsaidb_local::Error) -> Error {
     if !(folder.is_some_and(is_node) && error.is_missing_files()) {
         return error.into();
     }

@@ -16,11 +16,11 @@ use tokio::time::Instant;
 use super::quota::ConnectionQuota;
 use crate::client::Client;
 use crate::detached::Outcome;
-use crate::quota::{self, MemoryPermit, paced};
+use crate::quota::{self, MemoryPermit, throttled};
 use crate::sync::lock;
 
 /// A response of this size is charged to the quota before the next request starts.
-const LONG_BYTES: usize = 64 << 10;
+const LARGE_BYTES: usize = 64 << 10;
 
 /// The timeout for credit while an encoded message is held in memory.
 const UNREAD_TIMEOUT: Duration = Duration::from_secs(60);
@@ -29,16 +29,16 @@ pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// The interval at which a stalled stream checks for revocation.
 const REVOCATION_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The limits of an unproven connection: bytes of pending requests, and of unread responses.
-pub(super) const UNPROVEN_PENDING_BYTES: usize = 64 << 10;
-const UNPROVEN_UNSENT_BYTES: usize = 256 << 10;
+/// The limits of an unprivileged connection: bytes of pending requests, and of unread responses.
+pub(super) const UNPRIVILEGED_PENDING_BYTES: usize = 64 << 10;
+const UNPRIVILEGED_UNSENT_BYTES: usize = 256 << 10;
 
-/// The maximum length of an error text, in characters. A longer error reaches an unproven connection without its
+/// The maximum length of an error text, in characters. A longer error reaches an unprivileged connection without its
 /// detail.
-const FAULT_MAX: usize = 2_000;
+const FAULT_CHARS_MAX: usize = 2_000;
 
-/// The CPU time charged to an unproven connection for receiving a large request.
-const UNPROVEN_NANOSECONDS_PER_BYTE: u64 = 4;
+/// The CPU time charged to an unprivileged connection for receiving a large request.
+const UNPRIVILEGED_NANOS_PER_BYTE: u64 = 4;
 
 /// The response to a request.
 pub(super) enum Reply {
@@ -81,7 +81,7 @@ pub(super) struct Channel {
 #[derive(Default)]
 pub(super) struct Buffers {
     /// The memory reserved for each large request, and the deadline for receiving it.
-    pub long: HashMap<u32, (MemoryPermit, Option<Instant>)>,
+    pub large: HashMap<u32, (MemoryPermit, Option<Instant>)>,
     unsent: Option<quota::Unsent>,
 }
 
@@ -92,29 +92,29 @@ impl Channel {
         mut driven: Pin<&'a mut F>,
     ) -> impl Future<Output = F::Output> + 'a {
         let pause = || {
-            if self.quota.is_proven() || self.client.has_anonymous_rights() {
+            if self.quota.is_privileged() || self.client.has_anonymous_permissions() {
                 None
             } else {
                 self.quota.address.penalty_budget()
             }
         };
-        paced(pause, move |context| {
-            let polled = if self.quota.is_proven() {
+        throttled(pause, move |context| {
+            let polled = if self.quota.is_privileged() {
                 driven.as_mut().poll(context)
             } else {
                 let polled = self
                     .quota
-                    .unproven_meter
+                    .unprivileged_meter
                     .measure(|| driven.as_mut().poll(context));
                 self.quota
                     .address
-                    .charge_without_rights(&self.quota.unproven_meter);
+                    .charge_unprivileged(&self.quota.unprivileged_meter);
                 polled
             };
-            let limit = if self.quota.is_proven() {
-                self.quota.current().pending_bytes_each()
+            let limit = if self.quota.is_privileged() {
+                self.quota.current().pending_bytes_max()
             } else {
-                UNPROVEN_PENDING_BYTES
+                UNPRIVILEGED_PENDING_BYTES
             };
             if self
                 .driver
@@ -122,36 +122,36 @@ impl Channel {
             {
                 context.waker().wake_by_ref();
             }
-            self.count_buffers();
+            self.charge_buffers();
             polled
         })
     }
 
     /// Charges unsent responses to the quota, and closes a connection that holds memory without making progress.
-    fn count_buffers(&self) {
+    fn charge_buffers(&self) {
         let mut buffers = lock(&self.buffers);
         let unsent = self
             .driver
             .with_no_wake(|connection| connection.unsent_bytes());
         quota::Unsent::update(&mut buffers.unsent, self.quota.current(), unsent);
-        let is_late = buffers
-            .long
+        let is_timed_out = buffers
+            .large
             .values()
             .any(|(_, deadline)| deadline.is_some_and(|deadline| deadline < Instant::now()));
         drop(buffers);
-        if is_late
-            || (unsent > UNPROVEN_UNSENT_BYTES
-                && (!self.quota.is_proven() || self.client.is_revoked()))
+        if is_timed_out
+            || (unsent > UNPRIVILEGED_UNSENT_BYTES
+                && (!self.quota.is_privileged() || self.client.is_revoked()))
         {
             self.quota.close_signal.notify_one();
         }
     }
 
     /// Shortens an error that repeats long input.
-    fn shortened(&self, mut fault: Fault) -> Fault {
-        if let Some((end, _)) = fault.text.char_indices().nth(FAULT_MAX) {
+    fn truncate(&self, mut fault: Fault) -> Fault {
+        if let Some((end, _)) = fault.text.char_indices().nth(FAULT_CHARS_MAX) {
             fault.text.replace_range(end.., "…");
-            if !self.quota.is_proven() {
+            if !self.quota.is_privileged() {
                 fault.detail = Vec::new();
             }
         }
@@ -160,13 +160,13 @@ impl Channel {
 
     /// Reserves memory for a large request, and then lets the client send it.
     pub async fn admit(&self, id: u32, length: u32) {
-        if !self.quota.is_proven() {
+        if !self.quota.is_privileged() {
             // Charge in advance, so that throttling starts before most of the request is sent.
-            self.quota.unproven_meter.add(Duration::from_nanos(
-                u64::from(length) * UNPROVEN_NANOSECONDS_PER_BYTE,
+            self.quota.unprivileged_meter.add(Duration::from_nanos(
+                u64::from(length) * UNPRIVILEGED_NANOS_PER_BYTE,
             ));
         }
-        let room = self
+        let memory = self
             .quota
             .current()
             .reserve_request_memory(length as usize)
@@ -174,7 +174,7 @@ impl Channel {
         // Hold the lock, so that a cancellation finds the reservation.
         let mut buffers = lock(&self.buffers);
         if self.driver.with(|connection| connection.admit(id, length)) {
-            buffers.long.insert(id, (room, Some(deadline(length))));
+            buffers.large.insert(id, (memory, Some(deadline(length))));
         }
     }
 
@@ -189,11 +189,11 @@ impl Channel {
         }
     }
 
-    /// Sends a response. If the request `is_kept` open, messages follow.
-    fn send(&self, id: u32, response: Outcome, is_kept: bool) {
-        let is_long = response
+    /// Sends a response. If the request `keep_open` open, messages follow.
+    fn send(&self, id: u32, response: Outcome, keep_open: bool) {
+        let is_large = response
             .as_ref()
-            .is_ok_and(|response| response.len() >= LONG_BYTES);
+            .is_ok_and(|response| response.len() >= LARGE_BYTES);
         self.driver.with(|connection| {
             let limit = connection.response_bytes_max();
             let response = response.and_then(|response| match response.len() {
@@ -206,14 +206,14 @@ impl Channel {
                 _ => Ok(response),
             });
             match response {
-                Ok(response) => connection.respond(id, response, is_kept),
+                Ok(response) => connection.respond(id, response, keep_open),
                 Err(fault) => {
-                    connection.fault(id, encode(&self.shortened(fault)).unwrap_or_default());
+                    connection.fault(id, encode(&self.truncate(fault)).unwrap_or_default());
                 }
             }
         });
-        if is_long || !self.quota.is_proven() {
-            self.count_buffers();
+        if is_large || !self.quota.is_privileged() {
+            self.charge_buffers();
         }
     }
 
@@ -232,17 +232,17 @@ impl Channel {
 
     /// Sends a message as soon as there is credit.
     pub(super) async fn push(&self, id: u32, mut message: Vec<u8>) -> Result<(), Error> {
-        let is_long = message.len() >= LONG_BYTES;
+        let is_large = message.len() >= LARGE_BYTES;
         loop {
             match self.driver.with(|connection| connection.push(id, message)) {
                 Ok(()) => break,
                 Err(Unsent::Gone) => return Err(stream_ended()),
-                Err(Unsent::Full(back)) => message = back,
+                Err(Unsent::Full(unsent)) => message = unsent,
             }
             self.await_credit(id, UNREAD_TIMEOUT).await?;
         }
-        if is_long {
-            self.count_buffers();
+        if is_large {
+            self.charge_buffers();
         }
         Ok(())
     }
@@ -252,8 +252,8 @@ impl Channel {
     pub(super) async fn await_credit(&self, id: u32, timeout: Duration) -> Result<(), Error> {
         let mut since = None;
         loop {
-            let mut room = pin!(self.credit.notified());
-            room.as_mut().enable();
+            let mut credit = pin!(self.credit.notified());
+            credit.as_mut().enable();
             if !self
                 .driver
                 .with_no_wake(|connection| connection.lacks_credit(id))
@@ -265,7 +265,7 @@ impl Channel {
             {
                 return Err(stream_ended());
             }
-            let _ = tokio::time::timeout(REVOCATION_INTERVAL, room).await;
+            let _ = tokio::time::timeout(REVOCATION_INTERVAL, credit).await;
         }
     }
 }

@@ -20,7 +20,7 @@ use super::{Connection, limits};
 use crate::format::Format;
 use crate::handle::ApiCall;
 use crate::hosted::HOSTED;
-use crate::login_limiter::{counted_address, for_address};
+use crate::login_limiter::{for_address, rate_limit_address};
 
 impl Connection {
     pub(super) async fn serve_control(
@@ -71,7 +71,7 @@ impl Connection {
         request: StorageRequest,
     ) -> Result<Response> {
         match &request {
-            StorageRequest::SetPassword(..) => self.check_privacy()?,
+            StorageRequest::SetPassword(..) => self.require_confidential()?,
             StorageRequest::DeleteDatabase(name) => limits::check_name(name)?,
             _ => {}
         }
@@ -94,18 +94,21 @@ impl Connection {
         };
         limits::check_handles(self.client.sessions().len(), "sessions")?;
         let (store, node) = (&self.server.state.sessions, self.server.state.node_id());
-        let address = counted_address(*self.client.address());
+        let address = rate_limit_address(*self.client.address());
         let (storage, secret) = match login {
             Login::AssumeIdentity(identity) => (storage.assumed(identity).await?, None),
-            Login::Authenticate(proof) => {
-                if matches!(proof, Authentication::Password { .. }) {
-                    self.check_privacy()?;
+            Login::Authenticate(credentials) => {
+                if matches!(credentials, Authentication::Password { .. }) {
+                    self.require_confidential()?;
                 }
 
                 let limiter = &self.server.state.login_limiter;
-                (limiter.authenticate(address, storage, proof).await?, None)
+                (
+                    limiter.authenticate(address, storage, credentials).await?,
+                    None,
+                )
             }
-            Login::Resume(secret) => match self.resumed_before(&secret) {
+            Login::Resume(secret) => match self.already_resumed(&secret) {
                 Some(resumed) => return Ok(resumed),
                 None => (
                     store.resume(node, self.number, &secret).await?,
@@ -114,7 +117,7 @@ impl Connection {
             },
         };
         let session = storage.session().cloned().unwrap_or_default();
-        self.quota.prove_by_login(&session)?;
+        self.quota.promote_on_login(&session)?;
         let secret = match secret {
             Some(secret) => secret,
             None => store.attach(node, self.number, &storage).await?,
@@ -139,7 +142,7 @@ impl Connection {
     }
 
     /// Returns the session of a secret, if it is already on this connection.
-    fn resumed_before(&self, secret: &Secret) -> Option<NewSession> {
+    fn already_resumed(&self, secret: &Secret) -> Option<NewSession> {
         let sessions = self.client.sessions();
         let (number, (storage, _)) = sessions.iter().find(|(_, (_, other))| other == secret)?;
         let is_valid = *secret != Secret::default() && !storage.as_blocking().is_revoked();
@@ -160,8 +163,8 @@ impl Connection {
         self.server.notify_logged_out(&self.client, session).await;
     }
 
-    pub(super) fn check_privacy(&self) -> Result<()> {
-        if self.is_private {
+    pub(super) fn require_confidential(&self) -> Result<()> {
+        if self.is_confidential {
             return Ok(());
         }
         Err(Error::invalid_request(
@@ -211,7 +214,7 @@ impl Connection {
             format: Format::Pot,
         };
         let response = self.server.call_api(call).await?;
-        self.quota.prove_anonymous()?;
+        self.quota.promote_anonymous()?;
         Ok(response)
     }
 }

@@ -31,7 +31,7 @@ pub(super) enum Operation {
 impl Operation {
     /// Drops a long request that may have to queue: quotas count its encoded `length`, and it can decode to 32 times that.
     fn database(request: Request, length: usize) -> Self {
-        let is_retained = length <= limits::SHORT_BYTES
+        let is_retained = length <= limits::SMALL_BYTES
             || matches!(request, Request::Transaction(_) | Request::KeyOperation(_));
         Self::Database(request.name(), is_retained.then_some(request))
     }
@@ -39,7 +39,7 @@ impl Operation {
 
 impl Connection {
     pub(super) async fn decode(&self, body: &[u8]) -> Result<Incoming, Error> {
-        if self.quota.is_proven() {
+        if self.quota.is_privileged() {
             self.quota.current().await_capacity().await;
         }
         let envelope = decode::<Envelope<'_>>(body)?;

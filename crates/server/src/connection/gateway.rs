@@ -36,7 +36,7 @@ impl Connection {
         self.channel.push(id, encode(&head)?).await?;
         match body {
             Body::Whole(body) => {
-                let _unsent = self.quota.current().hold(body.len());
+                let _unsent = self.quota.current().charge_unsent(body.len());
                 for chunk in body.chunks(CHUNK_BYTES) {
                     self.channel.push(id, chunk.to_vec()).await?;
                 }
@@ -72,35 +72,35 @@ impl Connection {
         let admission = gateway.admit(caller.storage, request, is_read)?;
         match admission {
             Admission::Refused(response) => return Ok(response),
-            Admission::WithPassword => self.check_privacy()?,
+            Admission::WithPassword => self.require_confidential()?,
             Admission::Request | Admission::ApiCall => {}
         }
         let is_api_call = matches!(admission, Admission::ApiCall);
         let _permit = self.quota.acquire_worker().await;
         let (head, body) = gateway.respond(caller, request).await?;
         if is_api_call && head.status < 400 {
-            self.quota.prove_anonymous()?;
+            self.quota.promote_anonymous()?;
         }
         Ok((head, body))
     }
 
     /// Returns the next chunk of a body. An endless stream does not delay a shutdown.
-    async fn next_chunk(&self, id: u32, parts: &mut dyn BodyStream) -> Result<Option<Vec<u8>>> {
+    async fn next_chunk(&self, id: u32, body: &mut dyn BodyStream) -> Result<Option<Vec<u8>>> {
         self.channel
             .await_credit(id, super::channel::STALL_TIMEOUT)
             .await?;
-        let _permit = if parts.is_endless() {
+        let _permit = if body.is_endless() {
             None
         } else {
             Some(self.quota.acquire_worker().await)
         };
-        let over = async {
+        let shutdown = async {
             self.server.state.shutdown.begun().await;
             sleep(SHUTDOWN_TIMEOUT).await;
         };
         tokio::select! {
-            part = async { self.quota.current().with_capacity(parts.next().as_mut()).await } => part,
-            () = over => Err(Error::unavailable("the server is shutting down")),
+            chunk = async { self.quota.current().with_capacity(body.next().as_mut()).await } => chunk,
+            () = shutdown => Err(Error::unavailable("the server is shutting down")),
         }
     }
 }

@@ -11,12 +11,12 @@ use bonsaidb_core::request::Needs;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::decode_prefix;
 
-use super::channel::UNPROVEN_PENDING_BYTES;
+use super::channel::UNPRIVILEGED_PENDING_BYTES;
 
 /// The maximum size of a read request's arguments.
 pub(super) const READ_BYTES_MAX: usize = 8 << 20;
 /// The maximum size of a short request.
-pub(super) const SHORT_BYTES: usize = 4 << 10;
+pub(super) const SMALL_BYTES: usize = 4 << 10;
 /// The maximum number of sessions, and of subscribers, per connection.
 const HANDLES_MAX: usize = 4_096;
 
@@ -43,7 +43,7 @@ pub(super) fn authorize(
         return Ok(());
     };
     let length = request.len();
-    if length > UNPROVEN_PENDING_BYTES {
+    if length > UNPRIVILEGED_PENDING_BYTES {
         Needs::Anything.check(Some(session), database)?;
     }
     if length <= READ_BYTES_MAX {
@@ -58,10 +58,10 @@ pub(super) fn authorize(
         keys,
     ];
     let actions: &[DatabaseAction] = match decode_prefix(request) {
-        Ok(LongRequest::Transaction) => &writes[..4],
-        Ok(LongRequest::TransactionWithKeys) => &writes,
-        Ok(LongRequest::KeyOperation | LongRequest::KeyTransaction) => &[keys],
-        Ok(LongRequest::Publish) => &[PubSub(PubSubAction::Publish)],
+        Ok(LargeRequest::Transaction) => &writes[..4],
+        Ok(LargeRequest::TransactionWithKeys) => &writes,
+        Ok(LargeRequest::KeyOperation | LargeRequest::KeyTransaction) => &[keys],
+        Ok(LargeRequest::Publish) => &[PubSub(PubSubAction::Publish)],
         Err(_) => {
             return Err(Error::limit_exceeded(
                 "a read request is limited to 8 MiB: request less data at once",
@@ -76,7 +76,7 @@ pub(super) fn authorize(
 
 /// The first variants of [`Request`](bonsaidb_core::request::Request), which alone may be long, without their fields.
 #[derive(Debug, serde::Deserialize)]
-enum LongRequest {
+enum LargeRequest {
     Transaction,
     TransactionWithKeys,
     KeyOperation,
@@ -90,8 +90,8 @@ pub(super) fn hide_database(
     name: &str,
     check: impl FnOnce() -> Result<(), Error>,
 ) -> Result<(), Error> {
-    let any_right = Needs::Anything.check(storage.session(), name);
-    any_right.or_else(|refusal| check().and(Err(refusal)))
+    let access = Needs::Anything.check(storage.session(), name);
+    access.or_else(|refusal| check().and(Err(refusal)))
 }
 
 /// The longest name of a database, which is that of a folder.
@@ -125,10 +125,10 @@ mod tests {
         let encoded = |number| [&[number][..], &[0; 16]].concat();
         for number in 0..5 {
             let request = decode_prefix::<Request>(&encoded(number)).unwrap();
-            let long = decode_prefix::<LongRequest>(&encoded(number)).unwrap();
-            assert!(format!("{request:?}").starts_with(&format!("{long:?}(")));
+            let large = decode_prefix::<LargeRequest>(&encoded(number)).unwrap();
+            assert!(format!("{request:?}").starts_with(&format!("{large:?}(")));
         }
-        assert!(decode_prefix::<LongRequest>(&encoded(5)).is_err());
+        assert!(decode_prefix::<LargeRequest>(&encoded(5)).is_err());
     }
 
     #[test]

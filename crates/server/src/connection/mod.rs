@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use bonsaidb_core::boxed;
 use bonsaidb_local::Subscriber;
-use bonsaidb_wire::{Connection as Driven, Driver, Event, Identity, Limits, Side};
+use bonsaidb_wire::{Connection as WireConnection, Driver, Event, Identity, Limits, Side};
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
@@ -30,7 +30,7 @@ use self::quota::ConnectionQuota;
 use crate::Transport;
 use crate::client::Client;
 use crate::handle::ServerHandle;
-use crate::login_limiter::counted_address;
+use crate::login_limiter::rate_limit_address;
 use crate::metrics::Protocol;
 use crate::service::ByteStream;
 use crate::sync::lock;
@@ -55,7 +55,7 @@ struct Connection {
     state: Mutex<State>,
 
     /// Whether the connection is confidential, so that it may carry passwords.
-    is_private: bool,
+    is_confidential: bool,
 }
 
 #[derive(Default)]
@@ -67,18 +67,18 @@ struct State {
     subscribers: HashMap<u32, Subscriber>,
 }
 
-/// Serves a client until it disconnects. Passwords are refused unless the connection `is_private`.
+/// Serves a client until it disconnects. Passwords are refused unless the connection `is_confidential`.
 #[boxed]
 pub(crate) async fn serve(
     server: &ServerHandle,
     stream: Pin<Box<dyn ByteStream + '_>>,
     address: SocketAddr,
     transport: Transport,
-    is_private: bool,
+    is_confidential: bool,
 ) {
     static LAST: AtomicU64 = AtomicU64::new(0);
     let (state, shutdown) = (&*server.state, &server.state.shutdown);
-    let _counted = shutdown.count();
+    let _counted = shutdown.track_connection();
     if shutdown.has_begun() {
         return;
     }
@@ -88,7 +88,7 @@ pub(crate) async fn serve(
         ..Limits::new(Side::Server)
     };
     let client = server.new_client(address, transport);
-    let quota = Arc::new(ConnectionQuota::new(state, counted_address(address)));
+    let quota = Arc::new(ConnectionQuota::new(state, rate_limit_address(address)));
     let connection = Arc::new(Connection {
         number: LAST.fetch_add(1, Ordering::Relaxed) + 1,
         server: server.for_connection(),
@@ -103,7 +103,7 @@ pub(crate) async fn serve(
         quota,
         identity: OnceLock::new(),
         state: Mutex::default(),
-        is_private,
+        is_confidential,
     });
     state.clients.insert(connection.number, &connection.client);
     let end = connection.drive(stream).await;
@@ -161,8 +161,8 @@ impl Connection {
                 self.run(0, async move { connection.accept().await });
             }
             Event::Request(id, body) => {
-                let is_full = self.channel.driver.with_no_wake(Driven::is_full);
-                if let Some((_, deadline)) = lock(&self.channel.buffers).long.get_mut(&id) {
+                let is_full = self.channel.driver.with_no_wake(WireConnection::is_full);
+                if let Some((_, deadline)) = lock(&self.channel.buffers).large.get_mut(&id) {
                     *deadline = None;
                 }
                 let mut state = self.lock();
@@ -175,7 +175,7 @@ impl Connection {
                 drop(state);
                 self.start(id, body, &mut lock(pipeline));
             }
-            Event::Drained if self.lock().is_admitted => self.begin_waiting(),
+            Event::Drained if self.lock().is_admitted => self.start_queued(),
             Event::Large(id, length) => {
                 let connection = Arc::clone(self);
                 self.run(
@@ -192,7 +192,7 @@ impl Connection {
                 let running = state.running.remove(&id);
                 let _subscriber = state.subscribers.remove(&id);
                 drop(state);
-                let _memory = lock(&self.channel.buffers).long.remove(&id);
+                let _memory = lock(&self.channel.buffers).large.remove(&id);
                 if let Some(running) = running {
                     running.abort();
                 }
@@ -232,10 +232,10 @@ impl Connection {
     /// Admits or rejects the client, and then starts its requests.
     async fn accept(self: &Arc<Self>) {
         let mut admitted = self.server.admit(&self.client).await;
-        if admitted.is_ok() && self.client.has_anonymous_rights() {
+        if admitted.is_ok() && self.client.has_anonymous_permissions() {
             admitted = self
                 .quota
-                .prove_anonymous()
+                .promote_anonymous()
                 .map_err(|error| error.to_string());
         }
         if let Err(refusal) = admitted {
@@ -246,17 +246,17 @@ impl Connection {
             return self.quota.close_signal.notify_one();
         }
         self.lock().is_admitted = true;
-        self.begin_waiting();
+        self.start_queued();
     }
 
     /// Starts waiting requests until the send buffer is full.
-    fn begin_waiting(self: &Arc<Self>) {
+    fn start_queued(self: &Arc<Self>) {
         loop {
             let mut state = self.lock();
             let Some(waiting) = &mut state.waiting else {
                 return;
             };
-            if self.channel.driver.with_no_wake(Driven::is_full) {
+            if self.channel.driver.with_no_wake(WireConnection::is_full) {
                 return;
             }
             let Some((id, body)) = waiting.pop_front() else {
@@ -281,7 +281,7 @@ impl Connection {
         server
             .clients
             .remove(self.number, self.identity.get(), &self.quota.close_signal);
-        server.unproven.remove(&self.quota.close_signal);
+        server.unprivileged.remove(&self.quota.close_signal);
 
         self.server.notify_disconnected(&self.client).await;
     }

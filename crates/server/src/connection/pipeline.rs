@@ -31,9 +31,9 @@ pub(super) struct Executed {
 impl Connection {
     /// Starts a request: inline if nothing can make it wait before its commit, and otherwise as a future.
     pub(super) fn start(self: &Arc<Self>, id: u32, body: Vec<u8>, pipeline: &mut Pipeline) {
-        // The task of an unproven connection may be paused.
-        let may_run = body.len() <= limits::SHORT_BYTES
-            && self.quota.is_proven()
+        // The task of an unprivileged connection may be paused.
+        let may_run = body.len() <= limits::SMALL_BYTES
+            && self.quota.is_privileged()
             && self.quota.current().is_available();
         let meter = self.quota.meter();
         let Some(Some((timer, reply, commit))) =

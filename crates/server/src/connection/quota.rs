@@ -1,7 +1,7 @@
 //! The choice of the resource quota (CPU, memory and workers) that a client connection is charged to: that of its IP
 //! address at first, and that of its user or role after a login.
 //!
-//! A connection is *unproven* until it has a permission: from the default permissions, a login, or a successful custom
+//! A connection is *unprivileged* until it has a permission: from the default permissions, a login, or a successful custom
 //! API call. Until then all its work is charged to its address, its buffers are small, and it can be evicted.
 
 use std::net::IpAddr;
@@ -23,24 +23,24 @@ pub(super) struct ConnectionQuota {
     pub close_signal: Arc<Notify>,
     /// The per-client limit on concurrent requests.
     pub permits: Semaphore,
-    is_proven: AtomicBool,
-    pub unproven_meter: Arc<Meter>,
+    is_privileged: AtomicBool,
+    pub unprivileged_meter: Arc<Meter>,
     pub address: Arc<Quota>,
     address_permit: OnceLock<ConnectionPermit>,
     identity_permit: OnceLock<ConnectionPermit>,
 }
 
 impl ConnectionQuota {
-    /// Registers a new, unproven connection.
+    /// Registers a new, unprivileged connection.
     pub fn new(server: &Arc<ServerState>, address: Option<IpAddr>) -> Self {
         let close_signal = Arc::default();
-        server.unproven.add(address, &close_signal);
+        server.unprivileged.add(address, &close_signal);
         Self {
             server: Arc::clone(server),
             close_signal,
             permits: Semaphore::new(server.requests_per_client),
-            is_proven: AtomicBool::new(false),
-            unproven_meter: Arc::default(),
+            is_privileged: AtomicBool::new(false),
+            unprivileged_meter: Arc::default(),
             address: server.quotas.of(Principal::Address(address)),
             address_permit: OnceLock::new(),
             identity_permit: OnceLock::new(),
@@ -54,39 +54,39 @@ impl ConnectionQuota {
             .map_or(&self.address, |permit| &permit.0)
     }
 
-    pub fn is_proven(&self) -> bool {
-        self.is_proven.load(Ordering::Relaxed)
+    pub fn is_privileged(&self) -> bool {
+        self.is_privileged.load(Ordering::Relaxed)
     }
 
-    /// Marks the connection as proven without a login.
-    pub fn prove_anonymous(&self) -> Result<()> {
-        if !self.is_proven() {
+    /// Marks the connection as privileged without a login.
+    pub fn promote_anonymous(&self) -> Result<()> {
+        if !self.is_privileged() {
             let _ = self.address_permit.set(self.address.admit_connection()?);
-            self.prove();
+            self.promote();
         }
         Ok(())
     }
 
-    pub fn prove_by_login(&self, session: &Session) -> Result<()> {
+    pub fn promote_on_login(&self, session: &Session) -> Result<()> {
         if session.identity().is_some() && self.identity_permit.get().is_none() {
             let quota = self.server.quotas.of(Principal::of(session.identity()));
             let _ = self.identity_permit.set(quota.admit_connection()?);
-            self.prove();
+            self.promote();
         }
         Ok(())
     }
 
-    fn prove(&self) {
-        self.is_proven.store(true, Ordering::Relaxed);
-        self.server.unproven.remove(&self.close_signal);
+    fn promote(&self) {
+        self.is_privileged.store(true, Ordering::Relaxed);
+        self.server.unprivileged.remove(&self.close_signal);
     }
 
     /// Returns the meter for a new request.
     pub fn meter(&self) -> Arc<Meter> {
-        if self.is_proven() {
+        if self.is_privileged() {
             Meter::of(self.current())
         } else {
-            Arc::clone(&self.unproven_meter)
+            Arc::clone(&self.unprivileged_meter)
         }
     }
 

@@ -32,7 +32,7 @@ impl Connection {
 
     /// Decodes and executes a request, unless it is the retry of a write whose result the server has.
     async fn reply(self: &Arc<Self>, id: u32, body: Vec<u8>) -> Result<Reply, Fault> {
-        let memory = lock(&self.channel.buffers).long.remove(&id);
+        let memory = lock(&self.channel.buffers).large.remove(&id);
         let (state, meter) = (&self.server.state, self.quota.meter());
         let incoming = match meter.run(pin!(self.decode(&body))).await {
             Ok(incoming) => incoming,
@@ -84,7 +84,7 @@ impl Connection {
             Operation::Database(name, _) => *name,
             Operation::Control(control) => control.name(),
         };
-        let is_ordinary = !matches!(
+        let gets_free_time = !matches!(
             operation,
             Operation::Control(Control::Login(_) | Control::EndSession)
         );
@@ -113,7 +113,7 @@ impl Connection {
                 meter.run(served.as_mut()).await
             }
         };
-        running.end(reply.is_ok() && is_ordinary);
+        running.end(reply.is_ok() && gets_free_time);
         self.finish(body, timer, may_wait, reply).await
     }
 

@@ -15,16 +15,16 @@ const HALF_OPEN_MAX: usize = 1_024;
 
 /// The half-open connections of a listener.
 #[derive(Clone, Debug, Default)]
-pub struct HalfOpen(Arc<Mutex<VecDeque<(AbortHandle, Progress)>>>);
+pub struct HalfOpen(Arc<Mutex<VecDeque<(AbortHandle, ActivityFlag)>>>);
 
 /// A flag that exempts a connection from eviction while the protocol or a service handles it.
 #[derive(Clone, Debug, Default)]
-pub struct Progress(Arc<AtomicBool>);
+pub struct ActivityFlag(Arc<AtomicBool>);
 
-impl Progress {
+impl ActivityFlag {
     /// Sets the flag.
-    pub fn set_served(&self, is_served: bool) {
-        self.0.store(is_served, Ordering::Relaxed);
+    pub fn set_active(&self, is_active: bool) {
+        self.0.store(is_active, Ordering::Relaxed);
     }
 }
 
@@ -32,14 +32,14 @@ impl HalfOpen {
     /// Spawns the task of a new connection.
     pub fn begin<F: Future<Output = ()> + Send + 'static>(
         &self,
-        connection: impl FnOnce(Progress) -> F,
+        connection: impl FnOnce(ActivityFlag) -> F,
     ) {
-        let progress = Progress::default();
-        let begun = tokio::spawn(connection(progress.clone()));
+        let activity = ActivityFlag::default();
+        let begun = tokio::spawn(connection(activity.clone()));
         let mut half_open = lock(&self.0);
         if half_open.len() >= HALF_OPEN_MAX {
-            half_open.retain(|(task, Progress(is_served))| {
-                !task.is_finished() && !is_served.load(Ordering::Relaxed)
+            half_open.retain(|(task, ActivityFlag(is_active))| {
+                !task.is_finished() && !is_active.load(Ordering::Relaxed)
             });
         }
         if half_open.len() >= HALF_OPEN_MAX
@@ -47,6 +47,6 @@ impl HalfOpen {
         {
             oldest.abort();
         }
-        half_open.push_back((begun.abort_handle(), progress));
+        half_open.push_back((begun.abort_handle(), activity));
     }
 }

@@ -34,7 +34,7 @@ pub(crate) async fn listen(server: &ServerHandle, config: BonsaiListenConfig) ->
     let secret = tokio::select! {
         biased;
         () = server.state.shutdown.begun() => return Ok(()),
-        secret = server.state.when_available(read_secret) => secret?,
+        secret = server.state.retry_until_available(read_secret) => secret?,
     };
     let endpoint = endpoint(server, config, &*secret)
         .map_err(|error| Error::quic(format!("cannot listen on {}: {error}", config.address)))?;
@@ -48,11 +48,11 @@ pub(crate) async fn listen(server: &ServerHandle, config: BonsaiListenConfig) ->
             break;
         };
         let server = server.for_connection();
-        half_open.begin(|progress| async move {
+        half_open.begin(|activity| async move {
             let address = incoming.remote_address();
             match timeout(HANDSHAKE_TIMEOUT, handshake(incoming)).await {
                 Ok(Ok(stream)) => {
-                    progress.set_served(true);
+                    activity.set_active(true);
                     connection::serve(&server, Box::pin(stream), address, Transport::Bonsai, true)
                         .await;
                 }

@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::LazyConfigAcceptor;
 
 use super::HANDSHAKE_TIMEOUT;
-use super::half_open::{HalfOpen, Progress};
+use super::half_open::{ActivityFlag, HalfOpen};
 use crate::certificates::tls_configuration;
 use crate::handle::ServerHandle;
 use crate::service::{AnyTcpService, BoxedStream};
@@ -72,7 +72,7 @@ impl Endpoint {
             match accepted {
                 Ok((stream, address)) => {
                     let _ = stream.set_nodelay(true); // A failure only costs latency.
-                    half_open.begin(|progress| Arc::clone(&self).serve(stream, address, progress));
+                    half_open.begin(|activity| Arc::clone(&self).serve(stream, address, activity));
                 }
                 Err(error) => {
                     tracing::warn!(%error, "a client could not be accepted");
@@ -84,22 +84,27 @@ impl Endpoint {
         shutdown.closed().await;
     }
 
-    async fn serve(self: Arc<Self>, stream: TcpStream, address: SocketAddr, progress: Progress) {
+    async fn serve(
+        self: Arc<Self>,
+        stream: TcpStream,
+        address: SocketAddr,
+        activity: ActivityFlag,
+    ) {
         let (stream, protocol) = match timeout(HANDSHAKE_TIMEOUT, self.handshake(stream)).await {
             Ok(Ok(Some(established))) => established,
             Ok(Err(error)) => return tracing::debug!(%address, %error, "the TLS handshake failed"),
             Ok(Ok(None)) | Err(_) => return,
         };
         let secure = self.tls.is_some();
-        progress.set_served(true); // The service has its own timeouts.
+        activity.set_active(true); // The service has its own timeouts.
         let served = tokio::select! {
             served = self.service.offer(stream, address, secure, protocol) => served,
             () = self.server.state.shutdown.closed() => return,
         };
         #[cfg(feature = "websockets")]
         if let Err(stream) = served {
-            progress.set_served(false);
-            super::websocket::accept(&self.server, stream, address, secure, progress).await;
+            activity.set_active(false);
+            super::websocket::accept(&self.server, stream, address, secure, activity).await;
         }
         #[cfg(not(feature = "websockets"))]
         drop(served);

@@ -18,11 +18,11 @@ use crate::handle::ServerHandle;
 use crate::service::BoxedStream;
 
 /// Responds to a WebSocket upgrade, and serves the client once the response is sent. Passwords are refused unless the
-/// connection `is_private`.
+/// connection `is_confidential`.
 pub fn upgrade(
     server: &ServerHandle,
     peer: SocketAddr,
-    is_private: bool,
+    is_confidential: bool,
     mut request: Request<()>,
 ) -> Response<()> {
     let mut response = Response::new(());
@@ -49,7 +49,7 @@ pub fn upgrade(
             };
         let limits = Some(configuration());
         let messages = WebSocketStream::from_partially_read(stream, read, Role::Server, limits);
-        serve(&server, messages.await, peer, is_private).await;
+        serve(&server, messages.await, peer, is_confidential).await;
     });
     *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
     let headers = response.headers_mut();

@@ -11,7 +11,7 @@ use tokio_tungstenite::tungstenite::http::{HeaderMap, HeaderValue, StatusCode};
 use tokio_tungstenite::{WebSocketStream, accept_hdr_async_with_config};
 
 use super::HANDSHAKE_TIMEOUT;
-use super::half_open::Progress;
+use super::half_open::ActivityFlag;
 use crate::handle::ServerHandle;
 use crate::service::BoxedStream;
 use crate::{Transport, connection};
@@ -19,15 +19,15 @@ use crate::{Transport, connection};
 /// The header that names the subprotocol.
 const PROTOCOL: &str = "Sec-WebSocket-Protocol";
 
-/// Serves an established WebSocket. Passwords are refused unless the connection `is_private`.
+/// Serves an established WebSocket. Passwords are refused unless the connection `is_confidential`.
 pub(super) async fn serve(
     server: &ServerHandle,
     messages: WebSocketStream<BoxedStream>,
     peer: SocketAddr,
-    is_private: bool,
+    is_confidential: bool,
 ) {
     let stream = Box::pin(MessageStream::<_, Message>::new(messages));
-    connection::serve(server, stream, peer, Transport::WebSocket, is_private).await;
+    connection::serve(server, stream, peer, Transport::WebSocket, is_confidential).await;
 }
 
 /// Performs the WebSocket handshake, and serves the client.
@@ -36,7 +36,7 @@ pub(super) async fn accept(
     stream: BoxedStream,
     address: SocketAddr,
     is_secure: bool,
-    progress: Progress,
+    activity: ActivityFlag,
 ) {
     #[allow(clippy::result_large_err)] // tungstenite's callback signature
     let agree = |request: &Request, mut response: Response| {
@@ -50,9 +50,9 @@ pub(super) async fn accept(
     let accepted = accept_hdr_async_with_config(stream, agree, Some(configuration()));
     match timeout(HANDSHAKE_TIMEOUT, accepted).await {
         Ok(Ok(messages)) => {
-            progress.set_served(true);
-            let is_private = is_secure || address.ip().to_canonical().is_loopback();
-            serve(server, messages, address, is_private).await;
+            activity.set_active(true);
+            let is_confidential = is_secure || address.ip().to_canonical().is_loopback();
+            serve(server, messages, address, is_confidential).await;
         }
         Ok(Err(error)) => tracing::debug!(%address, %error, "WebSocket handshake failed"),
         Err(_) => tracing::debug!(%address, "WebSocket handshake timed out"),

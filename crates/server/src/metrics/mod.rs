@@ -133,7 +133,7 @@ impl<T> From<&Result<T, Fault>> for Outcome {
 /// The counters of a server.
 #[derive(Debug)]
 pub struct Metrics {
-    pub begun: Instant,
+    pub started: Instant,
     requests: RwLock<BTreeMap<(Protocol, &'static str), Arc<Series>>>,
     connections: [AtomicU64; Protocol::ALL.len()],
 
@@ -157,7 +157,7 @@ impl Series {
 impl Default for Metrics {
     fn default() -> Self {
         Self {
-            begun: Instant::now(),
+            started: Instant::now(),
             requests: RwLock::default(),
             connections: Default::default(),
 
@@ -270,10 +270,10 @@ mod tests {
     #[test]
     fn requests_count_when_they_have_ended() {
         let metrics = Metrics::default();
-        let begun = metrics.begin(Protocol::Http, "GET /db");
+        let started = metrics.begin(Protocol::Http, "GET /db");
         let counted = || metrics.requests().pop_last().unwrap().1;
         assert_eq!(counted().results(), [0; 4]);
-        begun.end(Outcome::of_status(200));
+        started.end(Outcome::of_status(200));
         metrics
             .begin(Protocol::Http, "GET /db")
             .end(Outcome::Failed);

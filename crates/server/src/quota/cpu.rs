@@ -17,13 +17,13 @@ use super::Quota;
 use crate::sync::lock;
 
 /// The time of a successful request that is not charged.
-const FREE: Duration = Duration::from_millis(1);
+const FREE_TIME: Duration = Duration::from_millis(1);
 /// The approximate cost of a request outside its polls: system calls, TLS and HTTP.
 const OVERHEAD: Duration = Duration::from_micros(100);
 /// At this many short requests of others, for each second and core, the server counts as fully contended.
 const CONTENDED_RATE: f64 = 80.;
 /// The sampling interval of that rate.
-const SAMPLE: Duration = Duration::from_millis(100);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 /// The inverse of the share of all cores, with little and with full contention. Without any, an identity has no limit.
 const IDENTITY_COST: [f64; 2] = [1., 10.];
 /// The same for all offenders together, who are always limited.
@@ -40,7 +40,7 @@ const ALLOWANCE_PERIOD: Duration = Duration::from_secs(10);
 pub struct Budget {
     state: Mutex<State>,
     /// A hint that lets polls skip the lock.
-    may_be_spent: AtomicBool,
+    may_be_throttled: AtomicBool,
     /// Throttled work resumes in FIFO order, and only the first waiter has a timer.
     queue: tokio::sync::Mutex<()>,
 }
@@ -64,7 +64,7 @@ impl Budget {
         };
         Self {
             state: Mutex::new(state),
-            may_be_spent: AtomicBool::new(false),
+            may_be_throttled: AtomicBool::new(false),
             queue: tokio::sync::Mutex::default(),
         }
     }
@@ -73,7 +73,7 @@ impl Budget {
     fn charge(&self, time: Duration, served: u64, cores: f64, cost: impl FnOnce(f64) -> f64) {
         let (mut state, now) = (lock(&self.state), Instant::now());
         let (since, before) = state.sample;
-        if now >= since + SAMPLE {
+        if now >= since + SAMPLE_INTERVAL {
             let count = u32::try_from(served.saturating_sub(before)).unwrap_or(u32::MAX);
             state.contention =
                 (f64::from(count) / (now - since).as_secs_f64() / CONTENDED_RATE / cores).min(1.);
@@ -82,7 +82,7 @@ impl Budget {
         let debt = time.min(DEBT_MAX).mul_f64(cost(state.contention) / cores);
         state.paid_at = (state.paid_at.max(now) + debt).min(now + DEBT_MAX);
         if state.paid_at > now + BURST {
-            self.may_be_spent.store(true, Ordering::Relaxed);
+            self.may_be_throttled.store(true, Ordering::Relaxed);
         }
     }
 
@@ -94,7 +94,7 @@ impl Budget {
             .saturating_duration_since(now)
             .saturating_sub(BURST);
         // Until the debt is paid, work proceeds one poll at a time.
-        self.may_be_spent
+        self.may_be_throttled
             .store(state.paid_at > now, Ordering::Relaxed);
         (!left.is_zero()).then(|| now + left)
     }
@@ -108,19 +108,21 @@ impl Budget {
         first
     }
 
-    fn if_spent(&self) -> Option<&Self> {
-        self.may_be_spent.load(Ordering::Relaxed).then_some(self)
+    fn if_throttled(&self) -> Option<&Self> {
+        self.may_be_throttled
+            .load(Ordering::Relaxed)
+            .then_some(self)
     }
 }
 
-fn between([least, most]: [f64; 2], contention: f64) -> f64 {
+fn interpolate([least, most]: [f64; 2], contention: f64) -> f64 {
     least + (most - least) * contention
 }
 
 impl Quota {
     /// Whether a request may run at once: the principal has processor time, and capacity for a response.
     pub(crate) fn is_available(&self) -> bool {
-        self.budget.if_spent().is_none() && self.has_capacity()
+        self.budget.if_throttled().is_none() && self.has_capacity()
     }
 
     pub(super) fn has_debt(&self) -> bool {
@@ -132,14 +134,14 @@ impl Quota {
 
     pub(super) fn charge(&self, time: Duration) {
         let pools = &self.pools;
-        let of_others = pools
+        let served_to_others = pools
             .served
             .load(Ordering::Relaxed)
             .saturating_sub(self.served.load(Ordering::Relaxed));
         self.budget
-            .charge(time, of_others, pools.cores, |contention| {
+            .charge(time, served_to_others, pools.cores, |contention| {
                 if contention > 0. {
-                    between(IDENTITY_COST, contention)
+                    interpolate(IDENTITY_COST, contention)
                 } else {
                     0.
                 }
@@ -147,7 +149,7 @@ impl Quota {
     }
 
     /// Charges the time that `meter` has counted without a quota to the address of a client without permissions.
-    pub fn charge_without_rights(&self, meter: &Meter) {
+    pub fn charge_unprivileged(&self, meter: &Meter) {
         let time = Duration::from_nanos(meter.nanoseconds.swap(0, Ordering::Relaxed)) + OVERHEAD;
         let (mut full_at, now) = (lock(&self.allowance_full_at), Instant::now());
         let debt = ALLOWANCE_PERIOD.mul_f64(time.div_duration_f64(ALLOWANCE).min(2.));
@@ -158,7 +160,7 @@ impl Quota {
             pools
                 .offenders
                 .charge(time, served, pools.cores, |contention| {
-                    between(OFFENDER_COST, contention)
+                    interpolate(OFFENDER_COST, contention)
                 });
         }
     }
@@ -167,7 +169,7 @@ impl Quota {
     pub fn penalty_budget(&self) -> Option<&Budget> {
         self.pools
             .offenders
-            .if_spent()
+            .if_throttled()
             .filter(|_| *lock(&self.allowance_full_at) > Instant::now() + ALLOWANCE_PERIOD)
     }
 }
@@ -183,16 +185,16 @@ pub struct Meter {
 
 /// A guard for a request in flight. Dropping it marks the request as cancelled.
 #[derive(Debug)]
-pub struct Running<'a>(&'a Meter);
+pub struct InFlight<'a>(&'a Meter);
 
-impl Running<'_> {
-    pub fn end(self, is_ordinary: bool) {
-        self.0.end(is_ordinary);
+impl InFlight<'_> {
+    pub fn end(self, gets_free_time: bool) {
+        self.0.end(gets_free_time);
         std::mem::forget(self);
     }
 }
 
-impl Drop for Running<'_> {
+impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         if let Some(quota) = self.0.quota()
             && !self.0.is_cancelled.swap(true, Ordering::Relaxed)
@@ -223,10 +225,10 @@ impl Meter {
     }
 
     /// Ends this poll if the quota is spent, so that [`run`](Self::run) pauses. A request could end in the poll that assigns its quota.
-    pub async fn yield_if_spent(&self) {
+    pub async fn yield_if_throttled(&self) {
         if self
             .quota()
-            .is_some_and(|quota| quota.budget.if_spent().is_some())
+            .is_some_and(|quota| quota.budget.if_throttled().is_some())
         {
             tokio::task::yield_now().await;
         }
@@ -236,8 +238,8 @@ impl Meter {
         self.quota.get()
     }
 
-    pub const fn begin(&self) -> Running<'_> {
-        Running(self)
+    pub const fn begin(&self) -> InFlight<'_> {
+        InFlight(self)
     }
 
     /// Calls `work`, and counts its time.
@@ -250,20 +252,20 @@ impl Meter {
         self: &'a Arc<Self>,
         mut work: Pin<&'a mut F>,
     ) -> impl Future<Output = F::Output> + 'a {
-        paced(
-            || self.quota()?.budget.if_spent(),
+        throttled(
+            || self.quota()?.budget.if_throttled(),
             move |context| self.measure(|| work.as_mut().poll(context)),
         )
     }
 
     /// Ends the request. The free time applies only to a successful request that is not a login.
-    pub(super) fn end(&self, is_ordinary: bool) {
+    pub(super) fn end(&self, gets_free_time: bool) {
         let Some(quota) = self.quota() else { return };
         let time = Duration::from_nanos(self.nanoseconds.load(Ordering::Relaxed));
         quota.pools.ended.fetch_add(1, Ordering::Relaxed);
-        if !is_ordinary {
-            quota.charge(time.min(FREE) + OVERHEAD);
-        } else if time < FREE {
+        if !gets_free_time {
+            quota.charge(time.min(FREE_TIME) + OVERHEAD);
+        } else if time < FREE_TIME {
             quota.served.fetch_add(1, Ordering::Relaxed);
             quota.pools.served.fetch_add(1, Ordering::Relaxed);
         }
@@ -276,7 +278,7 @@ impl CpuMeter for Meter {
             .nanoseconds
             .fetch_add(time.as_nanos().try_into().unwrap_or(0), Ordering::Relaxed);
         let charged = (Duration::from_nanos(before) + time)
-            .saturating_sub(FREE)
+            .saturating_sub(FREE_TIME)
             .min(time);
         if let Some(quota) = self.quota().filter(|_| !charged.is_zero()) {
             quota.charge(charged);
@@ -285,7 +287,7 @@ impl CpuMeter for Meter {
 }
 
 /// Calls `poll` until it is ready. Before each call, it waits for the budget that `pause` returns.
-pub(crate) fn paced<'a, T>(
+pub(crate) fn throttled<'a, T>(
     pause: impl Fn() -> Option<&'a Budget>,
     mut poll: impl FnMut(&mut Context<'_>) -> Poll<T>,
 ) -> impl Future<Output = T> {

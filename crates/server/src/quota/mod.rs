@@ -24,16 +24,16 @@ use tokio::time::{Instant, sleep};
 
 use self::cpu::Budget;
 pub use self::cpu::Meter;
-pub(crate) use self::cpu::paced;
+pub(crate) use self::cpu::throttled;
 use crate::sync::lock;
 
 /// The memory for large requests: of all authenticated clients, of one identity, and of all anonymous clients.
 pub(crate) const REQUEST_BYTES: usize = 256 << 20;
-const REQUEST_BYTES_EACH: usize = 128 << 20;
+const PRINCIPAL_REQUEST_BYTES: usize = 128 << 20;
 const REQUEST_BYTES_ANONYMOUS: usize = 64 << 20;
 /// Back-pressure thresholds for unsent responses: per identity, and in total. The total stalls only identities with
 /// unsent responses.
-const UNSENT_BYTES_EACH: usize = 128 << 20;
+const PRINCIPAL_UNSENT_BYTES: usize = 128 << 20;
 const UNSENT_BYTES: usize = 512 << 20;
 /// Unsent responses are rounded down to this unit, so that small ones are free.
 const UNSENT_UNIT: usize = 64 << 10;
@@ -99,12 +99,12 @@ struct Pools {
 #[derive(Debug)]
 pub struct Quota {
     pools: Arc<Pools>,
-    first_worker: Arc<Semaphore>,
+    reserved_worker: Arc<Semaphore>,
     /// Its own share and the pool, in KiB.
     requests: [Arc<Semaphore>; 2],
     pub reads: Semaphore,
-    pub writes: Detached,
-    pub handlers: Detached,
+    pub writes: DetachedMemory,
+    pub handlers: DetachedMemory,
     cancelled: AtomicUsize,
     unsent_bytes: AtomicUsize,
     /// Held by the first request that waits for unsent responses to drain.
@@ -118,9 +118,9 @@ pub struct Quota {
 
 /// Memory for work that a client cannot cancel once it has begun, in KiB.
 #[derive(Debug)]
-pub struct Detached(Arc<Semaphore>);
+pub struct DetachedMemory(Arc<Semaphore>);
 
-impl Detached {
+impl DetachedMemory {
     fn new() -> Self {
         Self(Arc::new(Semaphore::new(DETACHED_BYTES >> 10)))
     }
@@ -190,7 +190,7 @@ impl Quotas {
 
 impl Quota {
     fn new(pools: &Arc<Pools>, principal: Principal) -> Self {
-        let (first_worker, pool) = match principal {
+        let (reserved_worker, pool) = match principal {
             Principal::Address(_) => (
                 Arc::clone(&pools.anonymous_worker),
                 &pools.anonymous_requests,
@@ -199,14 +199,14 @@ impl Quota {
         };
         Self {
             pools: Arc::clone(pools),
-            first_worker,
+            reserved_worker,
             requests: [
-                Arc::new(Semaphore::new(REQUEST_BYTES_EACH >> 10)),
+                Arc::new(Semaphore::new(PRINCIPAL_REQUEST_BYTES >> 10)),
                 Arc::clone(pool),
             ],
             reads: Semaphore::new(READS_MAX),
-            writes: Detached::new(),
-            handlers: Detached::new(),
+            writes: DetachedMemory::new(),
+            handlers: DetachedMemory::new(),
             cancelled: AtomicUsize::new(0),
             unsent_bytes: AtomicUsize::new(0),
             capacity_queue: tokio::sync::Mutex::default(),
@@ -224,7 +224,7 @@ impl Quota {
             let workers = &self.pools.workers;
             let permit = tokio::select! {
                 biased;
-                first = self.first_worker.acquire() => [first.ok(), workers.try_acquire().ok()],
+                first = self.reserved_worker.acquire() => [first.ok(), workers.try_acquire().ok()],
                 worker = workers.acquire() => [None, worker.ok()],
             };
             if self.has_capacity() {
@@ -237,7 +237,7 @@ impl Quota {
         let own = self.unsent_bytes.load(Ordering::Relaxed);
         self.cancelled.load(Ordering::Relaxed) < CANCELLED_MAX
             && (own == 0
-                || (own < UNSENT_BYTES_EACH
+                || (own < PRINCIPAL_UNSENT_BYTES
                     && self.pools.unsent_bytes.load(Ordering::Relaxed) < UNSENT_BYTES))
     }
 
@@ -273,7 +273,7 @@ impl Quota {
     }
 
     /// Charges an unsent response until the guard is dropped.
-    pub fn hold(self: &Arc<Self>, bytes: usize) -> Option<Unsent> {
+    pub fn charge_unsent(self: &Arc<Self>, bytes: usize) -> Option<Unsent> {
         let bytes = Unsent::rounded(bytes);
         (bytes > 0).then(|| {
             self.unsent_bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -285,15 +285,15 @@ impl Quota {
     /// Waits for memory for `bytes` of a request, which are at most 64 MiB.
     pub async fn reserve_request_memory(&self, bytes: usize) -> MemoryPermit {
         let kibibytes = u32::try_from(bytes.div_ceil(1_024)).unwrap_or(u32::MAX);
-        let mut room = Vec::new();
+        let mut permits = Vec::new();
         for memory in &self.requests {
-            room.extend(Arc::clone(memory).acquire_many_owned(kibibytes).await);
+            permits.extend(Arc::clone(memory).acquire_many_owned(kibibytes).await);
         }
-        room
+        permits
     }
 
     /// Returns the limit on bytes of pending small requests for each connection.
-    pub fn pending_bytes_each(&self) -> usize {
+    pub fn pending_bytes_max(&self) -> usize {
         (PENDING_BYTES / self.connections.load(Ordering::Relaxed).max(1)).max(UNSENT_UNIT)
     }
 
@@ -317,7 +317,7 @@ impl Unsent {
     /// Changes the charge of `held` to `bytes`.
     pub fn update(held: &mut Option<Self>, quota: &Arc<Quota>, bytes: usize) {
         if held.as_ref().map_or(0, |held| held.1) != Self::rounded(bytes) {
-            *held = quota.hold(bytes);
+            *held = quota.charge_unsent(bytes);
         }
     }
 }

@@ -46,10 +46,10 @@ async fn offenders_wait_together_and_other_addresses_do_not() {
     for last in 0..20 {
         let meter = Meter::default();
         meter.add(10 * MS);
-        address(last).charge_without_rights(&meter);
+        address(last).charge_unprivileged(&meter);
     }
     assert!(address(0).penalty_budget().is_some());
-    address(99).charge_without_rights(&Meter::default());
+    address(99).charge_unprivileged(&Meter::default());
     assert!(address(99).penalty_budget().is_none());
 }
 
@@ -62,7 +62,7 @@ async fn a_user_that_exhausts_workers_and_memory_blocks_only_itself() {
     assert!(!quotas.is_making_progress(MS).await);
     drop(permits);
 
-    let unsent = greedy.hold(UNSENT_BYTES_EACH);
+    let unsent = greedy.charge_unsent(PRINCIPAL_UNSENT_BYTES);
     assert!(!is_ready(greedy.acquire_worker()).await && is_ready(other.acquire_worker()).await);
     drop(unsent);
     assert!(is_ready(greedy.acquire_worker()).await);
@@ -105,7 +105,7 @@ async fn a_stream_builds_no_message_without_capacity() {
     let receiver = pin!(receiver);
     let mut next = pin!(quota.with_capacity(receiver));
     assert!(!is_ready(&mut next).await);
-    let unsent = quota.hold(UNSENT_BYTES_EACH);
+    let unsent = quota.charge_unsent(PRINCIPAL_UNSENT_BYTES);
     sender.send(()).unwrap();
     assert!(!is_ready(&mut next).await);
     drop(unsent);

@@ -117,7 +117,7 @@ impl SessionStore {
         };
         getrandom::fill(&mut secret).map_err(Error::no_entropy)?;
         let record = StoredSession {
-            secret: fingerprint(secret),
+            secret_hash: fingerprint(secret),
             identity,
             node,
             proof: storage.as_blocking().proof(),
@@ -137,12 +137,13 @@ impl SessionStore {
 
     fn try_insert(&self, record: StoredSession, state: Attachment) -> bool {
         let mut all = lock(&self.resumable);
-        let is_own = |other: &&Resumable| is_same(&other.record.identity, &record.identity);
+        let is_own =
+            |other: &&Resumable| is_same_identity(&other.record.identity, &record.identity);
         let mut own = all.values().filter(is_own);
         let fits = all.len() < RESUMABLE_MAX / 2
             || (all.len() < RESUMABLE_MAX && own.nth(RESUMABLE_PER_IDENTITY).is_none());
         if fits {
-            all.insert(record.secret, Resumable { record, state });
+            all.insert(record.secret_hash, Resumable { record, state });
         }
         fits
     }
@@ -246,7 +247,7 @@ impl SessionStore {
     /// Deletes the record of an ended session, unless another node has taken it over. A failure is retried by a later sweep.
     #[boxed]
     async fn delete(&self, session: Resumable) {
-        let (key, node) = (session.record.secret, session.record.node);
+        let (key, node) = (session.record.secret_hash, session.record.node);
         let is_logged_out = session.state == Attachment::LoggedOut;
         let deleted = match StoredSession::get_async(&key, &self.records).await {
             Ok(Some(found)) if is_logged_out || found.contents.node == node => {
@@ -273,7 +274,7 @@ impl SessionStore {
         let secret = format!("{WEB_PREFIX}{random}");
         let record = WebSession::new(&secret, user.header.id, &user.contents);
         // Each login deletes the expired records in a random sample.
-        let sample = WebSession::list_async(record.secret.., &self.records).limit(10);
+        let sample = WebSession::list_async(record.secret_hash.., &self.records).limit(10);
         for other in sample.await? {
             if other.contents.is_expired() {
                 self.delete_web(other.header.id).await?;
@@ -385,6 +386,6 @@ fn identity_of(storage: &AsyncStorage) -> Option<IdentityReference<'static>> {
     }
 }
 
-fn is_same(one: &IdentityReference<'_>, other: &IdentityReference<'_>) -> bool {
+fn is_same_identity(one: &IdentityReference<'_>, other: &IdentityReference<'_>) -> bool {
     matches!((one, other), (IdentityReference::User(one), IdentityReference::User(other)) | (IdentityReference::Role(one), IdentityReference::Role(other)) if one == other)
 }

@@ -17,7 +17,8 @@ pub const WEB_SESSION_LIFETIME: Duration = Duration::from_secs(14 * 24 * 60 * 60
 #[collection(name = "sessions", authority = "bonsaidb", primary_key = u128)]
 pub(crate) struct StoredSession {
     #[natural_id]
-    pub secret: u128,
+    #[serde(rename = "secret")]
+    pub secret_hash: u128,
     pub identity: IdentityReference<'static>,
     /// The cluster node that owns the session, and expires it.
     #[serde(default)]
@@ -32,30 +33,33 @@ pub(crate) struct StoredSession {
 #[collection(name = "web-sessions", authority = "bonsaidb", primary_key = u128)]
 pub(crate) struct WebSession {
     #[natural_id]
-    pub secret: u128,
+    #[serde(rename = "secret")]
+    pub secret_hash: u128,
     pub user: u64,
     /// The fingerprint of the user's password hash at login.
-    pub password: u128,
+    #[serde(rename = "password")]
+    pub password_fingerprint: u128,
     /// The expiry, in seconds since the Unix epoch.
-    pub ends: u64,
+    #[serde(rename = "ends")]
+    pub expires_at: u64,
 }
 
 impl WebSession {
     pub fn new(secret: &str, id: u64, user: &User) -> Self {
         Self {
-            secret: fingerprint(secret),
+            secret_hash: fingerprint(secret),
             user: id,
-            password: Proof::password_fingerprint(user),
-            ends: now() + WEB_SESSION_LIFETIME.as_secs(),
+            password_fingerprint: Proof::password_fingerprint(user),
+            expires_at: now() + WEB_SESSION_LIFETIME.as_secs(),
         }
     }
 
     pub fn proof(&self) -> Proof {
-        Proof::of_password_fingerprint(self.user, self.password)
+        Proof::of_password_fingerprint(self.user, self.password_fingerprint)
     }
 
     pub fn is_expired(&self) -> bool {
-        now() >= self.ends
+        now() >= self.expires_at
     }
 }
 

@@ -116,14 +116,14 @@ async fn a_stored_http_session_is_valid_until_it_expires() {
         .unwrap()
         .unwrap();
     let password = fingerprint(user.contents.argon_hash.as_ref().unwrap().as_bytes());
-    for (secret, ends) in [("bdb_session_old", 1), ("bdb_session_new", u64::MAX)] {
+    for (secret, expires_at) in [("bdb_session_old", 1), ("bdb_session_new", u64::MAX)] {
         let record = WebSession {
-            secret: fingerprint(secret),
+            secret_hash: fingerprint(secret),
             user: user.header.id,
             password,
-            ends,
+            expires_at,
         };
         record.push_into_async(&store.records).await.unwrap();
-        assert_eq!(find(&store, secret).await.is_some(), ends > 1);
+        assert_eq!(find(&store, secret).await.is_some(), expires_at > 1);
     }
 }

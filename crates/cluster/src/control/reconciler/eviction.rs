@@ -27,13 +27,13 @@ impl Reconciler {
         let (id, begun) = (running.id, Instant::now());
         loop {
             let (replica, name) = (running.group.replica(), running.database.clone());
-            let is_read = self.offload(move |this| {
+            let has_readers = self.offload(move |this| {
                 let _ = this.node.storage.wake_readers(&name); // Long polls move to another node.
                 Ok(replica.is_read())
             });
             if self.groups.catalog().is_assigned(id, self.node.id) {
                 return Ok(());
-            } else if !is_read.await? || begun.elapsed() > DRAIN_TIMEOUT {
+            } else if !has_readers.await? || begun.elapsed() > DRAIN_TIMEOUT {
                 break;
             }
             sleep(POLL_INTERVAL * 4).await;
@@ -47,7 +47,7 @@ impl Reconciler {
         let route = self.groups.routes.get(id);
         route.advance(running.group.applied()?);
         self.groups.stop_group(id).await;
-        let left = async {
+        let evicted = async {
             let (entry, name) = (self.request_release(id).await?, running.database.clone());
             route.advance(entry.1);
             let replica = running.group.replica();
@@ -56,17 +56,17 @@ impl Reconciler {
                     .update_file(|state| _ = state.left.insert(id, entry))?;
                 // Otherwise closing would flush the memtables while requests wait. A full disk does not matter here.
                 let _ = replica.complete_file();
-                this.files.empty(&name)?;
+                this.files.reset(&name)?;
                 tracing::info!(db.namespace = name, "the database has moved to other nodes");
                 this.node.update_file(|state| _ = state.groups.remove(&id))
             })
             .await
         };
-        let left = left.await;
-        if left.is_err() {
+        let evicted = evicted.await;
+        if evicted.is_err() {
             self.groups.start_group(id, &mut guard).await;
         }
-        left
+        evicted
     }
 
     async fn request_release(&self, group: u64) -> Result<(u64, u64)> {

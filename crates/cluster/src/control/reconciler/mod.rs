@@ -52,7 +52,7 @@ struct ClusterView {
     catalog: Arc<Catalog>,
     admin: AdminGroup,
     /// The nodes that are up, hold a lease, and are not stopping.
-    fit: Nodes,
+    eligible: Nodes,
 }
 
 impl ClusterView {
@@ -70,9 +70,9 @@ pub(crate) struct Reconciler {
     groups: Arc<GroupRegistry>,
     locator: Arc<Locator>,
     reads: Arc<ReadIndex>,
-    copies: Semaphore,
+    snapshot_permits: Semaphore,
     /// Spaces out the wake-ups.
-    waking: tokio::sync::Mutex<()>,
+    wake_lock: tokio::sync::Mutex<()>,
 }
 
 impl Reconciler {
@@ -91,8 +91,8 @@ impl Reconciler {
             groups: Arc::clone(groups),
             locator: Arc::clone(locator),
             reads: Arc::clone(reads),
-            copies: Semaphore::new(SNAPSHOTS_MAX),
-            waking: tokio::sync::Mutex::default(),
+            snapshot_permits: Semaphore::new(SNAPSHOTS_MAX),
+            wake_lock: tokio::sync::Mutex::default(),
         })
     }
 
@@ -106,18 +106,18 @@ impl Reconciler {
             let Some(view) = self.view() else {
                 continue;
             };
-            let now = Some((view.catalog.index, view.fit.clone()));
-            let is_full = scanned.elapsed()
+            let now = Some((view.catalog.index, view.eligible.clone()));
+            let is_full_scan = scanned.elapsed()
                 > if now == last {
                     SCAN_INTERVAL
                 } else {
                     SCAN_INTERVAL / 5
                 };
-            if is_full {
+            if is_full_scan {
                 (scanned, last) = (Instant::now(), now);
             }
             for running in self.groups.running() {
-                if (is_full || !running.group.is_quiesced())
+                if (is_full_scan || !running.group.is_quiesced())
                     && !active.contains_key(&running.id)
                     && self.next_action(&running, &view).is_some()
                 {
@@ -132,12 +132,12 @@ impl Reconciler {
 
     /// Returns `None` while the catalog may be stale.
     fn view(&self) -> Option<ClusterView> {
-        let (admin, mut fit) = (self.groups.admin_group(), self.peers.fit());
-        fit.insert(self.node.id);
+        let (admin, mut eligible) = (self.groups.admin_group(), self.peers.eligible());
+        eligible.insert(self.node.id);
         (self.groups.is_eligible() && admin.leader.is_some()).then(|| ClusterView {
             catalog: self.groups.catalog(),
             admin,
-            fit,
+            eligible,
         })
     }
 
@@ -145,7 +145,7 @@ impl Reconciler {
         let (group, name) = (&running.group, &running.database);
         let goal = view.goal(running).filter(|_| !group.is_terminated())?;
         let (applied, voters) = (group.progress().0.index.as_u64(), group.voters());
-        let up = &view.fit - &self.peers.with_replica(name, |one| one.has_failed);
+        let up = &view.eligible - &self.peers.with_replica(name, |one| one.has_failed);
         let has_quorum = is_quorum(&up, &group.voter_sets());
         let released = self.peers.with_replica(name, |replica| {
             replica.is_leading && !replica.lag.contains_key(&self.node.id)
@@ -154,19 +154,19 @@ impl Reconciler {
             return Some(Action::Evict);
         }
         if group.is_leading() {
-            let actual = self.actual(running, view, &up);
-            let level = self.peers.with_replica(name, |replica| {
+            let actual = self.group_state(running, view, &up);
+            let in_sync = self.peers.with_replica(name, |replica| {
                 replica.applied == applied && !replica.is_leading
             });
-            let is_behind = |node: &NodeId| *node != self.node.id && !level.contains(node);
+            let is_behind = |node: &NodeId| *node != self.node.id && !in_sync.contains(node);
             let next_action = match actual.step(&goal) {
                 Some(step) => Some(Action::Step(step)),
                 None if running.is_catching_up() => Some(Action::CatchUp),
                 // A snapshot is in flight, and keeps its permit.
                 None if group
-                    .replicated()
+                    .match_indexes()
                     .iter()
-                    .any(|(node, has)| *has == 0 && up.contains(node)) =>
+                    .any(|(node, matched)| *matched == 0 && up.contains(node)) =>
                 {
                     Some(Action::Wake)
                 }
@@ -182,7 +182,7 @@ impl Reconciler {
         {
             return Some(Action::CatchUp);
         }
-        // The other founders may not have started yet.
+        // The other initial members may not have started yet.
         let is_leaderless =
             running.started.elapsed() > SCAN_INTERVAL / 2 && self.peers.leaders_of(name).is_empty();
         let first = goal
@@ -202,15 +202,15 @@ impl Reconciler {
     }
 
     /// The state of a group that this node leads, assuming that `ready` have caught up.
-    fn actual(&self, running: &RunningGroup, view: &ClusterView, ready: &Nodes) -> GroupState {
-        let (replicated, name) = (running.group.replicated(), &running.database);
+    fn group_state(&self, running: &RunningGroup, view: &ClusterView, ready: &Nodes) -> GroupState {
+        let (replicated, name) = (running.group.match_indexes(), &running.database);
         let nodes = replicated.keys().copied().collect::<Nodes>();
-        let up = &view.fit - &self.peers.with_replica(name, |one| one.has_failed);
+        let up = &view.eligible - &self.peers.with_replica(name, |one| one.has_failed);
         let with_data = self.peers.with_replica(name, |replica| replica.last > 0);
         let is_empty = |node: &NodeId| {
             let is_abandoned = view.catalog.layout.is_leaving(*node) && !up.contains(node);
             let has_nothing =
-                view.fit.contains(node) && replicated[node] == 0 && !with_data.contains(node);
+                view.eligible.contains(node) && replicated[node] == 0 && !with_data.contains(node);
             is_abandoned || has_nothing || !view.admin.nodes.contains(node)
         };
         GroupState {
@@ -226,16 +226,17 @@ impl Reconciler {
 
     /// Performs actions until the group needs none.
     async fn reconcile(self: Arc<Self>, running: Arc<RunningGroup>) {
-        let (mut copying, mut has_waited) = (None, false);
+        let (mut snapshot_permit, mut has_waited) = (None, false);
         let next_action = || self.next_action(&running, &self.view()?);
         while let Some(next) = next_action() {
             match next {
-                Action::Step(Step::Add(_)) if copying.is_none() => {
+                Action::Step(Step::Add(_)) if snapshot_permit.is_none() => {
                     // The next action may change during the wait.
-                    let Ok(permit) = timeout(SCAN_INTERVAL, self.copies.acquire()).await else {
+                    let Ok(permit) = timeout(SCAN_INTERVAL, self.snapshot_permits.acquire()).await
+                    else {
                         continue;
                     };
-                    copying = permit.ok();
+                    snapshot_permit = permit.ok();
                 }
                 Action::WakeLater if !std::mem::replace(&mut has_waited, true) => {
                     sleep(STEP_TIMEOUT).await;
@@ -243,7 +244,7 @@ impl Reconciler {
                 _ => {}
             }
             if running.group.is_quiesced() {
-                let _guard = self.waking.lock().await;
+                let _guard = self.wake_lock.lock().await;
                 if next_action().is_some() {
                     let awake = self
                         .groups
@@ -293,12 +294,12 @@ impl Reconciler {
         let view = self.view().ok_or(Error::NoLeader)?;
         let goal = view.goal(running).ok_or(Error::NoLeader)?;
         let (mut members, mut voters) = group.members();
-        let arrived = &voters
+        let initialized = &voters
             | &self
                 .peers
                 .with_replica(&running.database, |replica| replica.is_initialized);
         match self
-            .actual(running, &view, &(&group.ready() & &arrived))
+            .group_state(running, &view, &(&group.caught_up() & &initialized))
             .step(&goal)
         {
             None => return Ok(()),
