@@ -143,7 +143,7 @@ impl Address {
 
     /// Reports a failed request as an unreachable server if the client is left without a connection.
     ///
-    /// The error itself does not tell: 0.5's API returns failures of QUIC and WebSockets as [`Error::Other`], which servers send as well.
+    /// The error alone is ambiguous: 0.5's API returns failures of QUIC and WebSockets as [`Error::Other`], which servers send as well.
     pub fn classify(&self, client: &AsyncClient, error: Error) -> anyhow::Error {
         if client.is_connected() {
             return error.into();

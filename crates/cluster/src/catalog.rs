@@ -36,7 +36,7 @@ pub(crate) struct Catalog {
     pub foreign_writes: u64,
     pub layout: Layout,
     pub ids: HashMap<String, u64>,
-    /// Databases that are older than the cluster have none.
+    /// The bootstrap configuration of each group. Databases that predate the cluster have none.
     pub origins: BTreeMap<u64, BootstrapConfig>,
     /// Deleted databases that still have a row.
     pub orphans: Vec<u64>,

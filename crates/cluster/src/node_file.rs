@@ -24,7 +24,7 @@ use crate::{Result, random};
 const FILE_NAME: &str = "cluster-node";
 /// The magic bytes.
 const MAGIC: &[u8] = b"bonsaidb-node/3\n";
-/// The same with an encrypted key.
+/// The magic bytes of a file whose private key is encrypted.
 const MAGIC_SEALED: &[u8] = b"bonsaidb-node/4\n";
 /// The previous format, which lacks `left`. An appended zero decodes as an empty map.
 const MAGIC_V2: &[u8] = b"bonsaidb-node/2\n";

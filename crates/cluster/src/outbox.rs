@@ -38,7 +38,7 @@ type Lost = BTreeMap<(String, Option<Vec<u8>>), u64>;
 /// The unit of delivery and retry.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Batch {
-    /// Each with its age.
+    /// The messages, each with its time in the queue.
     pub messages: Vec<(Duration, Arc<PubSubMessage>)>,
     pub lost: Lost,
 }

@@ -1,4 +1,4 @@
-//! Async helpers for a cluster node's background work: polling intervals, task spawning, and waits that abort on a
+//! Async helpers for a cluster node's background work: polling intervals, blocking calls, and waits that abort on a
 //! condition.
 
 use std::sync::Arc;

@@ -15,7 +15,7 @@ class Problem extends Error {
 /** Builds a request target from path segments and a query. */
 export function target(names, query = "") {
   query = new URLSearchParams(query);
-  // Browsers and proxies change such names in a path.
+  // Browsers and proxies normalize such path segments.
   if (/^\.{0,2}$|[/\\]/.test(names.at(-1))) {
     query.set("name", names.at(-1));
     names = [...names.slice(0, -1), "-"];

@@ -25,7 +25,7 @@ function differences(a, b) {
 function middle(a, b) {
   const lines = [];
   if (a.length * b.length > STEPS_MAX) return [...a.map((text) => ["-", text]), ...b.map((text) => ["+", text])];
-  // common[i][j]: how many lines a[i..] and b[j..] have in common.
+  // common[i][j]: the length of the longest common subsequence of a[i..] and b[j..].
   const common = Array.from({ length: a.length + 1 }, () => new Uint32Array(b.length + 1));
   for (let i = a.length - 1; i >= 0; i--) {
     for (let j = b.length - 1; j >= 0; j--) {

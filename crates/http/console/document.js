@@ -114,7 +114,7 @@ export default function documentEditor(saved) {
         await send("PUT", to(), { body, headers });
         drafts.delete(key());
         notify("Saved.");
-        // The type may have left out fields, or filled in others.
+        // The server may have dropped unknown fields, or added defaults.
         stored = await read();
         if (text.value === body) text.value = stored.text;
         else remember();
@@ -151,7 +151,7 @@ export default function documentEditor(saved) {
     text.scrollTop = (line - 4) * parseFloat(getComputedStyle(text).lineHeight);
   }
 
-  /** The document has changed since it was read: shows both versions. */
+  /** Shows both versions after a revision conflict. */
   async function conflict(error) {
     if (error.status === 404) {
       const again = async () => {

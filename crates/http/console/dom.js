@@ -1,6 +1,6 @@
 // DOM builders. Database contents become text nodes and attributes, never markup.
 
-/** Makes an element. Functions among `properties` listen to the event of their name. */
+/** Creates an element. A function in `properties` becomes the listener for the event of that name. */
 export function h(name, properties = {}, ...children) {
   const element = document.createElement(name);
   for (const [key, value] of Object.entries(properties)) {
@@ -59,7 +59,7 @@ export function choice(label, properties, type = "checkbox") {
   return h("label", { class: "choice" }, h("input", { type, ...properties }), h("span", {}, label));
 }
 
-/** A form. `action` gets its values; a problem is shown in it, and stays until the next try. */
+/** A form. `action` gets its values; an error is shown inline until the next submission. */
 export function form(properties, action, ...children) {
   const trouble = h("div", { role: "alert" });
   const element = h("form", properties, children, trouble);

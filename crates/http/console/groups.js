@@ -34,7 +34,7 @@ export function inWords({ resources, actions }) {
 /** Custom resources may have names that are not strings. */
 const asText = (resource) => (typeof resource === "string" ? resource : JSON.stringify(resource));
 
-/** Renders the inputs of a statement, and retains the fields that have none. */
+/** Renders the inputs of a statement, and preserves the fields that have no input. */
 function statement(stored) {
   const area = (name, text) => h("textarea", { name, rows: 3, spellcheck: "false" }, text);
   const actions = area("actions", stored.actions === EVERYTHING ? EVERYTHING : stored.actions.join("\n"));

@@ -4,7 +4,7 @@ const TOKEN = /\s*("(?:[^"\\]+|\\.)*"|[-+.\w]+|[{}[\],:])/y;
 const TEXT_OR_NUMBER = /"(?:[^"\\]+|\\.)*"|-?\d[-+.\deE]*/g;
 const WIDTH = 50;
 
-/** Like `JSON.parse`, but integers that would be rounded are texts. */
+/** Like `JSON.parse`, but integers that would be rounded become strings. */
 export function parse(text) {
   if (!text) return null;
   if (!/\d{16}/.test(text)) return JSON.parse(text);

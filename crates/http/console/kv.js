@@ -58,7 +58,7 @@ export default function keysPage() {
     element.classList.toggle("split", !isNew || query.has("new"));
     if (isNew && !query.has("new")) return fill(editor);
     const stored = isNew ? "" : indent((await send("GET", to(key))).text);
-    // The key itself is the first of those that begin with it.
+    // A prefix scan returns the exact key first.
     const { items } = isNew ? { items: [] } : await read(...namespace(), ["prefix", key], ["limit", 1]);
     if (place !== now) return;
     const value = h("textarea", { name: "value", class: "code short", required: true, spellcheck: "false" }, stored);

@@ -18,7 +18,7 @@ export default function documentList(changed) {
   const list = listing();
   const live = liveSwitch(() => show(place, true));
   let place;
-  /** The parameters of the address that choose the documents. */
+  /** The current URL parameters that select documents. */
   let chosen;
   let items = [];
   /** The cursor of the next page. */

@@ -4,7 +4,7 @@ import { button, field, fill, form, h, notify } from "./dom.js";
 
 let pendingLogin;
 
-/** Returns `{user}`, `{role}` or nothing of these, and `first` as long as there are no users. */
+/** Returns `{user}`, `{role}` or `{}` if anonymous, with `first` while first-run setup is pending. */
 export const whoAmI = () => get("/login");
 
 /** Shows the current user and a logout button. */
@@ -42,7 +42,7 @@ async function showLoginDialog() {
   );
 }
 
-/** Makes the first administrator, by the secret of the link that `serve` prints. */
+/** Creates the first administrator, with the secret from the link that `serve` prints. */
 export function makeFirst(secret) {
   const hint = "This account has all permissions, and can create other users.";
   return dialog("The first administrator", (done) =>
@@ -54,7 +54,7 @@ export function makeFirst(secret) {
   );
 }
 
-/** Shows the dialog for changing the own password, which ends the user's other sessions. */
+/** Shows the dialog for a password change, which ends the user's other sessions. */
 function changePassword(user) {
   return dialog("Change the password", (done) =>
     form({}, async (values) => {

@@ -11,7 +11,7 @@ import referencePage from "./reference.js";
 import { address, go, replace, route } from "./router.js";
 import viewsPage from "./views.js";
 
-/** A page is a function that returns `{element, show(route), leave()}`. Those of a database have its name first in the address. */
+/** A page is a function that returns `{element, show(route), leave()}`. For a database page, the first route parameter is the database. */
 const PAGES = {
   data: { title: "Data", make: dataPage, ofDatabase: true },
   views: { title: "Views", make: viewsPage, ofDatabase: true },
@@ -53,7 +53,7 @@ async function navigate() {
   }
 }
 
-/** Leaves the page that is open, and shows something else in its place. */
+/** Closes the current page, and replaces its content. */
 function leave(...content) {
   current?.page.leave?.();
   current = undefined;
@@ -87,7 +87,7 @@ async function listDatabases() {
 
 async function start() {
   const secret = SECRET.exec(location.hash)?.[1];
-  // It must not stay in the address bar, nor in the history.
+  // Remove the setup secret from the address bar and the history.
   if (secret) history.replaceState(null, "", location.pathname);
   if (secret && (await whoAmI()).first) await makeFirst(secret);
   else if (secret) notify("There is an administrator already: log in.");

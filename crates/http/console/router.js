@@ -1,13 +1,13 @@
 // The hash router: bookmarkable URLs such as `#/data/shop/orders/42?where=..`.
 
-/** The address of names and a query, for links. */
+/** Builds a link from path segments and a query. */
 export function address(names, query = "") {
   const path = names.map((name) => `/${encodeURIComponent(name)}`).join("");
   const text = new URLSearchParams(query).toString();
   return `#${path}${text && `?${text}`}`;
 }
 
-/** The names and the query of the present address. */
+/** Parses the current URL into path segments and a query. */
 export function route() {
   const [path, ...query] = location.hash.slice(1).split("?");
   const names = path.split("/").slice(1).map(decode);

@@ -5,8 +5,8 @@ import { keyText, line, revision } from "./format.js";
 const COLUMNS = 12;
 
 /**
- * Shows `items` in `element`. Rows of documents that have not changed stay as they are, with the focus and under the mouse.
- * `viewOf` returns the address of a view by a field, if there is one.
+ * Shows `items` in `element`. Unchanged rows keep their DOM nodes, and so their focus and hover state.
+ * `viewOf` returns the URL of the view that indexes a field, if there is one.
  */
 export function documentTable(element, items, { hrefOf, viewOf }) {
   const columns = columnsOf(items.map((item) => item.doc));

@@ -66,7 +66,7 @@ export default function viewsPage() {
     list.show(table("Mappings", ["key", "value", "document"], items.map(mapping)), pagination);
   }
 
-  /** Numbers have bars beside them. */
+  /** Numeric values are rendered with a bar chart. */
   function groups(items) {
     const numbers = items.map(({ value }) => value).filter((value) => typeof value === "number");
     const most = Math.max(...numbers.map(Math.abs), Number.MIN_VALUE);

@@ -101,7 +101,7 @@ impl From<local::Error> for Problem {
     }
 }
 
-/// Cuts a detail that repeats long input.
+/// Truncates a detail, which may echo long input.
 fn truncate(mut detail: String) -> String {
     const CHARACTERS_MAX: usize = 2_000;
     if let Some((end, _)) = detail.char_indices().nth(CHARACTERS_MAX) {

@@ -8,7 +8,7 @@ use crate::problem::{Problem, Result};
 
 const PARAMETERS_MAX: usize = 256;
 
-/// The parameters of a request. Each is taken once.
+/// The query parameters of a request. Reading one removes it, so that unused ones can be reported.
 #[derive(Debug, Default)]
 pub struct Query(Vec<(String, String)>);
 

@@ -49,7 +49,7 @@ async fn update(target: &Target, path: [&str; 5]) -> Result<()> {
     Ok(())
 }
 
-/// An index that fails does not stop the others.
+/// Updates all indexes of a database. A failure of one does not stop the others.
 pub(super) async fn reindex(target: &Target, database: &str, output: &Output) -> Result<()> {
     let mut failure = None;
     for (index, (collection, view, _)) in indexes(target, database).await?.into_iter().enumerate() {

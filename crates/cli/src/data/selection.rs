@@ -10,7 +10,7 @@ pub(super) struct DocumentRef {
     collection: String,
     /// Its id
     id: String,
-    /// Require this revision; a prefix of its digits is enough
+    /// Require this revision: its number, or a prefix such as 3-9f0c
     #[arg(long, value_name = "REVISION")]
     rev: Option<String>,
 }

@@ -1,7 +1,7 @@
 //! Invitations: the single-use secrets with which new nodes join the cluster.
 //!
 //! ```text
-//! new node -- invitation, its address --> any node -- who it is --> leader: a member of `_admin`
+//! new node -- invitation, its address --> any node -- its identity --> leader: a member of `_admin`
 //!          <-- members and epoch --------
 //! ```
 
@@ -27,7 +27,7 @@ pub(crate) struct Invitations {
     leases: Arc<Leases>,
     gossip: Arc<Gossip>,
     membership: Arc<Membership>,
-    /// Each with its time of creation.
+    /// The unused secrets, each with its creation time.
     secrets: Mutex<Vec<([u8; 16], Instant)>>,
 }
 

@@ -116,7 +116,7 @@ impl Placer {
         Ok(origin.encode(placement)?)
     }
 
-    /// Stores a decision and the placements that follow from it, on the leader.
+    /// Stores a layout change and the placements that follow from it, on the leader.
     pub async fn change_layout(self: &Arc<Self>, change: LayoutChange) -> Result<()> {
         let status = self.monitor.refresh_status().await;
         let catalog = self.groups.catalog();

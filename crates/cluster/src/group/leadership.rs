@@ -43,6 +43,7 @@ pub(super) struct Leadership {
     pub proposals: mpsc::UnboundedSender<Payload>,
     /// Notified when the store stops admitting.
     pub interrupted: Arc<Notify>,
+    /// The entry that this node must have before it may campaign.
     pub floor: EntryId,
     pub activity: Arc<Activity>,
     pub may_quiesce: bool,

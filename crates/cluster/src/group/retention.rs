@@ -19,8 +19,9 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_millis(100);
 /// The limits on the retained entries of a group.
 #[derive(Clone, Copy)]
 pub(crate) struct Retention {
-    /// For entries that no follower is known to lack.
+    /// The limit on entries that no follower is known to lack.
     pub spare_bytes: usize,
+    /// The limit on entries that an unresponsive follower lacks.
     pub unresponsive_bytes: usize,
     /// A follower needs all entries that are written during its snapshot transfer, or it would need another snapshot.
     pub responsive_bytes: usize,

@@ -234,7 +234,7 @@ impl Mesh {
         Ok(connection)
     }
 
-    /// Passes admitted streams to `take`, until the endpoint is [closed](Self::close).
+    /// Passes admitted streams to `on_stream`, until the endpoint is [closed](Self::close).
     pub async fn serve(
         self: Arc<Self>,
         on_stream: impl Fn(Caller, StreamKind, Stream) + Send + Sync + 'static,

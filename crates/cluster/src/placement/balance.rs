@@ -119,7 +119,7 @@ impl Planner {
             .collect()
     }
 
-    /// The first of `nodes` that can take the replica, and reduces its neighbours in the failure domain by `fewer`.
+    /// The first of `nodes` that can take the replica, and whose zone has at least `fewer` fewer of the other replicas.
     fn target<'a>(
         &self,
         id: u64,

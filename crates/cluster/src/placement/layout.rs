@@ -16,7 +16,7 @@ pub(crate) struct Layout {
     pub mode: Option<Mode>,
     pub settings: Settings,
     pub nodes: BTreeMap<NodeId, NodeRecord>,
-    /// By the ids of their groups. `_admin` is not among them.
+    /// The databases by group id. `_admin` is not among them.
     pub databases: BTreeMap<u64, DatabaseRecord>,
 }
 
@@ -40,7 +40,7 @@ pub(crate) struct DatabaseRecord {
 pub(crate) struct Placement {
     #[serde(rename = "wish")] // the name on disk
     pub policy: PlacementPolicy,
-    /// `None` for all.
+    /// The nodes with a replica, or `None` for all nodes.
     pub nodes: Option<Nodes>,
     pub leader: Option<NodeId>,
     /// Dead nodes, if there are more replicas than voters. They are chosen as voters last.

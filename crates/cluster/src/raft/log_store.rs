@@ -105,7 +105,7 @@ pub(crate) fn assign_group(replica: &Replica, group: u64) -> io::Result<()> {
     }
 }
 
-/// Clears the vote, which is safe only in a new epoch.
+/// Clears the vote, which is safe only in a new epoch, or for a replica that has never voted.
 pub(crate) fn clear_vote(replica: &Replica, group: u64) -> io::Result<()> {
     HardState { group, vote: None }.save(replica)?;
     replica.entries().sync().map_err(io::Error::other)

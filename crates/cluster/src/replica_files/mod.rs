@@ -62,7 +62,7 @@ impl ReplicaFiles {
             && origin.source.is_none_or(|node| node == self.node.id)
     }
 
-    /// The origin of the databases that predate the cluster.
+    /// The bootstrap configuration of the databases that predate the cluster.
     pub fn precluster_origin(&self) -> BootstrapConfig {
         let first = self
             .node

@@ -20,7 +20,7 @@ const STORAGE_FILES: [&str; 4] = ["storage-id", "server-id", "master-keys", "vau
 const LOST_WRITES: &str = "lost-writes.jsonl";
 
 impl ReplicaFiles {
-    /// Exports the transactions of each group after the last one that is `target`.
+    /// Exports the transactions of each group after `last_common`, the last one that the cluster also has.
     pub fn export_lost(
         &self,
         folder: &Path,

@@ -24,7 +24,7 @@ use super::peers::{LeaderRequest, Peers, Write, WriteResult, deadline};
 /// The most key-value operations that are planned in the calling task.
 const INLINE_KEYS_MAX: usize = 16;
 
-/// Has the leader execute a request, whichever node that is or becomes.
+/// Executes a request on the current leader, local or remote, and retries across elections.
 pub(super) async fn send(
     peers: &dyn Peers,
     local: &LocalService,
@@ -140,7 +140,7 @@ async fn commit_write(
         refusal => refusal,
     };
     if is_retry {
-        // This commit confirms it.
+        // Committing the refusal also confirms the leadership (invariants 2 and 3).
         let recorded = replica.commit(false, move |access| {
             let writer = &access.engine.writer;
             writer.submit_refusal(

@@ -111,7 +111,7 @@ impl<'a> Reader<'a> {
             ReplicaRead::Request(Request::KeyOperation(get)) => {
                 let read = move |replica: &Database| {
                     Ok::<_, Error>(match replica.access().engine.key_value.committed(&get)? {
-                        // Only the leader decides that, by a write.
+                        // Only the leader may decide that an entry has expired, which takes a write.
                         Some(entry) if entry.expires_soon(now) => {
                             ReadOutput::NeedsLeader(Request::KeyOperation(get))
                         }

@@ -72,7 +72,7 @@ impl Writer<'_> {
         keys: Option<KeyTransaction>,
         restored: Option<Restored>,
     ) -> WriteResult {
-        // Nodes create and remove files by the catalog.
+        // A direct write to the catalog would make all nodes create or delete files.
         let catalog = admin::Database::collection_name();
         if self.local.name() == ADMIN_DATABASE_NAME
             && !self.local.is_internal()
@@ -123,7 +123,7 @@ impl Writer<'_> {
             let ReadOutput::NeedsLeader(Request::Transaction(deletions)) = found else {
                 return Err(unexpected_output());
             };
-            // Another node does not know the session.
+            // Authorize here, since the leader does not know the session.
             let authorized = local.run(|database| {
                 Needs::Transaction(&deletions)
                     .check(database.session(), database.name())

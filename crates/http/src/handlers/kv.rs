@@ -222,7 +222,7 @@ pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
     }
 }
 
-/// The change that adds an amount to a number of the type of `stored`.
+/// Returns the command that adds `amount` and keeps the numeric type of `stored`.
 fn increment_command(stored: Option<&Numeric>, amount: Numeric) -> Command {
     let saturating = true;
     let amount = match (stored, amount) {

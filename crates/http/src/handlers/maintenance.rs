@@ -30,7 +30,7 @@ struct BackupRequest {
     path: PathBuf,
 }
 
-/// Fails if the client may not name folders.
+/// Fails unless the client is on the server's machine. Only such a client may pass file system paths.
 pub fn require_local(context: &RequestContext<'_>) -> Result<()> {
     if context.access.is_local {
         return Ok(());

@@ -60,7 +60,7 @@ impl UserJson {
     }
 }
 
-/// Refuses a new password that is too long, as a fault of the request.
+/// Rejects an overlong new password with 422.
 pub fn check_length(password: &SensitiveString) -> Result<()> {
     let max = Storage::PASSWORD_BYTES_MAX;
     if password.len() > max {

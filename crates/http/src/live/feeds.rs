@@ -69,7 +69,7 @@ impl Feed {
         }
     }
 
-    /// Waits for transactions. Returns nothing if no receiver is left.
+    /// Waits for transactions. Returns `None` if no receiver is left.
     async fn next(&mut self) -> Option<Result<Page>> {
         let last = self.last;
         let mut after = pin!(self.database.follow_transactions(last, None, true));

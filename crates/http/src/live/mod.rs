@@ -68,7 +68,7 @@ struct Registry {
 
 type Groups = HashMap<QueryKey, Arc<watch::Sender<Latest>>>;
 
-/// The identity that has begun a group.
+/// The identity of a group's first listener, which is charged for it.
 type Owner = Option<Identity>;
 
 /// The resources of one owner's groups. Each group holds a reference.

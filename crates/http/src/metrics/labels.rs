@@ -1,6 +1,6 @@
 //! A cardinality limit for the `database` label: the first 200 databases get their own, and the rest share `_other`.
 //!
-//! 1. A database keeps its label until it is deleted.
+//! 1. A database keeps its own label until it is deleted. A database under `_other` takes a label that becomes free.
 //! 2. The counters of `_other` never decrease, since they accumulate the increase of each database.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};

@@ -55,7 +55,7 @@ pub fn example(shape: &Value) -> Value {
 pub fn schema(shape: &Value, closed: bool) -> Value {
     match ShapeKind::from(shape) {
         ShapeKind::Anything(_) => json!({}),
-        // Generators of clients know `enum` better than a union of constants.
+        // Client generators support `enum` better than a union of constants.
         ShapeKind::OneOf(words) if words.iter().all(Value::is_string) => {
             json!({ "type": "string", "enum": words })
         }

@@ -127,7 +127,7 @@ impl Cluster {
         Ok(self.node.wait().await)
     }
 
-    /// Stops taking part.
+    /// Stops the node, if there is one.
     #[boxed]
     pub async fn stop(&self) {
         if let Some(node) = self.node() {

@@ -86,7 +86,8 @@ pub(super) struct Buffers {
 }
 
 impl Channel {
-    /// Runs the connection's I/O future within its limits. An offender's is paused, which applies back-pressure.
+    /// Runs the connection's I/O future within its limits. It pauses while an unprivileged client is over its CPU
+    /// allowance, which applies back-pressure.
     pub(super) fn limited<'a, F: Future>(
         &'a self,
         mut driven: Pin<&'a mut F>,
@@ -189,7 +190,7 @@ impl Channel {
         }
     }
 
-    /// Sends a response. If the request `keep_open` open, messages follow.
+    /// Sends a response. With `keep_open`, the request stays open for pushed messages.
     fn send(&self, id: u32, response: Outcome, keep_open: bool) {
         let is_large = response
             .as_ref()

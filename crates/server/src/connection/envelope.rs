@@ -16,7 +16,7 @@ pub(super) struct Incoming {
     pub operation: Operation,
     /// The handle of its session.
     pub storage: AsyncStorage,
-    /// It has a token if the storage deduplicates the write.
+    /// The context, with an idempotency token if the storage deduplicates the write.
     pub context: RequestContext,
     /// The token, if the result goes to the volatile tier instead.
     pub cached_write: Option<WriteToken>,

@@ -15,7 +15,7 @@ use super::channel::UNPRIVILEGED_PENDING_BYTES;
 
 /// The maximum size of a read request's arguments.
 pub(super) const READ_BYTES_MAX: usize = 8 << 20;
-/// The maximum size of a short request.
+/// The maximum size of a request that may run inline, or stay decoded while it is queued.
 pub(super) const SMALL_BYTES: usize = 4 << 10;
 /// The maximum number of sessions, and of subscribers, per connection.
 const HANDLES_MAX: usize = 4_096;

@@ -35,7 +35,7 @@ use crate::metrics::Protocol;
 use crate::service::ByteStream;
 use crate::sync::lock;
 
-/// Codes of a goodbye.
+/// The reason codes of a `Bye` frame.
 const SHUTTING_DOWN: u16 = 0;
 const REJECTED: u16 = 1;
 /// The time for sending the `Bye` frame at shutdown.
@@ -151,7 +151,7 @@ impl Connection {
     fn handle_event(self: &Arc<Self>, event: Event, pipeline: &Mutex<Pipeline>) {
         match event {
             Event::Ready(identity) => {
-                let _ = self.identity.set(identity); // There is one hello.
+                let _ = self.identity.set(identity); // A connection has only one hello.
 
                 self.server
                     .state

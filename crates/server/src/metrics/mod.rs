@@ -172,7 +172,7 @@ impl Metrics {
         self.begin_at(Instant::now(), protocol, operation)
     }
 
-    /// The same for a request that has been running `since` then.
+    /// Like [`begin`](Self::begin), for a request that started at `since`.
     pub fn begin_at(
         &self,
         since: Instant,

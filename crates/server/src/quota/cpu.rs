@@ -24,9 +24,10 @@ const OVERHEAD: Duration = Duration::from_micros(100);
 const CONTENDED_RATE: f64 = 80.;
 /// The sampling interval of that rate.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
-/// The inverse of the share of all cores, with little and with full contention. Without any, an identity has no limit.
+/// The cost multiplier of an identity's CPU time, at low and at full contention: 10 limits it to a tenth of all cores.
+/// Without contention there is no limit.
 const IDENTITY_COST: [f64; 2] = [1., 10.];
-/// The same for all offenders together, who are always limited.
+/// The cost multiplier of the budget that all [offenders](ALLOWANCE) share. It also applies without contention.
 const OFFENDER_COST: [f64; 2] = [4., 25.];
 /// The debt that is tolerated without throttling, and the maximum debt.
 const BURST: Duration = Duration::from_millis(250);
@@ -50,7 +51,7 @@ struct State {
     paid_at: Instant,
     /// The time of the last sample, and the count of other principals' requests then.
     sample: (Instant, u64),
-    /// From 0 to 1.
+    /// The load from other principals, from 0 (idle) to 1 (fully contended).
     contention: f64,
 }
 

@@ -84,7 +84,7 @@ struct Pools {
     workers: Semaphore,
     /// One reserved worker for all anonymous clients, since anyone can have many addresses.
     anonymous_worker: Arc<Semaphore>,
-    /// In KiB.
+    /// The memory for large requests, in KiB.
     requests: Arc<Semaphore>,
     anonymous_requests: Arc<Semaphore>,
     unsent_bytes: AtomicUsize,
@@ -100,7 +100,7 @@ struct Pools {
 pub struct Quota {
     pools: Arc<Pools>,
     reserved_worker: Arc<Semaphore>,
-    /// Its own share and the pool, in KiB.
+    /// The memory for large requests, in KiB: the principal's limit, and the global pool.
     requests: [Arc<Semaphore>; 2],
     pub reads: Semaphore,
     pub writes: DetachedMemory,

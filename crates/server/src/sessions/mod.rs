@@ -3,8 +3,8 @@
 //! A *resumable* session belongs to one connection of the wire protocol at a time. A *bearer* session is presented with each HTTP request.
 //!
 //! 1. Only fingerprints of secrets are kept, in memory and on disk. A secret of one kind never opens a session of the other.
-//! 2. The storage alone decides whether credentials are revoked, by the [`Proof`] of a session. The store adds logout and expiry.
-//! 3. A cached handle proves nothing: each use of an HTTP session reads its record, so a logout takes effect at once.
+//! 2. The storage alone decides whether credentials are revoked, from the credential that a session records. The store adds logout and expiry.
+//! 3. A cached handle is always revalidated: each use of an HTTP session reads its record, so a logout takes effect at once.
 //! 4. In a cluster, the record of a resumable session names the node that owns and expires it.
 
 mod records;

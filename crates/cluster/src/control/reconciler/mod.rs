@@ -40,7 +40,7 @@ enum Action {
     Step(Step),
     /// No node leads, or a follower lacks entries.
     Wake,
-    /// The same after a delay, since another node should act first.
+    /// A wake-up after a delay, since another node should act first.
     WakeLater,
     /// A new replica builds its views, and applies the writes since its snapshot.
     CatchUp,
