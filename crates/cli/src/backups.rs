@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use bonsaidb_local::{DynLocation, Error, RestoreOptions, Storage};
@@ -65,6 +65,9 @@ impl BackupsCommand {
     ///
     /// Those of [`IncrementalBackups`], and [`Error::Backup`] if some of the backups cannot be read.
     pub fn execute(self, storage: &Storage) -> Result<(), Error> {
+        let open = |folder: &Path| {
+            Ok::<_, Error>(IncrementalBackups::new(storage, open_existing(folder)?))
+        };
         match self {
             Self::Add { folder, keep } => {
                 warn_of_skipped(storage.databases_elsewhere()?);
@@ -74,7 +77,7 @@ impl BackupsCommand {
                 )
             }
             Self::List { folder } => {
-                let backups = IncrementalBackups::new(storage, open_existing(&folder)?).list()?;
+                let backups = open(&folder)?.list()?;
                 if backups.is_empty() {
                     return Err(Error::NoBackup);
                 }
@@ -91,7 +94,7 @@ impl BackupsCommand {
                 Ok(())
             }
             Self::Verify { folder } => {
-                let repository = IncrementalBackups::new(storage, open_existing(&folder)?);
+                let repository = open(&folder)?;
                 let count = repository.list()?.len();
                 if count == 0 {
                     return Err(Error::NoBackup);
@@ -100,13 +103,11 @@ impl BackupsCommand {
                 for backup in &unreadable {
                     println!("{backup}");
                 }
-                match unreadable.len() {
-                    0 => {
-                        println!("all {count} backups can be restored");
-                        Ok(())
-                    }
-                    count => Err(failed(format!("{count} backups cannot be restored"))),
+                if let count @ 1.. = unreadable.len() {
+                    return Err(failed(format!("{count} backups cannot be restored")));
                 }
+                println!("all {count} backups can be restored");
+                Ok(())
             }
             Self::Restore {
                 folder,
@@ -116,7 +117,7 @@ impl BackupsCommand {
                 until,
                 name,
             } => {
-                let repository = IncrementalBackups::new(storage, open_existing(&folder)?);
+                let repository = open(&folder)?;
                 if let (Some(database), Some(until), Some(name)) = (&only, until, &name) {
                     return repository.restore_until(database, until, name);
                 }
@@ -128,11 +129,8 @@ impl BackupsCommand {
                     }
                 }
                 if !with.is_empty() {
-                    let others = with.into_iter().map(|folder| {
-                        Ok(IncrementalBackups::new(storage, open_existing(&folder)?))
-                    });
-                    return repository
-                        .restore_together(&others.collect::<Result<Vec<_>, Error>>()?, &options);
+                    let others: Result<Vec<_>, _> = with.iter().map(|path| open(path)).collect();
+                    return repository.restore_together(&others?, &options);
                 }
                 let number = if let Some(number) = backup {
                     number
@@ -180,7 +178,7 @@ fn add(
 }
 
 /// Opens a location, but refuses a missing folder.
-fn open_existing(folder: &std::path::Path) -> Result<DynLocation, Error> {
+fn open_existing(folder: &Path) -> Result<DynLocation, Error> {
     if folder.is_dir() || DynLocation::is_url(folder) {
         return DynLocation::open(folder);
     }

@@ -105,6 +105,10 @@ impl Lineage {
         self.0.last().map(|epoch| epoch.id).unwrap_or_default()
     }
 
+    pub fn first_id(&self) -> EpochId {
+        self.0.first().map(|epoch| epoch.id).unwrap_or_default()
+    }
+
     /// Returns this lineage with one more epoch, whose forks are not known yet.
     pub fn next(&self, source: NodeId) -> Self {
         let number = self.0.last().map_or(0, |last| last.id.number + 1);
@@ -130,12 +134,10 @@ impl Lineage {
 
     /// The first term of a group, unless it had a failover of its own since.
     pub fn first_term(&self, group: u64) -> u64 {
-        let unforked = self
-            .0
-            .last()
-            .and_then(|epoch| epoch.forks.get(&group))
-            .filter(|fork| fork.is_unforked());
-        unforked.map_or(self.id().first_term(), |fork| fork.term)
+        match self.0.last().and_then(|epoch| epoch.forks.get(&group)) {
+            Some(fork) if fork.is_unforked() => fork.term,
+            _ => self.id().first_term(),
+        }
     }
 
     /// Whether a group of `former` that has reached `term` on this node continues unchanged.

@@ -81,20 +81,12 @@ impl Leases {
     pub async fn await_admin_applied(&self) -> Result<()> {
         let admin = self.groups.admin()?;
         let (index, term) = (admin.group.applied()?, admin.group.term());
-        let others = admin
-            .group
-            .members()
-            .0
-            .into_keys()
-            .filter(|node| *node != self.node.id);
-        let applied = others.map(|node| {
+        let (mut others, _) = admin.group.members();
+        others.remove(&self.node.id);
+        let request = &PeerRequest::Apply(index);
+        let applied = others.into_keys().map(|node| {
             timeout_at(self.expires_at(node, term).into(), async move {
-                while self
-                    .node
-                    .call::<()>(node, &PeerRequest::Apply(index))
-                    .await
-                    .is_err()
-                {
+                while self.node.call::<()>(node, request).await.is_err() {
                     sleep(RETRY_INTERVAL).await;
                 }
             })

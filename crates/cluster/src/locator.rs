@@ -114,10 +114,8 @@ impl Locator {
 
     /// The other nodes that may lead a group, the most likely first.
     fn candidates(&self, id: u64) -> Vec<NodeId> {
-        let (catalog, goal) = (
-            self.groups.catalog(),
-            self.groups.goal(id).unwrap_or_default(),
-        );
+        let catalog = self.groups.catalog();
+        let goal = self.groups.goal(id).unwrap_or_default();
         let mut nodes = goal.nodes;
         nodes.extend(catalog.origins.get(&id).and_then(|origin| origin.source));
         if let Some(listing) = catalog.layout.databases.get(&id) {

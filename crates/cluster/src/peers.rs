@@ -117,13 +117,9 @@ impl PeerTable {
     /// The incarnation and roster version of a peer, and the version of its member list.
     pub fn versions(&self, node: NodeId) -> Option<((u64, u64), (EpochId, u64))> {
         let peers = lock(&self.0);
-        let PeerState {
-            heartbeat, roster, ..
-        } = peers.get(&node)?;
-        Some((
-            (heartbeat.incarnation, roster.version()),
-            heartbeat.members.version,
-        ))
+        let peer = peers.get(&node)?;
+        let roster = (peer.heartbeat.incarnation, peer.roster.version());
+        Some((roster, peer.heartbeat.members.version))
     }
 
     /// Marks a peer as down, unless it was seen after `since`. Returns whether that is a change.

@@ -77,12 +77,9 @@ impl Roster {
                 self.replicas.clear();
             }
             self.version = changes.to;
-            self.replicas.extend(
-                changes
-                    .replicas
-                    .into_iter()
-                    .map(|(name, status)| (name, (changes.to, status))),
-            );
+            for (name, status) in changes.replicas {
+                self.replicas.insert(name, (changes.to, status));
+            }
         }
     }
 }

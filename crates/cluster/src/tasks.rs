@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
@@ -13,6 +14,15 @@ use crate::{Error, Result};
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The pause before the retry of a request that found no leader.
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A concurrency limit: a semaphore that starts with `N` permits.
+pub(crate) struct Limit<const N: usize>(pub Semaphore);
+
+impl<const N: usize> Default for Limit<N> {
+    fn default() -> Self {
+        Self(Semaphore::new(N))
+    }
+}
 
 /// Awaits a future while polling `should_abort`. Both an abort and a failure yield the retryable [`Error::NoLeader`].
 pub(crate) async fn abort_if<T>(

@@ -179,12 +179,8 @@ async fn handle(
     if !access.is_local {
         check_sizes(route, request)?;
     }
-    let mut query = Query::parse(
-        request
-            .target
-            .split_once('?')
-            .map_or("", |(_, query)| query),
-    )?;
+    let (_, query) = request.target.split_once('?').unwrap_or_default();
+    let mut query = Query::parse(query)?;
     query.check(&route.parameters().map(|one| (one.name, one.is_list())))?;
     route.check_preconditions(request)?;
     match (query.take("name"), params.last_mut()) {

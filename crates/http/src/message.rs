@@ -134,10 +134,14 @@ pub struct Response {
 
 impl Response {
     pub(crate) fn new(status: u16, body: impl Into<Vec<u8>>) -> Self {
+        Self::with_type(status, "application/json", Body::Whole(body.into()))
+    }
+
+    pub(crate) fn with_type(status: u16, media_type: &str, body: Body) -> Self {
         Self {
             status,
-            headers: vec![("content-type".to_owned(), "application/json".to_owned())],
-            body: Body::Whole(body.into()),
+            headers: vec![("content-type".to_owned(), media_type.to_owned())],
+            body,
         }
     }
 
@@ -171,15 +175,10 @@ impl Response {
         Self::streaming(EVENT_STREAM, stream).with_header("cache-control", "no-cache".to_owned())
     }
 
-    fn streaming(media_type: &str, parts: impl BodyStream + 'static) -> Self {
-        Self {
-            status: 200,
-            // Disable response buffering in nginx.
-            headers: [("content-type", media_type), ("x-accel-buffering", "no")]
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .into(),
-            body: Body::Stream(Box::new(parts)),
-        }
+    fn streaming(media_type: &str, stream: impl BodyStream + 'static) -> Self {
+        // The header disables response buffering in nginx.
+        Self::with_type(200, media_type, Body::Stream(Box::new(stream)))
+            .with_header("x-accel-buffering", "no".to_owned())
     }
 
     pub(crate) fn with_header(mut self, name: &str, value: String) -> Self {

@@ -4,7 +4,7 @@ use bonsaidb_core::Error;
 use bonsaidb_local as local;
 use serde::{Deserialize, Serialize};
 
-use crate::message::Response;
+use crate::message::{Body, Response};
 
 pub(crate) type Result<T, E = Problem> = std::result::Result<T, E>;
 
@@ -161,12 +161,8 @@ const fn classify(error: &Error) -> (u16, &'static str) {
 impl From<Problem> for Response {
     fn from(problem: Problem) -> Self {
         let body = serde_json::to_vec(&problem).unwrap_or_default();
-        let mut response = Self::new(problem.status, body);
-        response.headers = vec![(
-            "content-type".to_owned(),
-            "application/problem+json".to_owned(),
-        )];
-        response
+        let media_type = "application/problem+json";
+        Self::with_type(problem.status, media_type, Body::Whole(body))
     }
 }
 

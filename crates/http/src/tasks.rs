@@ -65,10 +65,8 @@ impl Tasks {
         let is_full_backup = request.path.is_some();
         let task = self.add(request)?;
         let (handle, runtime) = (storage.clone(), Handle::current());
-        let (running, backups) = (
-            Arc::clone(&task),
-            self.backups.get().cloned().unwrap_or_default(),
-        );
+        let running = Arc::clone(&task);
+        let backups = self.backups.get().cloned().unwrap_or_default();
         // A blocking task of the runtime would delay the exit of the process.
         let thread = thread::Builder::new().name("task".to_owned());
         let spawned = thread.spawn(move || running.run(&handle, &runtime, &backups));
@@ -102,16 +100,14 @@ impl Tasks {
     /// Registers a task, unless too many are running.
     fn add(&self, request: TaskRequest) -> Result<Arc<Task>> {
         let mut list = lock(&self.list);
-        let running = list.tasks.iter().filter(|task| task.ended.get().is_none());
+        let is_finished = |task: &Arc<Task>| task.ended.get().is_some();
+        let running = list.tasks.iter().filter(|task| !is_finished(task));
         if running.count() >= RUNNING_MAX {
             let detail = format!("{RUNNING_MAX} tasks are running: wait for one, or cancel it");
             return Err(Problem::new(429, "too-many-tasks", detail));
         }
         if list.tasks.len() >= RUNNING_MAX + FINISHED_MAX {
-            let oldest = list
-                .tasks
-                .iter()
-                .position(|task| task.ended.get().is_some());
+            let oldest = list.tasks.iter().position(is_finished);
             oldest.and_then(|oldest| list.tasks.remove(oldest));
         }
         list.last += 1;

@@ -166,13 +166,9 @@ impl Certificates {
     /// Loads the stored certificate.
     #[boxed]
     pub async fn load(&self) -> Result<()> {
-        let certified = self
-            .stored()
-            .await?
-            .map(|stored| stored.into_pair().certified())
-            .transpose();
-        self.active
-            .set(certified.map_err(|_| Error::TlsSigningError)?);
+        let pair = self.stored().await?.map(TlsCertificate::into_pair);
+        let certified = pair.map(|pair| pair.certified().map_err(|_| Error::TlsSigningError));
+        self.active.set(certified.transpose()?);
         Ok(())
     }
 

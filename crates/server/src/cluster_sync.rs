@@ -36,10 +36,8 @@ pub(crate) fn start(state: &Arc<ServerState>) -> Result<()> {
 /// Publishes a message that the other servers relay to their clients.
 pub(crate) fn broadcast(state: &ServerState, message: &[u8]) {
     if state.cluster.node().is_some() {
-        let (hosted, message) = (
-            state.hosted.as_blocking(),
-            [&state.identity, message].concat(),
-        );
+        let hosted = state.hosted.as_blocking();
+        let message = [&state.identity, message].concat();
         // An unrestricted handle is never refused.
         let _ = hosted.publish_bytes(BROADCASTS.to_vec(), message);
     }
@@ -61,12 +59,8 @@ async fn poll(state: &Weak<ServerState>) -> Option<()> {
     for round in (1..=POLLS_PER_SWEEP).cycle() {
         sleep(POLL_INTERVAL).await;
         let state = state.upgrade()?;
-        let Some(status) = state
-            .cluster
-            .node()
-            .map(Node::last_status)
-            .filter(|status| status.leader.is_some())
-        else {
+        let status = state.cluster.node().map(Node::last_status);
+        let Some(status) = status.filter(|status| status.leader.is_some()) else {
             continue;
         };
         if let Err(error) = state.certificates.load().await {

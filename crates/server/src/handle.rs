@@ -191,10 +191,8 @@ impl ServerHandle {
     /// Runs the handler of a custom API to completion, even if the returned future is dropped.
     #[boxed]
     pub async fn call_api(&self, call: ApiCall) -> Result<Bytes, Fault> {
-        let (server, name) = (
-            self.acting_as(self.state.storage.clone()),
-            call.name.clone(),
-        );
+        let server = self.acting_as(self.state.storage.clone());
+        let name = call.name.clone();
         // The handler runs in a task of its own, which the meter of the request does not see.
         let principal = match call.storage.session().and_then(Session::identity) {
             None => Principal::Address(rate_limit_address(*call.client.address())),

@@ -148,33 +148,22 @@ impl Command {
                 force,
             } => {
                 let status = status(&folder).await?;
-                let is_selected = |name: &String, policy: &PlacementPolicy| {
-                    database
-                        .as_ref()
-                        .map_or(policy.mode.is_none(), |database| database == name)
-                };
-                let mut selected = status
-                    .placements
-                    .iter()
-                    .filter(|(name, one)| is_selected(name, &one.policy));
-                if mode == Mode::Leader
-                    && !force
-                    && selected.any(|(_, one)| one.goal.voters.len() > 1)
-                {
+                let has_quorum_mode = status.placements.iter().any(|(name, one)| {
+                    let is_selected = match &database {
+                        Some(database) => database == name,
+                        None => one.policy.mode.is_none(),
+                    };
+                    is_selected && one.goal.voters.len() > 1
+                });
+                if mode == Mode::Leader && !force && has_quorum_mode {
                     return refuse(
                         "without a quorum, failover is not automatic, and the loss of the leader can lose writes: add `--force`",
                     );
                 }
                 if let Some(database) = database {
                     let change = |policy: &mut PlacementPolicy| policy.mode = Some(mode);
-                    return placement::change_policy(
-                        &folder,
-                        &database,
-                        change,
-                        true,
-                        WaitOption::default(),
-                    )
-                    .await;
+                    let wait = WaitOption::default();
+                    return placement::change_policy(&folder, &database, change, true, wait).await;
                 }
                 call::<()>(&folder, &AdminRequest::SetMode(mode)).await?;
                 format!("The mode is {mode}.")

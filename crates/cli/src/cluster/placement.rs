@@ -110,12 +110,12 @@ fn parse_label(text: &str) -> Result<(String, String), &'static str> {
         text.chars()
             .all(|c| c.is_alphanumeric() || "-_./".contains(c))
     };
-    let label = text
-        .split_once('=')
-        .filter(|(name, value)| !name.is_empty() && is_word(name) && is_word(value));
-    label
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-        .ok_or("write one name and one value, as in region=eu")
+    match text.split_once('=') {
+        Some((name, value)) if !name.is_empty() && is_word(name) && is_word(value) => {
+            Ok((name.to_owned(), value.to_owned()))
+        }
+        _ => Err("write one name and one value, as in region=eu"),
+    }
 }
 
 fn change_labels(labels: &mut Labels, changes: &[(String, String)]) {
@@ -272,11 +272,9 @@ impl Set {
         settings.spread_by = self.spread_by.unwrap_or(settings.spread_by);
         settings.maintenance = self.maintenance.unwrap_or(settings.maintenance);
         settings.replace_after = self.replace_after.unwrap_or(settings.replace_after);
-        settings.copy_bytes_per_second = self
-            .copy_rate
-            .map_or(settings.copy_bytes_per_second, |rate| {
-                u64::from(rate) * 1_000_000
-            });
+        if let Some(rate) = self.copy_rate {
+            settings.copy_bytes_per_second = u64::from(rate) * 1_000_000;
+        }
         let request = AdminRequest::Configure(settings.clone());
         if settings.replicas != status.settings.replicas {
             self.wait.submit(folder, request, |_| true).await?;

@@ -60,27 +60,18 @@ fn time(seconds: u64) -> String {
 
 pub(super) fn settings(settings: &Settings) -> String {
     let or_never = |text: Option<String>| text.unwrap_or_else(|| "never".to_owned());
+    let maintenance = settings.maintenance.map(|hours| format!("{hours} UTC"));
+    let replace_after = settings.replace_after.map(|after| time(after.as_secs()));
+    let megabytes = settings.copy_bytes_per_second / 1_000_000;
     let rows = [
         ("--replicas", settings.replicas.to_string()),
         ("--spread-by", settings.spread_by.clone()),
-        (
-            "--maintenance",
-            or_never(settings.maintenance.map(|hours| format!("{hours} UTC"))),
-        ),
-        (
-            "--replace-after",
-            or_never(settings.replace_after.map(|after| time(after.as_secs()))),
-        ),
-        (
-            "--copy-rate",
-            format!("{} MB a second", settings.copy_bytes_per_second / 1_000_000),
-        ),
+        ("--maintenance", or_never(maintenance)),
+        ("--replace-after", or_never(replace_after)),
+        ("--copy-rate", format!("{megabytes} MB a second")),
     ];
-    table(
-        ["SETTING", "VALUE"],
-        rows.into_iter()
-            .map(|(name, value)| [name.to_owned(), value]),
-    )
+    let rows = rows.map(|(name, value)| [name.to_owned(), value]);
+    table(["SETTING", "VALUE"], rows.into_iter())
 }
 
 pub(super) fn plan(plan: &Plan, status: &Status) -> String {
@@ -117,10 +108,8 @@ pub(super) fn plan(plan: &Plan, status: &Status) -> String {
         .iter()
         .partition(|one| one.from.nodes != one.to.nodes || plan.moves.len() <= 20);
     let moves = listed.iter().map(|one| {
-        let (from, to) = (
-            &one.from.nodes - &one.to.nodes,
-            &one.to.nodes - &one.from.nodes,
-        );
+        let from = &one.from.nodes - &one.to.nodes;
+        let to = &one.to.nodes - &one.from.nodes;
         for node in &to {
             *received.entry(*node).or_default() += one.bytes;
         }
@@ -144,11 +133,7 @@ pub(super) fn plan(plan: &Plan, status: &Status) -> String {
         .max()
         .map_or("Nothing is copied.".to_owned(), |most| {
             let seconds = most.div_ceil(status.settings.copy_bytes_per_second.max(1));
-            let rounded = if seconds > 120 {
-                seconds.next_multiple_of(60)
-            } else {
-                seconds
-            };
+            let rounded = seconds.next_multiple_of(if seconds > 120 { 60 } else { 1 });
             format!(
                 "Up to {} are copied, which takes about {} at the copy rate.",
                 size(received.values().sum()),
@@ -199,10 +184,8 @@ pub(super) fn databases(status: &Status) -> String {
 
 pub(super) fn status(status: &Status) -> String {
     let nodes = status.nodes.iter().map(|(id, node)| {
-        let (version, load) = (
-            Some(&node.version).filter(|version| !version.is_empty()),
-            node.load(),
-        );
+        let version = Some(&node.version).filter(|version| !version.is_empty());
+        let load = node.load();
         [
             ids([id]),
             node.address.clone(),

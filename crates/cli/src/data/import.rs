@@ -13,7 +13,7 @@ use clap::{Args, ValueEnum};
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use tokio::sync::mpsc;
 
-use super::import_input::{self, Batch};
+use super::import_input;
 use crate::failure::ApiError;
 use crate::target::{Target, items};
 
@@ -71,16 +71,11 @@ impl Import {
         let (mut stored, mut skipped, mut ignored) = (0, 0, BTreeSet::new());
         let mut has_assigned_ids = false;
         while let Some(batch) = batches.recv().await {
-            let Batch {
-                first,
-                lines,
-                text,
-                end,
-            } = batch;
+            let (first, lines, end) = (batch.first, batch.lines, batch.end);
             let batch = request
                 .clone()
                 .with_query("existing", existing)
-                .with_body(text);
+                .with_body(batch.text);
             let response = target.request_json(batch).await.map_err(|error| {
                 progress.end();
                 at_line(error, first, lines, stored, has_assigned_ids)

@@ -89,19 +89,9 @@ impl Batches {
     }
 
     fn send(&mut self) -> bool {
-        let Batch {
-            first, lines, end, ..
-        } = self.batch;
-        let next = Batch {
-            first: first + lines,
-            end,
-            ..Batch::default()
-        };
-        lines == 0
-            || self
-                .to
-                .blocking_send(mem::replace(&mut self.batch, next))
-                .is_ok()
+        let batch = mem::take(&mut self.batch);
+        (self.batch.first, self.batch.end) = (batch.first + batch.lines, batch.end);
+        batch.lines == 0 || self.to.blocking_send(batch).is_ok()
     }
 }
 

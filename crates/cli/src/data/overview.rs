@@ -46,16 +46,16 @@ pub(crate) async fn database(target: &Target, selected: Option<String>) -> Resul
 /// Retries until the server sends any response.
 pub(super) async fn ping(target: &Target, wait: Duration) -> Result<()> {
     let begun = Instant::now();
-    loop {
-        match target.request(get(["db"])).await {
-            // An error response also proves that the server is up.
-            Err(error) if error.downcast_ref::<ApiError>().is_none() && begun.elapsed() < wait => {
-                tokio::time::sleep(Duration::from_millis(200)).await;
-            }
-            Err(error) if error.downcast_ref::<ApiError>().is_none() => return Err(error),
-            _ => return Ok(()),
+    // An error response also proves that the server is up.
+    while let Err(error) = target.request(get(["db"])).await
+        && !error.is::<ApiError>()
+    {
+        if begun.elapsed() >= wait {
+            return Err(error);
         }
+        tokio::time::sleep(Duration::from_millis(200)).await;
     }
+    Ok(())
 }
 
 pub(super) async fn verify(

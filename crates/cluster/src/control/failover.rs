@@ -107,10 +107,8 @@ impl Failover {
         if self.node.file().state.transition.is_some() {
             self.files.offload(ReplicaFiles::finish_transition).await?;
         }
-        let (current, newest) = (
-            self.node.file().state.lineage.clone(),
-            self.peers.newest_lineage(),
-        );
+        let current = self.node.file().state.lineage.clone();
+        let newest = self.peers.newest_lineage();
         if newest.id() <= current.id() {
             return Ok(());
         }

@@ -160,33 +160,27 @@ impl Membership {
     async fn finish_removal(&self, catalog: &Catalog, status: &Status) -> Result<()> {
         let admin = self.groups.admin()?;
         let (mut members, voters) = admin.group.members();
-        let mut leaving = catalog
-            .layout
-            .nodes
-            .keys()
-            .filter(|node| catalog.layout.is_leaving(**node));
-        let Some(&node) =
-            leaving.find(|node| !voters.contains(node) && status.databases_left_on(**node) == 0)
-        else {
+        let is_drained = |node: &&NodeId| {
+            catalog.layout.is_leaving(**node)
+                && !voters.contains(node)
+                && status.databases_left_on(**node) == 0
+        };
+        let Some(&node) = catalog.layout.nodes.keys().find(is_drained) else {
             return Ok(());
         };
         members.remove(&node);
         timeout(LEADER_TIMEOUT, self.reconfigure(&admin, &members, &voters)).await??;
-        let pinned = catalog
-            .layout
-            .databases
-            .iter()
-            .filter(|(_, one)| one.placement.policy.nodes.contains(&node));
-        let rows = pinned.map(|(id, one)| {
-            let mut placement = one.placement.clone();
-            placement.policy.nodes = placement.nodes.iter().flatten().copied().collect();
-            placement
-                .policy
-                .nodes
-                .sort_by_key(|node| Some(*node) != placement.leader);
-            Row::Placement(*id, Some(placement))
-        });
-        let rows = rows.chain([Row::Node(node, None)]).collect();
+        let mut rows = Vec::new();
+        for (id, database) in &catalog.layout.databases {
+            if database.placement.policy.nodes.contains(&node) {
+                let mut placement = database.placement.clone();
+                let pinned = &mut placement.policy.nodes;
+                *pinned = placement.nodes.iter().flatten().copied().collect();
+                pinned.sort_by_key(|node| Some(*node) != placement.leader);
+                rows.push(Row::Placement(*id, Some(placement)));
+            }
+        }
+        rows.push(Row::Node(node, None));
         self.placer.write_layout(catalog, rows).await
     }
 
@@ -241,10 +235,7 @@ impl Membership {
         self.groups.sync_catalog().await?;
         let ((members, current), layout) = (group.members(), &self.groups.catalog().layout);
         if layout.is_leaving(self.node.id)
-            && let Some(next) = group
-                .caught_up()
-                .into_iter()
-                .find(|node| !layout.is_leaving(*node))
+            && let Some(next) = layout.staying(&group.caught_up()).pop_first()
         {
             return Ok(group.switch_over_to(next, &members).await?);
         }

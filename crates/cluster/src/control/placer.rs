@@ -68,13 +68,8 @@ impl Placer {
         let selector = lock(&self.selector).clone();
         let mut policy = PlacementPolicy::default();
         if let Some(selector) = selector.filter(|_| !name.starts_with('_')) {
-            let nodes = self
-                .groups
-                .admin_group()
-                .nodes
-                .into_iter()
-                .filter(|node| !layout.is_leaving(*node))
-                .map(|node| (node, layout.labels(node).clone()));
+            let nodes = layout.staying(&self.groups.admin_group().nodes).into_iter();
+            let nodes = nodes.map(|node| (node, layout.labels(node).clone()));
             policy = selector.select_nodes(name, &nodes.collect());
         }
         if policy == PlacementPolicy::default() && layout.replicas(name, &policy) == Replicas::All {
@@ -289,13 +284,10 @@ fn apply_layout_change(
         }
         LayoutChange::Policy(name, policy) => {
             id_of(&name)?;
-            for (id, _) in catalog
-                .layout
-                .databases
-                .iter()
-                .filter(|(_, one)| is_part_of(&one.name, &name))
-            {
-                planner.set_policy(*id, policy.clone()).or_else(refused)?;
+            for (id, database) in &catalog.layout.databases {
+                if is_part_of(&database.name, &name) {
+                    planner.set_policy(*id, policy.clone()).or_else(refused)?;
+                }
             }
         }
         LayoutChange::Apply(plan) => {

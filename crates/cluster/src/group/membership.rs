@@ -48,11 +48,8 @@ impl Group {
     pub fn committed_members(&self) -> (EntryId, MemberList) {
         let metrics = self.raft.server_metrics();
         let stored = &metrics.borrow_watched().committed_membership_config;
-        let nodes = stored
-            .membership()
-            .nodes()
-            .map(|(id, node)| (*id, node.clone()));
-        (raft::entry_id(stored.log_id().as_ref()), nodes.collect())
+        let members = raft::member_list(stored.membership());
+        (raft::entry_id(stored.log_id().as_ref()), members)
     }
 
     /// Takes the next step towards these members and voters, if it is safe now. Returns whether the group has them already.
@@ -75,12 +72,8 @@ impl Group {
             }
             ChangeMembers::ReplaceAllVoters(voters.clone())
         } else if nodes.len() > members.len() {
-            ChangeMembers::RemoveNodes(
-                nodes
-                    .into_keys()
-                    .filter(|node| !members.contains_key(node))
-                    .collect(),
-            )
+            let removed = nodes.into_keys().filter(|node| !members.contains_key(node));
+            ChangeMembers::RemoveNodes(removed.collect())
         } else {
             return Ok(true);
         };

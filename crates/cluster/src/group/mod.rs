@@ -247,12 +247,7 @@ impl Group {
         let last_ack = metrics.heartbeat.iter().flatten();
         last_ack
             .filter(|(node, _)| *node != self.raft.node_id())
-            .map(|(node, last_ack)| {
-                (
-                    *node,
-                    last_ack.map_or(Duration::MAX, |last_ack| last_ack.elapsed()),
-                )
-            })
+            .map(|(node, at)| (*node, at.map_or(Duration::MAX, |at| at.elapsed())))
             .collect()
     }
 
@@ -261,8 +256,7 @@ impl Group {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let members = metrics.membership_config.membership();
-        let nodes = members.nodes().map(|(id, node)| (*id, node.clone()));
-        (nodes.collect(), members.voter_ids().collect())
+        (raft::member_list(members), members.voter_ids().collect())
     }
 
     /// Stops admitting writes, and releases waiting writers. For a node that is dropped without a shutdown.

@@ -89,11 +89,8 @@ impl Planner {
     pub fn keep_first_round(&mut self) {
         let mut busy = Nodes::new();
         for (id, original) in self.original.clone() {
-            let added = self
-                .nodes_of(id)
-                .into_iter()
-                .filter(|node| !original.includes(*node))
-                .collect::<Nodes>();
+            let mut added = self.nodes_of(id);
+            added.retain(|node| !original.includes(*node));
             if added.is_disjoint(&busy) {
                 busy.extend(added);
             } else {
@@ -127,10 +124,8 @@ impl Planner {
         fewer: usize,
         nodes: impl Iterator<Item = &'a (u64, NodeId)>,
     ) -> Option<NodeId> {
-        let (placement, others) = (
-            self.placement(id),
-            &self.nodes_of(id) - &Nodes::from([from]),
-        );
+        let placement = self.placement(id);
+        let others = &self.nodes_of(id) - &Nodes::from([from]);
         let in_zone_max = self
             .layout
             .count_in_zone(from, &others)
@@ -147,13 +142,12 @@ impl Planner {
             ranking.remove(&(self.loads[&node].bytes, node));
         }
         self.change(id, |placement| {
-            placement.nodes = placement
-                .nodes
-                .as_ref()
-                .map(|nodes| nodes ^ &Nodes::from([from, to]));
-            placement.leader = placement
-                .leader
-                .map(|leader| if leader == from { to } else { leader });
+            if let Some(nodes) = &mut placement.nodes {
+                *nodes = &*nodes ^ &Nodes::from([from, to]);
+            }
+            if placement.leader == Some(from) {
+                placement.leader = Some(to);
+            }
         });
         ranking.extend([from, to].map(|node| (self.loads[&node].bytes, node)));
     }

@@ -91,6 +91,12 @@ impl Layout {
             .is_some_and(|record| record.is_leaving)
     }
 
+    /// The `nodes` that are not leaving.
+    pub fn staying(&self, nodes: &Nodes) -> Nodes {
+        let staying = nodes.iter().filter(|node| !self.is_leaving(**node));
+        staying.copied().collect()
+    }
+
     pub fn labels(&self, node: NodeId) -> &Labels {
         static NONE: Labels = Labels::new();
         self.nodes.get(&node).map_or(&NONE, |record| &record.labels)
@@ -138,12 +144,7 @@ impl Layout {
     pub fn goal(&self, placement: &Placement, admin: &AdminGroup) -> Goal {
         let nodes = match &placement.nodes {
             Some(nodes) => nodes & &admin.nodes,
-            None => admin
-                .nodes
-                .iter()
-                .copied()
-                .filter(|node| !self.is_leaving(*node))
-                .collect(),
+            None => self.staying(&admin.nodes),
         };
         let preferred = |among: &Nodes| {
             [placement.leader, admin.leader]

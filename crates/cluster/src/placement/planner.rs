@@ -93,10 +93,8 @@ impl Planner {
     }
 
     fn update_loads(&mut self, id: u64, combine: fn(u64, u64) -> u64) {
-        let (goal, bytes) = (
-            self.layout.goal(self.placement(id), &self.admin),
-            self.weight(id),
-        );
+        let goal = self.layout.goal(self.placement(id), &self.admin);
+        let bytes = self.weight(id);
         for node in goal.nodes {
             let load = self.loads.entry(node).or_default();
             load.bytes = combine(load.bytes, bytes);
@@ -106,11 +104,7 @@ impl Planner {
     }
 
     pub(super) fn weight(&self, id: u64) -> u64 {
-        self.bytes
-            .get(&id)
-            .copied()
-            .unwrap_or(0)
-            .max(REPLICA_BYTES_MIN)
+        REPLICA_BYTES_MIN.max(*self.bytes.get(&id).unwrap_or(&0))
     }
 
     /// Whether a node may have a database with this policy.
@@ -143,14 +137,12 @@ impl Planner {
     /// Places a new database or shard. The next call prefers other nodes regardless of their load, to spread the
     /// shards.
     pub fn choose_for_new(&mut self, name: &str, policy: PlacementPolicy) -> Placement {
-        let placement = self.choose(
-            name,
-            &Placement {
-                policy,
-                nodes: Some(Nodes::new()),
-                ..Placement::default()
-            },
-        );
+        let unplaced = Placement {
+            policy,
+            nodes: Some(Nodes::new()),
+            ..Placement::default()
+        };
+        let placement = self.choose(name, &unplaced);
         for (node, load) in self
             .loads
             .iter_mut()
@@ -175,11 +167,8 @@ impl Planner {
         chosen.dead.clear();
         let nodes = chosen.nodes.as_ref().unwrap_or(&self.admin.nodes);
         if nodes.len() > VOTERS_MAX && !chosen.uses_admin_voters() {
-            chosen.dead.extend(
-                nodes
-                    .iter()
-                    .filter(|node| self.health[node] == Health::Dead),
-            );
+            chosen.dead.clone_from(nodes);
+            chosen.dead.retain(|node| self.health[node] == Health::Dead);
         }
         let may_lead = |node: &NodeId| {
             !chosen.dead.contains(node)
@@ -243,10 +232,8 @@ impl Planner {
     }
 
     fn rank(&self, node: NodeId, current: &Placement) -> Option<Rank> {
-        let (has_replica, is_eligible) = (
-            current.includes(node),
-            self.is_eligible(node, &current.policy),
-        );
+        let has_replica = current.includes(node);
+        let is_eligible = self.is_eligible(node, &current.policy);
         let health = *self.health.get(&node)?;
         let is_pinned = current.policy.nodes.contains(&node);
         match (is_eligible && health != Health::Dead, has_replica) {

@@ -67,11 +67,9 @@ impl fmt::Display for PlacementPolicy {
         } else {
             parts.push("pinned".to_owned());
         }
-        parts.extend(
-            self.labels
-                .iter()
-                .map(|(name, value)| format!("{name}={value}")),
-        );
+        for (name, value) in &self.labels {
+            parts.push(format!("{name}={value}"));
+        }
         parts.extend(self.mode.map(|mode| format!("mode={mode}")));
         f.write_str(&parts.join(" "))
     }

@@ -70,13 +70,9 @@ impl FromStr for Hours {
             Some(u64::from(hour) * 60 + u64::from(minute))
                 .filter(|sum| minute < 60 && *sum <= DAY_MINUTES)
         };
-        match text
-            .split_once('-')
-            .map(|(from, to)| (minute(from), minute(to)))
-        {
-            Some((Some(from_minute @ ..DAY_MINUTES), Some(to_minute)))
-                if from_minute != to_minute =>
-            {
+        let (from, to) = text.split_once('-').unwrap_or_default();
+        match (minute(from), minute(to)) {
+            (Some(from_minute @ ..DAY_MINUTES), Some(to_minute)) if from_minute != to_minute => {
                 Ok(Self {
                     from_minute,
                     to_minute,
@@ -89,15 +85,8 @@ impl FromStr for Hours {
 
 impl fmt::Display for Hours {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (from, to) = (self.from_minute, self.to_minute);
-        write!(
-            f,
-            "{:02}:{:02}-{:02}:{:02}",
-            from / 60,
-            from % 60,
-            to / 60,
-            to % 60
-        )
+        let time = |minute: u64| format!("{:02}:{:02}", minute / 60, minute % 60);
+        write!(f, "{}-{}", time(self.from_minute), time(self.to_minute))
     }
 }
 

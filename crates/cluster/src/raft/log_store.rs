@@ -6,6 +6,7 @@ use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::{Arc, mpsc};
 
+use bonsaidb_local::node_support::apply_remote_entry;
 use bonsaidb_store::{Content, EntryId, LogIndex, Replica, Step};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
@@ -90,10 +91,7 @@ pub(crate) fn group_of(replica: &Replica) -> Option<u64> {
 
 /// The last term that a replica has taken part in.
 pub(crate) fn term_of(replica: &Replica) -> u64 {
-    let vote = HardState::of(replica)
-        .ok()
-        .flatten()
-        .and_then(|saved| saved.vote);
+    let vote = HardState::of(replica).ok().and_then(|saved| saved?.vote);
     vote.map_or(0, |vote| vote.term)
 }
 
@@ -117,7 +115,6 @@ pub(crate) fn bootstrap(
     group: u64,
     term: u64,
     (nodes, voters): &GroupMembers,
-    local_effects: bonsaidb_store::LocalEffects<'_>,
 ) -> Result<(), crate::Error> {
     let entries = replica.entries();
     if entries.last().term < term {
@@ -135,7 +132,7 @@ pub(crate) fn bootstrap(
     });
     HardState { group, vote }.save(replica)?;
     entries.sync()?;
-    Ok(replica.apply(entries.last().index, local_effects)?)
+    Ok(replica.apply(entries.last().index, &apply_remote_entry)?)
 }
 
 /// A vote for a leader.

@@ -131,11 +131,15 @@ struct StoredConfig {
     nodes: BTreeMap<NodeId, Member>,
 }
 
-pub(crate) fn encode_members(members: &Members) -> io::Result<Vec<u8>> {
+pub(crate) fn member_list(members: &Members) -> BTreeMap<NodeId, Member> {
     let nodes = members.nodes();
+    nodes.map(|(id, node)| (*id, node.clone())).collect()
+}
+
+pub(crate) fn encode_members(members: &Members) -> io::Result<Vec<u8>> {
     encode(&StoredConfig {
         voters: members.get_joint_config().clone(),
-        nodes: nodes.map(|(id, node)| (*id, node.clone())).collect(),
+        nodes: member_list(members),
     })
 }
 

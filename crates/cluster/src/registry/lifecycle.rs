@@ -248,14 +248,12 @@ impl GroupRegistry {
     /// Updates the [`ELSEWHERE_FILE`]. The caller holds the lifecycle lock.
     pub fn write_elsewhere_file(&self) -> Result<()> {
         let (catalog, groups) = (self.catalog(), self.node.file().state.groups.clone());
-        let elsewhere = catalog
-            .layout
-            .databases
-            .iter()
-            .filter(|(id, one)| one.placement.nodes.is_some() && !groups.contains(id));
-        let names = elsewhere
-            .flat_map(|(_, one)| [&one.name, "\n"])
-            .collect::<String>();
+        let mut names = String::new();
+        for (id, database) in &catalog.layout.databases {
+            if database.placement.nodes.is_some() && !groups.contains(id) {
+                names.extend([&database.name, "\n"]);
+            }
+        }
         let path = self.node.storage.path().join(ELSEWHERE_FILE);
         if catalog.index > 0 && std::fs::read_to_string(&path).unwrap_or_default() != names {
             write_secret(&path, |file| file.write_all(names.as_bytes()))?;

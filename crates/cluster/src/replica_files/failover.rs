@@ -45,7 +45,7 @@ impl ReplicaFiles {
         for (id, _, replica) in self.replicas()? {
             if epoch.forks.get(&id).is_some_and(|fork| !fork.is_unforked()) {
                 let term = epoch.id.first_term();
-                bootstrap(&replica, id, term, &initial_members, &apply_remote_entry)?;
+                bootstrap(&replica, id, term, &initial_members)?;
             }
         }
         Ok(())
@@ -115,14 +115,10 @@ impl ReplicaFiles {
             failover.first_term == self.node.first_term(catalog, id)
                 && term_of(&replica) < failover.first_term
         };
-        let Some(FailoverRecord {
-            first_term,
-            source,
-            fork,
-        }) = catalog.failover(id).filter(is_pending)
-        else {
+        let Some(failover) = catalog.failover(id).filter(is_pending) else {
             return Ok(());
         };
+        let (first_term, source, fork) = (failover.first_term, failover.source, failover.fork);
         // A crash must not revert this node to the old generation.
         self.node.store().database(ADMIN_DATABASE_NAME)?.flush()?;
         let last = replica.entries().last();
@@ -133,13 +129,7 @@ impl ReplicaFiles {
             members.retain(|node, _| *node == source);
             Self::apply_all(&replica)?;
             let initial_members = (members, [source].into());
-            bootstrap(
-                &replica,
-                id,
-                first_term,
-                &initial_members,
-                &apply_remote_entry,
-            )?;
+            bootstrap(&replica, id, first_term, &initial_members)?;
         } else if last.index.as_u64() > 0 && !fork.contains(last) {
             let folder = self.quarantine_folder(&format!("failover-{id}-{first_term:x}"))?;
             self.export_lost(&folder, &[(id, name.to_owned(), replica)], |_| {

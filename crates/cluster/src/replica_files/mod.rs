@@ -14,7 +14,6 @@ mod quarantine;
 use std::sync::Arc;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_local::node_support::apply_remote_entry;
 use bonsaidb_store::Replica;
 
 use crate::catalog::{BootstrapConfig, Catalog};
@@ -64,15 +63,7 @@ impl ReplicaFiles {
 
     /// The bootstrap configuration of the databases that predate the cluster.
     pub fn precluster_origin(&self) -> BootstrapConfig {
-        let first = self
-            .node
-            .file()
-            .state
-            .lineage
-            .0
-            .first()
-            .map(|epoch| epoch.id);
-        let epoch = first.unwrap_or_default();
+        let epoch = self.node.file().state.lineage.first_id();
         BootstrapConfig {
             epoch,
             initial_members: (self.node.members(), [epoch.source].into()),
@@ -98,13 +89,8 @@ impl ReplicaFiles {
         store.replicate(name, None)?;
         let replica = store.replica(name)?;
         if is_initial_member {
-            bootstrap(
-                &replica,
-                id,
-                origin.epoch.first_term(),
-                &origin.initial_members,
-                &apply_remote_entry,
-            )?;
+            let term = origin.epoch.first_term();
+            bootstrap(&replica, id, term, &origin.initial_members)?;
         } else {
             assign_group(&replica, id)?;
         }

@@ -54,10 +54,7 @@ impl ReplicaFiles {
             copy(&storage.join(file), &folder.join(file))?;
         }
         mark_as_quarantined(&folder)?;
-        folder
-            .ancestors()
-            .take(3)
-            .try_for_each(|path| DiskFolder::new(path).sync(""))?;
+        sync_upwards(&folder, 3)?;
         Ok(folder)
     }
 
@@ -77,11 +74,7 @@ impl ReplicaFiles {
         if !target.exists() {
             fs::hard_link(self.node.storage.path().join(name).join(DATA_FILE), &target)?;
         }
-        target
-            .ancestors()
-            .skip(1)
-            .take(2)
-            .try_for_each(|path| DiskFolder::new(path).sync(""))?;
+        sync_upwards(&folder.join(name), 2)?;
         tracing::warn!(db.namespace = name, path = %target.display(), "quarantined a database");
         self.reset(name)
     }
@@ -93,6 +86,12 @@ impl ReplicaFiles {
         let empty = store.receive(name, RaftSnapshotMeta::default())?;
         Ok(store.install(empty)?)
     }
+}
+
+/// Syncs a folder and its parents, `levels` folders in all.
+fn sync_upwards(folder: &Path, levels: usize) -> io::Result<()> {
+    let mut folders = folder.ancestors().take(levels);
+    folders.try_for_each(|path| DiskFolder::new(path).sync(""))
 }
 
 /// Copies a file or a folder, if it exists.

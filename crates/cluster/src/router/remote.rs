@@ -96,14 +96,11 @@ impl Router {
     ) -> ReadResult<Option<ReadOutput>> {
         let _permit = self.forwarded_reads.acquire().await;
         // The forwarding node has authorized the read. The session only applies the size limit.
-        let limited = read.is_limited.then(|| {
-            self.node
-                .storage
-                .with_effective_permissions(Permissions::allow_all())
-        });
-        let storage = limited
-            .flatten()
-            .unwrap_or_else(|| self.node.storage.clone());
+        let mut storage = self.node.storage.clone();
+        if read.is_limited {
+            let limited = storage.with_effective_permissions(Permissions::allow_all());
+            storage = limited.unwrap_or(storage);
+        }
         let local = &LocalService::open(storage, database).await?;
         self.acquire_lease(read.context.level).await?;
         let reader = Reader {

@@ -264,10 +264,8 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
             *bound = Bound::Excluded(after);
         }
     }
-    let (filter, limit) = (
-        take_filter(query, &collection)?,
-        pagination.read_limit(context.request),
-    );
+    let filter = take_filter(query, &collection)?;
+    let limit = pagination.read_limit(context.request);
     let scanned = limit.filter(|_| filter.is_none());
     let selection = Selection::documents(&collection.name, ids, pagination.order, scanned, true);
     let pages = pagination.read(&database, selection).await?;

@@ -28,22 +28,16 @@ pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response
     let users = Names::of::<User>(&admin, users).await?;
     let roles = Names::of::<Role>(&admin, roles).await?;
     let tokens = tokens.iter().map(|token| {
-        let AuthenticationToken {
-            identity,
-            created_at,
-            ..
-        } = &token.contents;
-        let created = SystemTime::try_from(*created_at);
+        let contents = &token.contents;
+        let created = SystemTime::try_from(contents.created_at);
         let created = rfc3339(created.map_err(Error::internal)?)?;
         let mut json = json!({ "id": token.header.id.to_string(), "created": created });
-        if let Some(expiry) = token
-            .contents
-            .expiry()
-            .and_then(|expiry| SystemTime::UNIX_EPOCH.checked_add(expiry))
+        if let Some(expiry) = contents.expiry()
+            && let Some(expiry) = SystemTime::UNIX_EPOCH.checked_add(expiry)
         {
             json["expires"] = json!(rfc3339(expiry).ok());
         }
-        match identity {
+        match &contents.identity {
             IdentityId::User(id) => json["user"] = json!(users.get(*id)),
             IdentityId::Role(id) => json["role"] = json!(roles.get(*id)),
             _ => {}

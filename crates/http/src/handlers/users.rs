@@ -189,7 +189,7 @@ impl UserUpdate {
 }
 
 /// Returns the `ids` that are not in `others`.
-fn difference(ids: &[u64], others: &[u64]) -> impl Iterator<Item = u64> {
+fn difference(ids: &[u64], others: &[u64]) -> Vec<u64> {
     let ids = ids.iter().filter(|id| !others.contains(id));
-    ids.copied().collect::<Vec<_>>().into_iter()
+    ids.copied().collect()
 }

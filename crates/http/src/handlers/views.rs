@@ -96,13 +96,11 @@ fn position(cursor: &[u8]) -> Result<Position> {
     let parts = || {
         let (length, rest) = cursor.split_first_chunk()?;
         let (taken, rest) = rest.split_first_chunk()?;
-        Some((
-            *taken,
-            rest.split_at_checked(u32::from_le_bytes(*length) as usize)?,
-        ))
+        let (key, id) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+        Some((*taken, key, id))
     };
     let invalid = || Problem::invalid("`after` must be the field `after` of the previous page");
-    let (taken, (key, id)) = parts().ok_or_else(invalid)?;
+    let (taken, key, id) = parts().ok_or_else(invalid)?;
     Ok(Position {
         key: Bytes::from(key.to_vec()),
         id: DocumentId::try_from(id)?,
@@ -134,10 +132,8 @@ impl Items for Mappings {
 impl Mappings {
     fn item(&mut self, page: &Page, mapping: &Serialized) -> Result<Item, Error> {
         let source = &mapping.source;
-        let (key, id) = (
-            self.view.key_json(&mapping.key),
-            self.collection.id_json(&source.id),
-        );
+        let key = self.view.key_json(&mapping.key);
+        let id = self.collection.id_json(&source.id);
         let value = self.view.value_json(&mapping.value);
         let mut json = format!(r#"{{"key":{key},"value":{value},"id":{id}"#).into_bytes();
         if self.with_documents {

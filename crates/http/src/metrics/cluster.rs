@@ -27,13 +27,8 @@ pub(crate) fn text(status: &Status) -> String {
     text.begin(VOTERS).add(&[], status.voters.len());
     text.begin(EPOCH).add(&[], status.epoch);
     text.begin(STEPS).add(&[], status.steps().len());
-    text.begin(WITHOUT_QUORUM).add(
-        &[],
-        status
-            .databases()
-            .filter(|name| !status.has_quorum(name))
-            .count(),
-    );
+    let stalled = status.databases().filter(|name| !status.has_quorum(name));
+    text.begin(WITHOUT_QUORUM).add(&[], stalled.count());
     let mut per_node = |metric, value: &dyn Fn(NodeId) -> Option<u64>| {
         let mut samples = text.begin(metric);
         for (id, node) in &status.nodes {

@@ -20,15 +20,8 @@ impl RequestLabels {
     pub fn request(method: Method, target: &str) -> Option<Self> {
         let path = target.split('?').next().unwrap_or_default();
         let (route, params) = super::find(method, path).ok()?;
-        let find = |wanted| {
-            Some(
-                route
-                    .path_param(&params, wanted)?
-                    .chars()
-                    .take(255)
-                    .collect::<String>(),
-            )
-        };
+        let truncate = |name: &str| name.chars().take(255).collect::<String>();
+        let find = |wanted| route.path_param(&params, wanted).map(truncate);
         let collection = find("{collection}");
         let of_view = collection.clone().zip(find("{view}"));
         Some(Self {

@@ -9,6 +9,7 @@ use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_server::internal::{Caller, Meter, Principal, Quota, ServerHandle};
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, Response, StatusCode};
+use percent_encoding::percent_decode_str;
 use tokio::time::timeout;
 
 use super::authentication::Authenticator;
@@ -44,15 +45,14 @@ impl Http {
         };
         add_challenge(&mut response);
         origin.allow(&mut response);
-        if response.status() == StatusCode::TOO_MANY_REQUESTS {
-            response
-                .headers_mut()
-                .entry(header::RETRY_AFTER)
-                .or_insert(HeaderValue::from_static("60"));
+        let (status, headers) = (response.status(), response.headers_mut());
+        if status == StatusCode::TOO_MANY_REQUESTS {
+            let minute = HeaderValue::from_static("60");
+            headers.entry(header::RETRY_AFTER).or_insert(minute);
         }
-        let is_wrong_method = response.status() == StatusCode::METHOD_NOT_ALLOWED;
-        let headers = response.headers_mut();
-        if is_wrong_method && let Ok(methods) = gateway::methods(path(&uri)).parse() {
+        if status == StatusCode::METHOD_NOT_ALLOWED
+            && let Ok(methods) = gateway::methods(path(&uri)).parse()
+        {
             headers.insert(header::ALLOW, methods);
         }
         let no_store = HeaderValue::from_static("no-store");
@@ -157,16 +157,9 @@ impl Http {
 
 /// Returns whether the target is a registered custom API, which does its own authorization.
 fn is_custom_api(target: &str, server: &ServerHandle) -> bool {
-    let name = target
-        .strip_prefix("/call/")
-        .and_then(|rest| rest.split('?').next());
-    name.is_some_and(|name| {
-        find_api(
-            server,
-            &percent_encoding::percent_decode_str(name).decode_utf8_lossy(),
-        )
-        .is_ok()
-    })
+    let path = target.split('?').next().unwrap_or_default();
+    let name = path.strip_prefix("/call/").map(percent_decode_str);
+    name.is_some_and(|name| find_api(server, &name.decode_utf8_lossy()).is_ok())
 }
 
 /// Adds `WWW-Authenticate` to a 401 response.

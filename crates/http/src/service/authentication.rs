@@ -9,7 +9,7 @@ use bonsaidb_core::connection::{
     AsyncStorageConnection, Authentication, HasSession, Identity, SensitiveString,
 };
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_server::internal::{BearerSession, rate_limit_address};
+use bonsaidb_server::internal::{BearerSession, ServerState, rate_limit_address};
 use hyper::header::{self, HeaderMap};
 
 use super::Http;
@@ -23,7 +23,8 @@ use crate::tickets::random_secret;
 /// The authentication state of a request.
 #[derive(Debug)]
 pub(super) struct Authenticator<'a> {
-    pub http: &'a Http,
+    http: &'a Http,
+    server: &'a ServerState,
     pub caller: &'a HttpClient,
     /// The client's address, if known.
     pub address: Option<IpAddr>,
@@ -75,6 +76,7 @@ impl<'a> Authenticator<'a> {
         };
         Ok(Self {
             http,
+            server: &http.server.state,
             caller,
             address: rate_limit_address(caller.address(headers)),
             cookie,
@@ -94,7 +96,6 @@ impl<'a> Authenticator<'a> {
         username: &str,
         password: SensitiveString,
     ) -> Result<AsyncStorage> {
-        let http = self.http;
         self.caller.require_confidential()?;
         let anonymous = self.caller.client.anonymous();
 
@@ -103,7 +104,7 @@ impl<'a> Authenticator<'a> {
             UNKNOWN.call_once(|| tracing::warn!("the router does not provide client addresses, so password guessing can throttle the owner of an account: serve it with `into_make_service_with_connect_info::<SocketAddr>()`"));
         }
         let password = Authentication::password(username, password)?;
-        let limiter = &http.server.state.login_limiter;
+        let limiter = &self.server.login_limiter;
         let login = limiter.authenticate(self.address, anonymous, password);
         login.await.map_err(|error| match error {
             Error::InvalidCredentials => {
@@ -117,12 +118,12 @@ impl<'a> Authenticator<'a> {
 
     /// Creates a session for a user whose password this request has just set.
     async fn log_in_again(&self, username: &str, id: u64) -> Result<LoggedIn> {
-        let login = User::assume_identity_async(id, &self.http.server.state.storage).await?;
+        let login = User::assume_identity_async(id, &self.server.storage).await?;
         self.create_session(username, login).await
     }
 
     async fn create_session(&self, username: &str, login: AsyncStorage) -> Result<LoggedIn> {
-        let sessions = &self.http.server.state.sessions;
+        let sessions = &self.server.sessions;
         let token = SensitiveString(sessions.create_bearer(&login, &random_secret()?).await?);
         let created = sessions
             .find_bearer(self.caller.client.anonymous(), &token)
@@ -151,11 +152,7 @@ impl Logins for Authenticator<'_> {
     }
 
     async fn is_setup_pending(&self) -> bool {
-        self.http
-            .state
-            .setup
-            .is_pending(&self.http.server.state.storage)
-            .await
+        self.http.state.setup.is_pending(&self.server.storage).await
     }
 
     async fn complete_setup(
@@ -165,7 +162,7 @@ impl Logins for Authenticator<'_> {
         password: SensitiveString,
     ) -> Result<LoggedIn> {
         self.caller.require_confidential()?;
-        let (setup, storage) = (&self.http.state.setup, &self.http.server.state.storage);
+        let (setup, storage) = (&self.http.state.setup, &self.server.storage);
         let created = setup.complete(storage, secret, username, password).await?;
         let Some(id) = created else {
             let detail = "the link is no longer valid: it works once, for 30 minutes, and as long as there are no users; without any, starting the server again gives another one";
@@ -185,19 +182,14 @@ impl Logins for Authenticator<'_> {
             return Err(refused("log in as a user first"));
         };
         drop(self.check_password(username, current).await?);
-        let storage = &self.http.server.state.storage;
+        let storage = &self.server.storage;
         storage.set_user_password(*id, new).await?;
         self.log_in_again(username, *id).await
     }
 
     async fn log_out(&self) -> Result<String> {
         if let Some(session) = &self.session {
-            self.http
-                .server
-                .state
-                .sessions
-                .log_out_bearer(session)
-                .await?;
+            self.server.sessions.log_out_bearer(session).await?;
         }
         Ok(self.cookie.clear())
     }

@@ -32,7 +32,8 @@ impl Http {
     ) -> Response<HttpBody> {
         let labels = labels(&request);
         let is_check = matches!(request.uri().path(), "/livez" | "/readyz");
-        let metrics = Arc::clone(&self.server.state.metrics);
+        let state = &self.server.state;
+        let metrics = &state.metrics;
         let timer = metrics.begin(Protocol::Http, labels.operation);
         let is_login = request.uri().path().starts_with("/api/login");
         let address = rate_limit_address(caller.address(request.headers()));
@@ -45,11 +46,7 @@ impl Http {
             503 if is_check => Outcome::Ok,
             status => Outcome::of_status(status),
         };
-        self.server
-            .state
-            .write_alarm
-            .observe(&self.server.state.storage, outcome)
-            .await;
+        state.write_alarm.observe(&state.storage, outcome).await;
         if let Some(time) = timer.end(outcome)
             && labels.operation != CALL
         {
@@ -64,12 +61,10 @@ impl Http {
         }
         // A client without permissions has no quota. Delaying this response throttles its connection.
         if meter.quota().is_none() && !self.settings.is_metrics_only {
-            let quota = self.server.state.quotas.of(Principal::Address(address));
+            let quota = state.quotas.of(Principal::Address(address));
             quota.charge_unprivileged(&meter);
             if let Some(budget) = quota.penalty_budget()
-                && self
-                    .server
-                    .state
+                && state
                     .unprivileged
                     .run(address, budget.wait())
                     .await

@@ -99,11 +99,8 @@ impl FromStr for TrustedProxies {
                 "loopback" | "true" | "1" => proxies.has_loopback = true,
                 "" | "false" | "0" => {}
                 _ => {
-                    let network = entry.parse().or_else(|_| {
-                        entry
-                            .parse::<IpAddr>()
-                            .map(|address| address.to_canonical().into())
-                    });
+                    let address = entry.parse().map(|ip: IpAddr| ip.to_canonical().into());
+                    let network = entry.parse().or(address);
                     proxies.networks.push(network.map_err(|_| {
                         format!(
                             "`{entry}` is not an address: expected 192.168.1.5, 10.0.0.0/8 or loopback"

@@ -70,9 +70,7 @@ pub fn parse_origin(text: &str) -> Result<String, String> {
     let origin = text.trim_end_matches('/').to_ascii_lowercase();
     let parsed = origin.parse::<hyper::Uri>().ok();
     let is_valid = parsed.is_some_and(|uri| {
-        let scheme = uri
-            .scheme_str()
-            .is_some_and(|scheme| ["http", "https"].contains(&scheme));
+        let scheme = matches!(uri.scheme_str(), Some("http" | "https"));
         let host = uri
             .authority()
             .is_some_and(|host| !host.as_str().contains(['@', '*']));

@@ -21,15 +21,12 @@ pub(super) fn renewal_in(
     authority: &str,
     now: SystemTime,
 ) -> Duration {
-    let Some(CertificateInfo {
-        validity,
-        authority: origin,
-    }) = info
-    else {
+    let Some(info) = info else {
         return Duration::ZERO;
     };
+    let validity = &info.validity;
     let left = validity.end.duration_since(now).unwrap_or_default();
-    match origin {
+    match &info.authority {
         None => left,
         Some(origin) if origin != authority => Duration::ZERO,
         Some(_) => {

@@ -236,16 +236,12 @@ impl Serve {
         certificates.load_and_export().await
     }
 
-    #[cfg(feature = "acme")]
+    #[cfg_attr(not(feature = "acme"), allow(clippy::unused_self))]
     #[doc(hidden)]
     pub fn domain(&self) -> Option<&str> {
-        self.domain.as_deref()
-    }
-
-    #[cfg(not(feature = "acme"))]
-    #[allow(clippy::unused_self)]
-    #[doc(hidden)]
-    pub const fn domain(&self) -> Option<&str> {
+        #[cfg(feature = "acme")]
+        return self.domain.as_deref();
+        #[cfg(not(feature = "acme"))]
         None
     }
 
@@ -325,10 +321,8 @@ fn raise_open_file_limit() {
         use rustix::process::{Resource, getrlimit, setrlimit};
 
         let limit = getrlimit(Resource::Nofile);
-        let raised = rustix::process::Rlimit {
-            current: limit.maximum,
-            ..limit
-        };
+        let mut raised = limit;
+        raised.current = limit.maximum;
         if let Err(error) = setrlimit(Resource::Nofile, raised) {
             tracing::warn!(%error, limit = ?limit.current, "failed to raise the open-file limit");
         }

@@ -50,17 +50,8 @@ impl Default for BonsaiListenConfig {
     }
 }
 
-impl From<u16> for BonsaiListenConfig {
-    fn from(port: u16) -> Self {
-        Self::default().port(port)
-    }
-}
-
-impl From<SocketAddr> for BonsaiListenConfig {
-    fn from(address: SocketAddr) -> Self {
-        Self {
-            address,
-            ..Self::default()
-        }
-    }
+bonsaidb_core::impl_from! {
+    for BonsaiListenConfig:
+    |port: u16| Self::default().port(port);
+    |address: SocketAddr| Self { address, ..Self::default() };
 }

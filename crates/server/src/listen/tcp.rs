@@ -123,10 +123,8 @@ impl Endpoint {
             return Ok(None);
         }
         let stream = client.into_stream(tls).await?;
-        let (names, negotiated) = (
-            self.service.alpn_names(),
-            stream.get_ref().1.alpn_protocol(),
-        );
+        let names = self.service.alpn_names();
+        let negotiated = stream.get_ref().1.alpn_protocol();
         let protocol = names.iter().position(|name| Some(*name) == negotiated);
         Ok(Some((Box::pin(stream), protocol.unwrap_or(0))))
     }

@@ -8,10 +8,11 @@ mod slow;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::{Error, Result};
+use bonsaidb_engine::sync::{read, write};
 use bonsaidb_local::statistics::Histogram;
 use bonsaidb_wire::Fault;
 
@@ -189,22 +190,15 @@ impl Metrics {
 
     fn series(&self, protocol: Protocol, operation: &'static str) -> Arc<Series> {
         let key = (protocol, operation);
-        let known = self.requests.read().unwrap_or_else(PoisonError::into_inner);
-        if let Some(series) = known.get(&key) {
+        if let Some(series) = read(&self.requests).get(&key) {
             return Arc::clone(series);
         }
-        drop(known);
-        let mut known = self
-            .requests
-            .write()
-            .unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(known.entry(key).or_default())
+        Arc::clone(write(&self.requests).entry(key).or_default())
     }
 
     /// Returns the request counters, sorted by protocol and operation.
     pub fn requests(&self) -> BTreeMap<(Protocol, &'static str), Arc<Series>> {
-        let known = self.requests.read().unwrap_or_else(PoisonError::into_inner);
-        known.clone()
+        read(&self.requests).clone()
     }
 
     /// Counts a connection until the guard is dropped.

@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
@@ -23,7 +22,7 @@ use crate::placement::{AdminGroup, GroupState, Nodes, SNAPSHOTS_MAX, Step};
 use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, RunningGroup};
 use crate::replica_files::ReplicaFiles;
-use crate::tasks::{Offload, POLL_INTERVAL, RETRY_INTERVAL};
+use crate::tasks::{Limit, Offload, POLL_INTERVAL, RETRY_INTERVAL};
 use crate::{Error, Goal, NodeId, Result};
 
 /// The pause between two wake-ups. It is ten times as long while [`AWAKE_MAX`] groups are awake.
@@ -63,6 +62,7 @@ impl ClusterView {
 }
 
 /// Moves the groups of this node towards their goals.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct Reconciler {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -70,32 +70,12 @@ pub(crate) struct Reconciler {
     groups: Arc<GroupRegistry>,
     locator: Arc<Locator>,
     reads: Arc<ReadIndex>,
-    snapshot_permits: Semaphore,
+    snapshots: Limit<SNAPSHOTS_MAX>,
     /// Spaces out the wake-ups.
     wake_lock: tokio::sync::Mutex<()>,
 }
 
 impl Reconciler {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        peers: &Arc<PeerTable>,
-        files: &Arc<ReplicaFiles>,
-        groups: &Arc<GroupRegistry>,
-        locator: &Arc<Locator>,
-        reads: &Arc<ReadIndex>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            peers: Arc::clone(peers),
-            files: Arc::clone(files),
-            groups: Arc::clone(groups),
-            locator: Arc::clone(locator),
-            reads: Arc::clone(reads),
-            snapshot_permits: Semaphore::new(SNAPSHOTS_MAX),
-            wake_lock: tokio::sync::Mutex::default(),
-        })
-    }
-
     pub async fn run(self: Arc<Self>) {
         let (mut tasks, mut active) = (JoinSet::new(), BTreeMap::<u64, AbortHandle>::new());
         let (mut scanned, mut last) = (Instant::now(), None);
@@ -159,17 +139,12 @@ impl Reconciler {
                 replica.applied == applied && !replica.is_leading
             });
             let is_behind = |node: &NodeId| *node != self.node.id && !in_sync.contains(node);
+            let is_empty = |(node, matched): (_, &u64)| *matched == 0 && up.contains(node);
             let next_action = match actual.step(&goal) {
                 Some(step) => Some(Action::Step(step)),
                 None if running.is_catching_up() => Some(Action::CatchUp),
                 // A snapshot is in flight, and keeps its permit.
-                None if group
-                    .match_indexes()
-                    .iter()
-                    .any(|(node, matched)| *matched == 0 && up.contains(node)) =>
-                {
-                    Some(Action::Wake)
-                }
+                None if group.match_indexes().iter().any(is_empty) => Some(Action::Wake),
                 None => (group.is_quiesced() && actual.ready.iter().any(is_behind))
                     .then_some(Action::Wake),
             };
@@ -232,7 +207,7 @@ impl Reconciler {
             match next {
                 Action::Step(Step::Add(_)) if snapshot_permit.is_none() => {
                     // The next action may change during the wait.
-                    let Ok(permit) = timeout(SCAN_INTERVAL, self.snapshot_permits.acquire()).await
+                    let Ok(permit) = timeout(SCAN_INTERVAL, self.snapshots.0.acquire()).await
                     else {
                         continue;
                     };
