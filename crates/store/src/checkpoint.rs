@@ -205,12 +205,8 @@ impl Checkpointer {
             raft_log.sync()?;
         }
         let progress = progress_rows(self.stream, frozen.progress);
-        btree.write_memtable(
-            &frozen.memtable,
-            &|_| true,
-            &progress,
-            &self.packed_tables(),
-        )
+        let packed = self.packed_tables();
+        btree.write_memtable(&frozen.memtable, &|_| true, &progress, &packed)
     }
 
     /// Publishes a tree that was committed without a checkpoint. The caller holds `file_lock`.

@@ -82,13 +82,11 @@ impl Journal {
                 records.extend(uncommitted.map(|(number, content)| (number, content.to_vec())));
             }
         }
-        let (inner, mut contents) = (&database.inner, Vec::new());
+        let (files, mut contents) = (&database.inner.files, Vec::new());
         while let Some(content) = records.remove(&(journal.last + 1)) {
             journal.last += 1;
             contents.push(if database.is_encrypted() {
-                inner
-                    .files
-                    .decrypt(&journal.associated(journal.last), &content)?
+                files.decrypt(&journal.associated(journal.last), &content)?
             } else {
                 content
             });
@@ -143,11 +141,8 @@ impl Journal {
         fill(&mut self.buffer);
         if self.database.is_encrypted() {
             let associated = self.associated(number);
-            self.database
-                .inner
-                .files
-                .keys()?
-                .encrypt(&associated, &mut self.buffer, HEADER_BYTES);
+            let keys = self.database.inner.files.keys()?;
+            keys.encrypt(&associated, &mut self.buffer, HEADER_BYTES);
         }
         let length = u32::try_from(self.buffer.len() - HEADER_BYTES)
             .map_err(|_| self.failed("write", io::ErrorKind::FileTooLarge.into()))?;
@@ -196,20 +191,13 @@ impl Journal {
 
     /// Returns the associated data of an encrypted record.
     fn associated(&self, number: u64) -> Vec<u8> {
-        [
-            &b"journal"[..],
-            &self.salt.to_le_bytes(),
-            &number.to_le_bytes(),
-        ]
-        .concat()
+        let salt = self.salt.to_le_bytes();
+        [&b"journal"[..], &salt, &number.to_le_bytes()].concat()
     }
 
     fn failed(&self, action: &'static str, source: io::Error) -> Error {
-        self.database.store.folder.error(
-            action,
-            &journal_path(self.database.name(), self.active),
-            source,
-        )
+        let path = journal_path(self.database.name(), self.active);
+        self.database.store.folder.error(action, &path, source)
     }
 }
 

@@ -59,12 +59,10 @@ fn load(
     memtable_bytes: usize,
     read_only: bool,
 ) -> Result<RecoveredDatabase> {
+    let stored = FileVersion::new(btree.tree()?, Arc::clone(btree), Progress::default());
+    // This version has no catalog yet. It serves to read the system rows.
     let unread = Version {
-        stored: Arc::new(FileVersion::new(
-            btree.tree()?,
-            Arc::clone(btree),
-            Progress::default(),
-        )),
+        stored: Arc::new(stored),
         frozen: None,
         active: Arc::new(Memtable::new(memtable_bytes, &files.memory)),
         position: 0,

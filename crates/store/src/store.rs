@@ -68,29 +68,23 @@ impl Store {
         if databases.is_empty() {
             return Ok(());
         }
-        if self.registry.options.accept_missing_log {
-            if wal.exists() {
-                let is_writing = !self.registry.options.read_only;
-                let accepted = is_writing.then(|| wal.rotate()).transpose();
-                return accepted.map(drop).map_err(|cause| Error::CommitFailed {
-                    database: databases.join(", "),
-                    cause,
-                });
-            }
-            for name in databases
-                .iter()
-                .filter(|_| !self.registry.options.read_only)
-            {
-                let btree = self.registry.files(name).open(false)?;
-                detach_from_wal(&btree)?;
-                btree.close(false, true)?;
-            }
+        if !self.registry.options.accept_missing_log {
+            let path = self.registry.folder.locate(WAL_FOLDER);
+            return Err(Error::MissingLog { path, databases });
+        }
+        if self.registry.options.read_only {
             return Ok(());
         }
-        Err(Error::MissingLog {
-            path: self.registry.folder.locate(WAL_FOLDER),
-            databases,
-        })
+        if wal.exists() {
+            let failed = |cause| Error::commit_failed(&databases.join(", "), &cause);
+            return wal.rotate().map(drop).map_err(failed);
+        }
+        for name in &databases {
+            let btree = self.registry.files(name).open(false)?;
+            detach_from_wal(&btree)?;
+            btree.close(false, true)?;
+        }
+        Ok(())
     }
 
     /// Returns whether the WAL exists and has its last segment.

@@ -85,13 +85,12 @@ impl Sweeper {
         // An import that began before the table was dropped ends first; later ones are refused.
         drop(lock(&self.importing));
         published = self.file.published()?;
-        let mut keys = match published.row_keys(table, ROWS_MAX + 1) {
+        let keys = match published.row_keys(table, ROWS_MAX + 1) {
             Err(Error::Corrupted { .. }) => None,
             keys => Some(keys?),
         };
         drop(published);
-        keys.take_if(|keys| keys.len() > ROWS_MAX);
-        let Some(keys) = keys else {
+        let Some(keys) = keys.filter(|keys| keys.len() <= ROWS_MAX) else {
             return self.clear(table).map(|()| true);
         };
         let mut writes = Writes::default();

@@ -163,15 +163,9 @@ impl<'w, 'a> Builder<'w, 'a> {
         let (rows, start) = (&self.rows, range.start);
         let (mut count, mut bytes) = (0, 0_usize);
         for row in range.clone().take(LEAF_ROWS_MAX) {
-            let (room, after) = (
-                bytes.next_multiple_of(BLOCK_BYTES),
-                Leaf::bytes(
-                    count + 1,
-                    rows.bytes_from(start) - rows.bytes_from(row + 1),
-                    rows.key(start),
-                    rows.key(row),
-                ),
-            );
+            let room = bytes.next_multiple_of(BLOCK_BYTES);
+            let row_bytes = rows.bytes_from(start) - rows.bytes_from(row + 1);
+            let after = Leaf::bytes(count + 1, row_bytes, rows.key(start), rows.key(row));
             if count > 0 && after > room && (room - bytes <= room / 4 || after > LEAF_BYTES_MAX) {
                 break;
             }
@@ -187,11 +181,8 @@ impl<'w, 'a> Builder<'w, 'a> {
         }
         let plain = (start..start + count).map(|row| {
             let (key, value) = (rows.key(row), rows.value(row));
-            (
-                key,
-                self.checksums[row].unwrap_or_else(|| RowChecksum::of(key, value)),
-                value,
-            )
+            let checksum = self.checksums[row].unwrap_or_else(|| RowChecksum::of(key, value));
+            (key, checksum, value)
         });
         Leaf::write(&plain.collect::<Vec<_>>(), &mut self.page);
         count

@@ -36,11 +36,8 @@ impl FreeList {
 
     /// Treats all blocks of the file as used: any may be below a damaged branch.
     fn after_end(tree: &Tree) -> Result<Self> {
-        let length = tree
-            .file
-            .backing()?
-            .length()
-            .map_err(|source| tree.file.info.io("read", source))?;
+        let length = tree.file.backing()?.length();
+        let length = length.map_err(|source| tree.file.info.io("read", source))?;
         Ok(Self([(length.div_ceil(offset_of(1)), u64::MAX)].into()))
     }
 

@@ -66,12 +66,8 @@ impl<'p> Leaf<'p> {
 
     /// Appends a leaf with keys, checksums and values.
     pub fn write(rows: &[(&[u8], RowChecksum, &[u8])], page: &mut Vec<u8>) {
-        let (start, bytes) = (
-            page.len(),
-            rows.iter()
-                .map(|(key, _, value)| 12 + key.len() + value.len())
-                .sum::<usize>(),
-        );
+        let lengths = rows.iter().map(|(key, _, value)| key.len() + value.len());
+        let (start, bytes) = (page.len(), 12 * rows.len() + lengths.sum::<usize>());
         let prefix = match rows {
             [(first, ..), .., (last, ..)] if bytes < usize::from(u16::MAX) => {
                 Some(&first[..prefix_bytes(first, last)])
@@ -80,11 +76,8 @@ impl<'p> Leaf<'p> {
         };
         page.reserve(bytes + 2 * BLOCK_BYTES);
         page.push(if prefix.is_some() { LEAF } else { WIDE_LEAF });
-        page.push(if rows.iter().all(|(_, checksum, _)| checksum.matches) {
-            VERIFIED
-        } else {
-            0
-        });
+        let is_verified = rows.iter().all(|(_, checksum, _)| checksum.matches);
+        page.push(if is_verified { VERIFIED } else { 0 });
         push_number::<2>(rows.len(), page);
         if let Some(prefix) = prefix {
             push_number::<2>(prefix.len(), page);

@@ -53,10 +53,8 @@ impl<'p> PackedLeaf<'p> {
         let (mut groups, mut lengths, mut count, mut decoded) =
             (Vec::new(), Lengths::default(), 0, 0);
         let row = |index| {
-            (
-                rows.key(range.start + index),
-                rows.value(range.start + index),
-            )
+            let row = range.start + index;
+            (rows.key(row), rows.value(row))
         };
         while count < range.len() && decoded < DECODED_BYTES_MAX {
             let (start, begins_group) = (page.len(), count % GROUP_ROWS == 0);
@@ -65,16 +63,10 @@ impl<'p> PackedLeaf<'p> {
                 _ if begins_group => row(0),
                 _ => row(count - 1),
             };
-            lengths = push_row(
-                row(count),
-                base,
-                if begins_group {
-                    Lengths::default()
-                } else {
-                    lengths
-                },
-                page,
-            );
+            if begins_group {
+                lengths = Lengths::default();
+            }
+            lengths = push_row(row(count), base, lengths, page);
             if page.len() + 2 * (count / GROUP_ROWS + 1) > BLOCK_BYTES {
                 page.truncate(start);
                 break;

@@ -228,15 +228,10 @@ impl<'f> Scan<'f> {
         } else {
             walk.add_lost((None, None), LEVELS_MAX);
         }
-        let TreeWalk {
-            seen,
-            leaves_at,
-            lost,
-            ..
-        } = walk;
-        if lost.iter().any(|lost| Some(lost.levels) != leaves_at) {
+        let lost = walk.lost;
+        if lost.iter().any(|lost| Some(lost.levels) != walk.leaves_at) {
             let counts = |block| self.free.as_ref().is_none_or(|free| !free.contains(block));
-            let is_wanted = |block| !seen.contains(block) && counts(block);
+            let is_wanted = |block| !walk.seen.contains(block) && counts(block);
             self.others(&is_wanted, self.free.is_some(), &mut |found| {
                 take_wanted(found, |key| is_lost(&lost, key), &mut take_one)
             })?;
@@ -260,7 +255,7 @@ impl<'f> Scan<'f> {
     fn follow<E>(
         &self,
         at: PageRef,
-        (start, end): Fences<'_>,
+        fences: Fences<'_>,
         levels: usize,
         walk: &mut TreeWalk,
         take: &mut OnFinding<'_, E>,
@@ -278,24 +273,19 @@ impl<'f> Scan<'f> {
             Some(&BRANCH) if levels > 0 => {
                 let branch = Branch::new(page);
                 (0..=branch.separators).try_for_each(|index| {
-                    self.follow(
-                        branch.child(index),
-                        branch.fences(index, (start, end)),
-                        levels - 1,
-                        walk,
-                        take,
-                    )
+                    let fences = branch.fences(index, fences);
+                    self.follow(branch.child(index), fences, levels - 1, walk, take)
                 })
             }
             _ => {
-                let leaf = DamagedLeaf::new(page, (start, end));
+                let leaf = DamagedLeaf::new(page, fences);
                 if leaf.has_rows || leaf.has_all {
                     take_leaf(page, !leaf.is_stale, &mut |found| {
-                        take_wanted(found, |key| is_within(key, (start, end)), take)
+                        take_wanted(found, |key| is_within(key, fences), take)
                     })?;
                 }
                 if !leaf.has_all || leaf.is_stale {
-                    walk.add_lost((start, end), levels);
+                    walk.add_lost(fences, levels);
                 }
                 Ok(())
             }

@@ -156,11 +156,9 @@ impl Tree {
     pub fn leaf_bytes(&self, range: KeyRange<'_>) -> Result<u64> {
         let mut blocks = 0;
         self.walk(range, &mut |extent, height| {
-            blocks += if height == 0 {
-                extent.end - extent.start
-            } else {
-                0
-            };
+            if height == 0 {
+                blocks += extent.end - extent.start;
+            }
             true
         })?;
         Ok(offset_of(blocks))

@@ -122,11 +122,8 @@ impl Update<'_, '_, '_> {
                 self.replace(at);
                 let branch = Branch::new(&page);
                 (0..=branch.separators).try_for_each(|index| {
-                    self.subtree(
-                        branch.child(index),
-                        height - 1,
-                        branch.fences(index, fences),
-                    )
+                    let fences = branch.fences(index, fences);
+                    self.subtree(branch.child(index), height - 1, fences)
                 })
             }
             Some(Ok(page)) => {
@@ -245,12 +242,8 @@ impl Update<'_, '_, '_> {
                 .peek()
                 .is_some_and(|next| !is_less(edit.key(), next.key()))
             {
-                return Err(self
-                    .tree
-                    .file
-                    .info
-                    .corrupted("rows are out of order")
-                    .into());
+                let error = self.tree.file.info.corrupted("rows are out of order");
+                return Err(error.into());
             }
             if let Some(value) = edit.value() {
                 self.rows = self.rows.saturating_add(1);

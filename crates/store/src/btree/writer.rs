@@ -219,18 +219,13 @@ fn truncate(backing: &dyn Backing, end: u64, slack_bytes: u64) {
 /// Appends leaves with a copy of the system rows. Salvage could recover nothing without the catalog.
 fn push_system_rows(tree: &Tree, page: &mut Vec<u8>) -> Result<()> {
     let end = TableId::FIRST.to_bytes();
-    let mut cursor = Cursor::new(
-        tree,
-        (Bound::Unbounded, Bound::Excluded(&end)),
-        Direction::Ascending,
-    );
+    let system_tables = (Bound::Unbounded, Bound::Excluded(&end[..]));
+    let mut cursor = Cursor::new(tree, system_tables, Direction::Ascending);
     let mut rows = Vec::new();
     while cursor.advance()? {
-        rows.extend(
-            cursor
-                .value()
-                .map(|value| (cursor.key().to_vec(), value.to_vec())),
-        );
+        if let Some(value) = cursor.value() {
+            rows.push((cursor.key().to_vec(), value.to_vec()));
+        }
     }
     for rows in rows.chunks(LEAF_ROWS_MAX) {
         page.resize(page.len().next_multiple_of(BLOCK_BYTES), 0);

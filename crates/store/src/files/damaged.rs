@@ -25,10 +25,8 @@ impl DatabaseFiles {
         let mut number = 1;
         while self.exists(&name)? {
             number += 1;
-            last = Some(std::mem::replace(
-                &mut name,
-                format!("{DAMAGED_FILE}-{number}"),
-            ));
+            last = Some(name);
+            name = format!("{DAMAGED_FILE}-{number}");
         }
         Ok((name, last))
     }

@@ -122,25 +122,21 @@ fn from_disk(inner: &Instance, published: &Version) -> Result<Version> {
 fn read(published: &Version, report: &mut Verification, progress: OnProgress<'_>) -> Result<()> {
     let catalog = &published.catalog;
     let mut orphans: BTreeMap<TableId, u64> = BTreeMap::new();
-    let read = visit(
-        published.all_rows(None)?,
-        published,
-        report,
-        progress,
-        |report, row_key, value| {
-            let Some((table, key)) = split_row_key(row_key) else {
-                return;
-            };
-            if catalog.contains(table) {
-                report.entries += 1;
-                report.bytes += (key.len() + value.len()) as u64;
-            } else if catalog.was_dropped(table) {
-                report.unswept += 1;
-            } else if table >= TableId::FIRST {
-                *orphans.entry(table).or_default() += 1;
-            }
-        },
-    );
+    let count_row = |report: &mut Verification, row_key: &[u8], value: &[u8]| {
+        let Some((table, key)) = split_row_key(row_key) else {
+            return;
+        };
+        if catalog.contains(table) {
+            report.entries += 1;
+            report.bytes += (key.len() + value.len()) as u64;
+        } else if catalog.was_dropped(table) {
+            report.unswept += 1;
+        } else if table >= TableId::FIRST {
+            *orphans.entry(table).or_default() += 1;
+        }
+    };
+    let rows = published.all_rows(None)?;
+    let read = visit(rows, published, report, progress, count_row);
     if let Err(error @ Error::Corrupted { .. }) = read {
         return read_tables(published, report, progress, &error);
     }

@@ -133,16 +133,9 @@ impl Memtable {
         rows: impl Iterator<Item = (TableId, &'w [u8], Option<&'w [u8]>)>,
         version: u64,
     ) {
-        self.add_rows(
-            rows.map(|(table, key, value)| {
-                (
-                    table,
-                    key,
-                    value.map_or(NewValue::Tombstone, NewValue::Copied),
-                )
-            }),
-            version,
-        );
+        let new_value = |value: Option<_>| value.map_or(NewValue::Tombstone, NewValue::Copied);
+        let rows = rows.map(|(table, key, value)| (table, key, new_value(value)));
+        self.add_rows(rows, version);
     }
 
     fn add_rows<'w>(

@@ -228,14 +228,10 @@ impl Version {
     fn stored_rows_after(&self, after: Option<&[u8]>) -> Result<FileRange<'_>> {
         let tree = self.stored.tree()?;
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let mut cursor = Cursor::new(tree, (start, Bound::Unbounded), Direction::Ascending);
+        let direction = Direction::Ascending;
+        let mut cursor = Cursor::new(tree, (start, Bound::Unbounded), direction);
         cursor.bypasses_cache = true;
-        Ok(FileRange::new(
-            self,
-            None,
-            Some(cursor),
-            Direction::Ascending,
-        ))
+        Ok(FileRange::new(self, None, Some(cursor), direction))
     }
 
     /// Reads every row after `after`, in ascending order. Keys are returned with their table's number.

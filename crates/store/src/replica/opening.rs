@@ -25,13 +25,9 @@ impl Store {
     /// Those of [`database`](Self::database) and of writing; [`Error::ReadOnly`] also for a store in memory.
     pub fn replicate(&self, name: &str, founders: Option<&[u8]>) -> Result<()> {
         let inner = self.database(name)?.inner;
-        let Some(wal) = self
-            .registry
-            .wal
-            .as_ref()
-            .filter(|_| !inner.checkpointer.read_only)
-        else {
-            return Err(Error::ReadOnly);
+        let wal = match &self.registry.wal {
+            Some(wal) if !inner.checkpointer.read_only => wal,
+            _ => return Err(Error::ReadOnly),
         };
         // The slot excludes a concurrent conversion.
         let slot = self.registry.slot(name)?;

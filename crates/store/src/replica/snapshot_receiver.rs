@@ -64,11 +64,8 @@ impl SnapshotReceiver {
         self.is_kept = false;
         let mut last = Vec::new();
         let tree = fresh.tree()?;
-        let mut rows = Cursor::new(
-            &tree,
-            (Bound::Excluded(&after), Bound::Unbounded),
-            Direction::Ascending,
-        );
+        let range = (Bound::Excluded(&after[..]), Bound::Unbounded);
+        let mut rows = Cursor::new(&tree, range, Direction::Ascending);
         while bytes < Self::COMPARED_BYTES && rows.advance()? {
             let damaged = || fresh.info.corrupted("a row does not match its checksum");
             let (row_key, value) = (rows.key(), rows.value().ok_or_else(damaged)?);

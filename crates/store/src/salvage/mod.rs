@@ -113,10 +113,8 @@ pub fn salvage(
 ) -> Result<Salvaged> {
     check_name(database)?;
     let has_wal = Store::open(Arc::clone(folder), options.to_read_only())?.has_wal();
-    let (memory, keys) = (
-        MemoryBudget::new(options.memory_bytes),
-        options.master_keys.clone(),
-    );
+    let memory = MemoryBudget::new(options.memory_bytes);
+    let keys = options.master_keys.clone();
     let files = DatabaseFiles::new(Arc::clone(folder), database, memory, keys);
     let damaged = files.open_damaged()?;
 

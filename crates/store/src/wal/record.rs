@@ -236,8 +236,7 @@ fn push_writes(writes: &Writes, scope: Scope, record: &mut Encoded) {
 /// Appends the announcement of a stream, with the number of its previous record.
 pub(super) fn announce(stream: Stream, name: &str, last: u64, buffer: &mut Vec<u8>) {
     push_fixed(stream, Progress::new(last, 0, 0), ANNOUNCEMENT, 0, buffer);
-    let fixed = buffer.len();
-    set_lengths(0, name.len(), &mut buffer[..fixed]);
+    set_lengths(0, name.len(), buffer);
     buffer.extend_from_slice(name.as_bytes());
 }
 

@@ -164,25 +164,24 @@ struct Replay<'a> {
 impl Replay<'_> {
     /// Reads a segment up to the end that its successor's header records.
     fn read_segment(&mut self, segment: &mut Segment, limit: Option<Position>) -> Result<()> {
-        let id = segment.header.id;
-        self.at.segment = id;
+        self.at.segment = segment.header.id;
         self.at.offset = HEADER_BYTES as u64;
         while limit.is_none_or(|limit| self.at.offset < limit.offset) {
             if !self.read_frame(segment)? {
                 if limit.is_none() && self.has_later_group(segment)? {
-                    return Err(corrupted(self.folder, id, "a group in it is damaged"));
+                    return Err(self.corrupted("a group in it is damaged"));
                 }
                 break;
             }
         }
-        match limit {
-            Some(limit) if limit != self.at => Err(corrupted(
-                self.folder,
-                id,
-                "it does not end at its recorded position",
-            )),
-            _ => Ok(()),
+        if limit.is_some_and(|limit| limit != self.at) {
+            return Err(self.corrupted("it does not end at its recorded position"));
         }
+        Ok(())
+    }
+
+    fn corrupted(&self, detail: &str) -> Error {
+        corrupted(self.folder, self.at.segment, detail)
     }
 
     /// Reads one frame. Returns whether it is intact and in sequence.
@@ -231,11 +230,7 @@ impl Replay<'_> {
         let mut rest = content.as_slice();
         while !rest.is_empty() {
             let Some(record) = record::take(format, &mut rest) else {
-                return Err(corrupted(
-                    self.folder,
-                    self.at.segment,
-                    "a record is unreadable",
-                ));
+                return Err(self.corrupted("a record is unreadable"));
             };
             let announced = record.announced();
             let last = record.progress.records;
@@ -269,11 +264,8 @@ impl Replay<'_> {
         let mut offset = self.at.offset;
         while offset < reader.length {
             let block = BLOCK_BYTES.min(usize::try_from(reader.length - offset).unwrap_or(0));
-            let is_blank = match reader.bytes(offset, block).map_err(io)? {
-                Some(bytes) => bytes == &[0; BLOCK_BYTES][..block],
-                None => true,
-            };
-            if !is_blank {
+            let bytes = reader.bytes(offset, block).map_err(io)?;
+            if bytes.is_some_and(|bytes| bytes != &[0; BLOCK_BYTES][..block]) {
                 // A frame may start with zeros in the previous block.
                 let first = offset
                     .saturating_sub(FRAME_BYTES as u64)
