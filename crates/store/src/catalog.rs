@@ -152,7 +152,12 @@ impl Catalog {
     }
 
     /// Applies the leader's change of a catalog row: `None` drops the table. Returns false if the change is invalid.
-    pub(crate) fn follow(&mut self, name: &str, id: Option<TableId>, writes: &mut Writes) -> bool {
+    pub(crate) fn apply_foreign(
+        &mut self,
+        name: &str,
+        id: Option<TableId>,
+        writes: &mut Writes,
+    ) -> bool {
         if let Some(former) = self.find(name, Scope::Replicated)
             && Some(former) != id
         {
@@ -169,7 +174,7 @@ impl Catalog {
     }
 
     /// Forgets a dropped table whose last row is removed by the same writes.
-    pub(crate) fn swept(&mut self, id: TableId, writes: &mut Writes) {
+    pub(crate) fn finish_sweep(&mut self, id: TableId, writes: &mut Writes) {
         self.dropped.remove(&id);
         writes.set(TableId::DROPPED, id.to_bytes(), Effect::Delete);
     }
@@ -202,7 +207,7 @@ mod tests {
             assert_eq!(first.scope(), scope);
             assert!(catalog.drop_table(first, &mut writes));
             assert!(!catalog.drop_table(first, &mut writes));
-            catalog.swept(first, &mut writes);
+            catalog.finish_sweep(first, &mut writes);
             let second = catalog.create("a", scope, &mut writes).unwrap();
             assert!(second > first);
             assert!(!catalog.contains(first));

@@ -18,14 +18,14 @@ use std::time::Duration;
 use crate::btree::{BTreeFile, PackedTables, Tree};
 use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
-use crate::ids::Stream;
+use crate::ids::StreamId;
 use crate::memtable::Memtable;
 use crate::metadata::progress_rows;
 use crate::mvcc::{FileVersion, FrozenMemtable, Version};
 use crate::options::Options;
 use crate::raft_log::RaftLog;
 use crate::sync::lock;
-use crate::txn::{Admission, Draft, Head, Pipeline, Stop};
+use crate::txn::{Admission, Draft, Pipeline, ReadView, StopReason};
 use crate::wal::WalClient;
 use crate::worker::Worker;
 
@@ -38,7 +38,7 @@ pub(crate) struct Checkpointer {
     this: Weak<Self>,
     pub(crate) pipeline: Arc<Pipeline>,
     pub(crate) files: Arc<DatabaseFiles>,
-    pub(crate) stream: Stream,
+    pub(crate) stream: StreamId,
     /// The Raft log of a replicated database, which each checkpoint syncs first.
     pub(crate) raft_log: OnceLock<Arc<RaftLog>>,
     /// Held while the file is written, replaced, opened or closed.
@@ -54,7 +54,7 @@ impl Checkpointer {
     pub(crate) fn new(
         pipeline: Pipeline,
         files: DatabaseFiles,
-        stream: Stream,
+        stream: StreamId,
         options: &Options,
     ) -> Arc<Self> {
         Arc::new_cyclic(|this| Self {
@@ -99,7 +99,7 @@ impl Checkpointer {
         }
         self.mark_dirty(btree).or_else(|error| {
             self.pipeline.check_usable()?; // If the database was closed, report that.
-            Err(self.writing_failed(error))
+            Err(self.on_write_error(error))
         })
     }
 
@@ -113,7 +113,7 @@ impl Checkpointer {
     }
 
     /// Admits a draft, and prepares the file if this is the first write.
-    pub(crate) fn admit(&self, draft: Draft, head: &Head) -> Result<Admission> {
+    pub(crate) fn admit(&self, draft: Draft, head: &ReadView) -> Result<Admission> {
         if !draft.is_empty() {
             self.begin_writing(&head.published)?;
         }
@@ -121,7 +121,7 @@ impl Checkpointer {
     }
 
     /// Handles a failed write to the file. Anything but a full disk poisons the pipeline.
-    pub(crate) fn writing_failed(&self, error: Error) -> Error {
+    pub(crate) fn on_write_error(&self, error: Error) -> Error {
         match error {
             Error::CommitFailed { .. } => error,
             error => self.pipeline.poison(error),
@@ -138,7 +138,7 @@ impl Checkpointer {
     /// The thread's work. A failure stalls or poisons the pipeline, and writers report it.
     fn write_all_frozen(&self) {
         let steps = AssertUnwindSafe(|| {
-            while let Ok(Some(written)) = self.step() {
+            while let Ok(Some(written)) = self.flush_frozen() {
                 self.on_checkpoint.get().inspect(|release| release());
                 release(written);
             }
@@ -150,9 +150,9 @@ impl Checkpointer {
     }
 
     /// Checkpoints and returns the frozen memtable, if there is one.
-    pub(crate) fn step(&self) -> Result<Option<Arc<Memtable>>> {
+    pub(crate) fn flush_frozen(&self) -> Result<Option<Arc<Memtable>>> {
         let _file_lock = lock(&self.file_lock);
-        self.step_with(|_| Ok(()))
+        self.flush_frozen_with(|_| Ok(()))
     }
 
     /// Checkpoints all committed writes. The caller holds `file_lock`.
@@ -161,18 +161,18 @@ impl Checkpointer {
     }
 
     fn flush_with(&self, before_last: impl FnOnce(&BTreeFile)) -> Result<()> {
-        while self.step_with(|_| Ok(()))?.is_some() {}
+        while self.flush_frozen_with(|_| Ok(()))?.is_some() {}
         if self.pipeline.freeze()? {
             before_last(&self.pipeline.last_published().stored.btree);
-            self.step_with(|_| Ok(()))?;
+            self.flush_frozen_with(|_| Ok(()))?;
         }
         Ok(())
     }
 
-    /// Checkpoints the frozen memtable. The caller holds `file_lock`. `also` runs after the write, before its publication.
-    pub(crate) fn step_with(
+    /// Checkpoints the frozen memtable. The caller holds `file_lock`. `after_write` runs after the write, before its publication.
+    pub(crate) fn flush_frozen_with(
         &self,
-        also: impl FnOnce(&FrozenMemtable) -> Result<()>,
+        after_write: impl FnOnce(&FrozenMemtable) -> Result<()>,
     ) -> Result<Option<Arc<Memtable>>> {
         let published = self.pipeline.last_published();
         let Some(frozen) = &published.frozen else {
@@ -185,8 +185,8 @@ impl Checkpointer {
         let btree = &published.stored.btree;
         let written = self.write(btree, frozen);
         let written = written.and_then(|rows| self.files.check_present().map(|()| rows));
-        let written = written.map_err(|error| self.writing_failed(error));
-        let written = written.and_then(|rows| also(frozen).map(|()| rows));
+        let written = written.map_err(|error| self.on_write_error(error));
+        let written = written.and_then(|rows| after_write(frozen).map(|()| rows));
         let rows = written.inspect_err(|_| self.pipeline.stall())?;
         let stored = FileVersion::new(rows, Arc::clone(btree), frozen.progress);
         self.pipeline.checkpointed(stored);
@@ -213,24 +213,24 @@ impl Checkpointer {
     pub(crate) fn publish_tree(&self, tree: Arc<Tree>, btree: &Arc<BTreeFile>) {
         let progress = self.pipeline.last_published().stored.progress;
         self.pipeline
-            .exchange(FileVersion::new(tree, Arc::clone(btree), progress));
+            .replace_file_version(FileVersion::new(tree, Arc::clone(btree), progress));
         self.start_due_checkpoint();
     }
 
     /// Writes the final checkpoint and closes the file. `stopped` is the result of stopping the pipeline.
-    pub(crate) fn close(&self, stop: Stop, stopped: Result<()>) -> Result<()> {
+    pub(crate) fn close(&self, stop: StopReason, stopped: Result<()>) -> Result<()> {
         let flushed = self.pipeline.check_poison().and_then(|()| {
-            if stop == Stop::Closed && !self.read_only {
+            if stop == StopReason::Closed && !self.read_only {
                 let _file_lock = lock(&self.file_lock);
-                self.flush_with(BTreeFile::end_with_next_commit)
+                self.flush_with(BTreeFile::mark_final_commit)
             } else {
                 Ok(())
             }
         });
         self.worker.join();
         let _file_lock = lock(&self.file_lock);
-        let is_complete = stop == Stop::Closed && stopped.is_ok() && flushed.is_ok();
-        let closed = self.files.close(stop == Stop::Deleted, is_complete);
+        let is_complete = stop == StopReason::Closed && stopped.is_ok() && flushed.is_ok();
+        let closed = self.files.close(stop == StopReason::Deleted, is_complete);
         let flushed = flushed.or_else(|error| match error {
             // The disk was full, and the WAL still has the data.
             Error::CommitFailed { .. } if self.pipeline.wal().is_some() => Ok(()),
@@ -253,7 +253,7 @@ fn release(written: Arc<Memtable>) {
 
 impl WalClient for Checkpointer {
     fn request_checkpoint(&self) {
-        self.pipeline.freeze_soon();
+        self.pipeline.request_freeze();
         self.start_due_checkpoint();
     }
 

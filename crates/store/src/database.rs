@@ -13,7 +13,7 @@ use crate::maintenance::{compact, import, rekey, space, verify};
 use crate::mvcc::Snapshot;
 use crate::registry::Registry;
 use crate::rows::DuplicateKey;
-use crate::txn::{Kind, Plan, Quorum};
+use crate::txn::{Plan, Quorum, WriteKind};
 
 /// A handle on one database of a [`Store`](crate::Store). Cloning it is cheap, and clones are
 /// handles on the same database.
@@ -141,7 +141,7 @@ impl Database {
         &self,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<(T, Option<LogIndex>), E> {
-        self.inner.run(Kind::Transaction, &mut plan)
+        self.inner.run(WriteKind::Transaction, &mut plan)
     }
 
     /// Like [`transact`](Self::transact), but returns as soon as the transaction is queued. One thread can submit many
@@ -155,7 +155,7 @@ impl Database {
         &self,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
-        self.inner.submit(Kind::Transaction, true, &mut plan)
+        self.inner.submit(WriteKind::Transaction, true, &mut plan)
     }
 
     /// Like [`submit`](Self::submit). Without `may_lease`, it neither takes a lease nor waits for one.
@@ -168,7 +168,8 @@ impl Database {
         may_lease: bool,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
-        self.inner.submit(Kind::Transaction, may_lease, &mut plan)
+        self.inner
+            .submit(WriteKind::Transaction, may_lease, &mut plan)
     }
 
     /// Returns whether [`submit`](Self::submit) is likely to block now, so that an async caller should call it on a
@@ -199,7 +200,7 @@ impl Database {
         &self,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
-        let (value, _) = self.inner.run(Kind::Derived, &mut plan)?;
+        let (value, _) = self.inner.run(WriteKind::Derived, &mut plan)?;
         Ok(value)
     }
 
@@ -225,7 +226,7 @@ impl Database {
     /// [`Error::CommitFailed`], [`Error::Poisoned`], [`Error::Closed`] or [`Error::DatabaseDeleted`].
     pub fn checkpoint_if_due(&self) -> Result<()> {
         self.inner.pipeline.check_usable()?;
-        self.inner.checkpointer.step().map(drop)
+        self.inner.checkpointer.flush_frozen().map(drop)
     }
 
     /// Returns the replicated table of this name, creating it if necessary; see [`Plan::table`].

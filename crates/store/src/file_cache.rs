@@ -19,7 +19,7 @@ use crate::memory::{MemoryBudget, Usage};
 use crate::mvcc::{FileVersion, Version};
 use crate::process::Process;
 use crate::sync::lock;
-use crate::txn::{Head, Pipeline};
+use crate::txn::{Pipeline, ReadView};
 use crate::wal::WalClient;
 
 /// The databases of a store whose files are open.
@@ -106,7 +106,7 @@ impl CachedFile {
     }
 
     /// Returns the state for a new plan. Resumes a suspended database.
-    pub(crate) fn head(&self) -> Result<Head> {
+    pub(crate) fn head(&self) -> Result<ReadView> {
         loop {
             if let Some(head) = self.pipeline.head()? {
                 return Ok(head);
@@ -180,7 +180,7 @@ impl CachedFile {
             if !self.pipeline.is_stalled() && self.checkpointer.start_checkpoint() {
                 self.pipeline.wait_for_capacity();
             } else {
-                self.checkpointer.step()?;
+                self.checkpointer.flush_frozen()?;
             }
         }
         self.checkpoint_largest_other();

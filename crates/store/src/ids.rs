@@ -148,11 +148,11 @@ impl Progress {
 
 /// The random id of one database's records in the WAL. It is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Stream(pub(crate) u64);
+pub(crate) struct StreamId(pub(crate) u64);
 
-impl Stream {
+impl StreamId {
     /// Picks a number that no other database has or had.
-    pub(crate) fn pick() -> Self {
+    pub(crate) fn random() -> Self {
         Self(RandomState::new().build_hasher().finish())
     }
 }

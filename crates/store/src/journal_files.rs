@@ -41,7 +41,7 @@ impl JournalFiles {
     pub(crate) fn remove(&self, name: &str) -> Result<()> {
         if !self.read_only && lock(&self.databases).contains(name) {
             (0..2).try_for_each(|side| self.folder.remove_if_exists(&journal_path(name, side)))?;
-            self.folder.sync_names(WAL_FOLDER)?;
+            self.folder.sync_folder(WAL_FOLDER)?;
             lock(&self.databases).remove(name);
         }
         Ok(())

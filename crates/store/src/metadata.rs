@@ -1,6 +1,6 @@
 //! The metadata rows of a database file: its format, name and WAL position.
 
-use crate::ids::{Progress, Stream, TableId, WalTime};
+use crate::ids::{Progress, StreamId, TableId, WalTime};
 use crate::write_set::Writes;
 
 /// The file format that this crate writes. Format 1 has no WAL position. In format 2 every write set had an index. Up
@@ -12,7 +12,7 @@ pub(crate) const FORMAT_KEY: &[u8] = b"format";
 
 /// Row of the meta table with the sequence of the last entry appended to a replicated table: 8
 /// bytes, big-endian.
-pub(crate) const APPLIED_KEY: &[u8] = b"applied";
+pub(crate) const SEQUENCE_KEY: &[u8] = b"applied";
 
 /// Row of the meta table with the stream in the WAL, and the number and the index of the last record
 /// of it in this file: 8 bytes each, big-endian.
@@ -37,8 +37,8 @@ pub(crate) const TERM_KEY: &[u8] = b"term";
 pub(crate) const MEMBERS_KEY: &[u8] = b"members";
 
 /// Returns the rows of a new database.
-pub(crate) fn first_rows(name: &str, now: WalTime) -> Writes {
-    let stream = Stream::pick();
+pub(crate) fn initial_rows(name: &str, now: WalTime) -> Writes {
+    let stream = StreamId::random();
     let mut writes = progress_rows(stream, Progress::default());
     writes.put(TableId::META, NAME_KEY, name.as_bytes());
     let created = [stream.0, now.segment, now.group]
@@ -49,7 +49,7 @@ pub(crate) fn first_rows(name: &str, now: WalTime) -> Writes {
 }
 
 /// Returns the rows that record a file's format and WAL position.
-pub(crate) fn progress_rows(stream: Stream, progress: Progress) -> Writes {
+pub(crate) fn progress_rows(stream: StreamId, progress: Progress) -> Writes {
     let mut writes = Writes::default();
     writes.put(TableId::META, FORMAT_KEY, &FORMAT.to_be_bytes());
     let position = [stream.0, progress.records, progress.index.as_u64()];
@@ -59,7 +59,7 @@ pub(crate) fn progress_rows(stream: Stream, progress: Progress) -> Writes {
         &position.map(u64::to_be_bytes).concat(),
     );
     let sequence = progress.sequence.as_u64();
-    writes.put(TableId::META, APPLIED_KEY, &sequence.to_be_bytes());
+    writes.put(TableId::META, SEQUENCE_KEY, &sequence.to_be_bytes());
     writes
 }
 

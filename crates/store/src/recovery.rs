@@ -7,10 +7,10 @@ use crate::btree::BTreeFile;
 use crate::catalog::{Catalog, NEXT_TABLE_KEY, Tables};
 use crate::error::{Error, Result};
 use crate::files::DatabaseFiles;
-use crate::ids::{Progress, Scope, Stream, TableId, WalTime};
+use crate::ids::{Progress, Scope, StreamId, TableId, WalTime};
 use crate::memtable::Memtable;
 use crate::metadata::{
-    APPLIED_KEY, CREATED_KEY, FORMAT, FORMAT_KEY, NAME_KEY, RAFT_LOG_KEY, WAL_POSITION_KEY,
+    CREATED_KEY, FORMAT, FORMAT_KEY, NAME_KEY, RAFT_LOG_KEY, SEQUENCE_KEY, WAL_POSITION_KEY,
     decode_wal_position, progress_rows,
 };
 use crate::mvcc::{FileVersion, Version};
@@ -23,9 +23,9 @@ use crate::write_set::Writes;
 /// A recovered database.
 pub(crate) struct RecoveredDatabase {
     pub(crate) published: Version,
-    pub(crate) stream: Stream,
+    pub(crate) stream: StreamId,
     /// The stream and content of the Raft log, if the database is replicated.
-    pub(crate) raft_log: Option<(Stream, RaftLogCache)>,
+    pub(crate) raft_log: Option<(StreamId, RaftLogCache)>,
 }
 
 /// Opens and recovers a database. Fails if the WAL has lost any of its records, unless the options accept that.
@@ -37,7 +37,7 @@ pub(crate) fn recover(
 ) -> Result<RecoveredDatabase> {
     let btree = files.open(options.read_only)?;
     if !options.read_only {
-        files.remove_leftovers()?;
+        files.remove_temp_files()?;
     }
     let load = |wal| load(&btree, files, wal, memtable_bytes, options.read_only);
     match load(wal) {
@@ -61,7 +61,7 @@ fn load(
 ) -> Result<RecoveredDatabase> {
     let stored = FileVersion::new(btree.tree()?, Arc::clone(btree), Progress::default());
     // This version has no catalog yet. It serves to read the system rows.
-    let unread = Version {
+    let bootstrap = Version {
         stored: Arc::new(stored),
         frozen: None,
         active: Arc::new(Memtable::new(memtable_bytes, &files.memory)),
@@ -69,12 +69,12 @@ fn load(
         progress: Progress::default(),
         catalog: Arc::default(),
     };
-    let loaded = StoredMetadata::from_rows(&unread)?;
+    let loaded = StoredMetadata::from_rows(&bootstrap)?;
     let name = &btree.info.database;
-    let is_named = check_name(&unread, name)?;
-    let stream = loaded.stream.unwrap_or_else(Stream::pick);
+    let is_named = check_name(&bootstrap, name)?;
+    let stream = loaded.stream.unwrap_or_else(StreamId::random);
     if let Some(wal) = wal
-        && let Some(created) = created_at(&unread, stream)?
+        && let Some(created) = created_at(&bootstrap, stream)?
         && wal.has_successor(name, stream, created)
     {
         // The WAL would mistake the writes of the later database for those of a deleted one, and drop them.
@@ -106,13 +106,13 @@ fn load(
         stored: Arc::new(stored),
         progress: loaded.progress,
         catalog: Arc::new(loaded.catalog),
-        ..unread
+        ..bootstrap
     };
     let mut raft_log = None;
     if let (Some((stream, hard_state)), Some(wal)) = (loaded.raft_log, wal) {
         let records = wal.recovered(stream).unwrap_or_default();
         let cache = RaftLogCache::read(hard_state, &records, files)?;
-        if wal.lacks_records(stream, cache.last_record) {
+        if wal.has_lost_records(stream, cache.last_record) {
             return Err(published.info().missing_wal());
         }
         raft_log = Some((stream, cache));
@@ -126,7 +126,7 @@ fn load(
     if let Some((_, cache)) = &mut raft_log {
         cache.advance_start(last_entry(&published)?);
     }
-    if wal.is_some_and(|wal| wal.lacks_records(stream, published.progress.records)) {
+    if wal.is_some_and(|wal| wal.has_lost_records(stream, published.progress.records)) {
         return Err(btree.info.missing_wal());
     }
     Ok(RecoveredDatabase {
@@ -142,7 +142,7 @@ pub(crate) fn detach_from_wal(btree: &BTreeFile) -> Result<()> {
         return Ok(());
     };
     if let Some(stream) = position.first_chunk_mut() {
-        *stream = Stream::pick().0.to_be_bytes();
+        *stream = StreamId::random().0.to_be_bytes();
     }
     let mut writes = Writes::default();
     writes.put(TableId::META, WAL_POSITION_KEY, &position);
@@ -162,7 +162,7 @@ fn check_name(published: &Version, name: &str) -> Result<bool> {
 }
 
 /// Returns the creation time of the file with this stream, if known.
-fn created_at(published: &Version, stream: Stream) -> Result<Option<WalTime>> {
+fn created_at(published: &Version, stream: StreamId) -> Result<Option<WalTime>> {
     let row = published.row(TableId::NODE_META, CREATED_KEY)?;
     Ok(row.and_then(|row| {
         let numbers = <[[u8; 8]; 3]>::try_from(row.as_chunks().0).ok()?;
@@ -201,9 +201,9 @@ fn replay(
                 position += 1;
             }
         }
-        let (writes, mut rows) = (files.open_record(record)?, Vec::new());
+        let (writes, mut rows) = (files.decrypt_record(record)?, Vec::new());
         let added = for_each_write(&writes, |table, key, value| rows.push((table, key, value)));
-        active.add_logged(rows.into_iter(), position);
+        active.add_replayed(rows.into_iter(), position);
         if added.is_none() || after.index < before.index || after.sequence < before.sequence {
             return corrupted("a WAL record is unreadable");
         }
@@ -219,9 +219,9 @@ pub(crate) struct StoredMetadata {
     format: u32,
     pub(crate) progress: Progress,
     /// `None` in format 1.
-    pub(crate) stream: Option<Stream>,
+    pub(crate) stream: Option<StreamId>,
     /// The stream of the Raft log and the initial hard state, if the database is replicated.
-    pub(crate) raft_log: Option<(Stream, Vec<u8>)>,
+    pub(crate) raft_log: Option<(StreamId, Vec<u8>)>,
     pub(crate) catalog: Catalog,
 }
 
@@ -243,27 +243,27 @@ impl StoredMetadata {
                 supported: FORMAT,
             });
         }
-        let sequence = match meta(APPLIED_KEY)? {
+        let sequence = match meta(SEQUENCE_KEY)? {
             Some(bytes) => long(&bytes).map_err(|_| corrupted("its sequence is unreadable"))?,
             None => 0,
         };
         let position = meta(WAL_POSITION_KEY)?.map(|position| decode_wal_position(&position));
         let (stream, records, index) = match position {
-            Some(Some([stream, records, index])) => (Some(Stream(stream)), records, index),
+            Some(Some([stream, records, index])) => (Some(StreamId(stream)), records, index),
             Some(None) => return Err(corrupted("its WAL position is unreadable")),
             None if format == 1 => (None, 0, 0),
             None => return Err(corrupted("it has no WAL position")),
         };
         let raft_log = published.row(TableId::NODE_META, RAFT_LOG_KEY)?;
-        let unplaced = || corrupted("the stream of its Raft log is unreadable");
+        let bad_stream = || corrupted("the stream of its Raft log is unreadable");
         let raft_log = raft_log.map(|row| {
-            let (stream, hard_state) = row.split_first_chunk().ok_or_else(unplaced)?;
-            Ok((Stream(u64::from_be_bytes(*stream)), hard_state.to_vec()))
+            let (stream, hard_state) = row.split_first_chunk().ok_or_else(bad_stream)?;
+            Ok((StreamId(u64::from_be_bytes(*stream)), hard_state.to_vec()))
         });
         let raft_log = raft_log.transpose()?;
         let unreadable = || corrupted("its tables are unreadable");
         let table = |bytes: &[u8]| TableId::from_bytes(bytes).ok_or_else(unreadable);
-        let listed = |scope: Scope| {
+        let read_tables = |scope: Scope| {
             let mut names = BTreeMap::new();
             for row in published.range(scope.catalog_table(), ALL_KEYS, Direction::Ascending)? {
                 let (name, id) = row?;
@@ -275,7 +275,7 @@ impl StoredMetadata {
             let next = next.map(|next| table(&next)).transpose()?;
             Ok::<_, Error>(Tables::new(scope, names, next))
         };
-        let scopes = [listed(Scope::Replicated)?, listed(Scope::Node)?];
+        let scopes = [read_tables(Scope::Replicated)?, read_tables(Scope::Node)?];
         let mut dropped = BTreeSet::new();
         for row in published.range(TableId::DROPPED, ALL_KEYS, Direction::Ascending)? {
             dropped.insert(table(&row?.0)?);

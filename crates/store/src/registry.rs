@@ -21,7 +21,7 @@ use crate::options::Options;
 use crate::process::Process;
 use crate::statistics::Counters;
 use crate::sync::lock;
-use crate::txn::Stop;
+use crate::txn::StopReason;
 use crate::wal::Wal;
 
 pub(crate) struct Registry {
@@ -164,7 +164,7 @@ impl Registry {
         for slot in databases.into_values() {
             let inner = lock(&slot).take();
             if let Some(inner) = inner {
-                result = result.and(inner.close(Stop::Closed));
+                result = result.and(inner.close(StopReason::Closed));
             }
         }
         if let Some(wal) = self.wal.as_ref().filter(|_| !self.options.read_only) {

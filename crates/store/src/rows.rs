@@ -67,7 +67,7 @@ pub(crate) fn is_less(one: &[u8], other: &[u8]) -> bool {
 }
 
 /// Verifies and strips the checksum of a stored value. Returns `None` on a mismatch.
-pub(crate) fn open_row_value<'a>(row_key: &[u8], row_value: &'a [u8]) -> Option<&'a [u8]> {
+pub(crate) fn verify_row_value<'a>(row_key: &[u8], row_value: &'a [u8]) -> Option<&'a [u8]> {
     let (stored, value) = row_value.split_first_chunk::<CHECKSUM_BYTES>()?;
     (*stored == checksum(row_key, value)).then_some(value)
 }
@@ -212,15 +212,15 @@ mod tests {
     fn a_row_checksum_covers_key_and_value() {
         let key = to_row_key(TableId::new(17), b"key");
         let row = [&checksum(&key, b"value")[..], b"value"].concat();
-        assert_eq!(open_row_value(&key, &row), Some(&b"value"[..]));
+        assert_eq!(verify_row_value(&key, &row), Some(&b"value"[..]));
         let other = to_row_key(TableId::new(18), b"key");
-        assert_eq!(open_row_value(&other, &row), None);
+        assert_eq!(verify_row_value(&other, &row), None);
         for bit in 0..row.len() * 8 {
             let mut flipped = row.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            assert_eq!(open_row_value(&key, &flipped), None);
+            assert_eq!(verify_row_value(&key, &flipped), None);
         }
-        assert_eq!(open_row_value(&key, &row[..3]), None);
+        assert_eq!(verify_row_value(&key, &row[..3]), None);
     }
 
     #[test]

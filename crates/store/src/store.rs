@@ -11,13 +11,13 @@ use crate::fs::{DATA_FILE, Folder, MemoryFolder, OpenMode, WAL_FOLDER};
 use crate::histogram::Durations;
 use crate::maintenance::rekey;
 use crate::memory::MemoryBudget;
-use crate::metadata::first_rows;
+use crate::metadata::initial_rows;
 use crate::options::Options;
 use crate::recovery::detach_from_wal;
 use crate::registry::{Registry, check_name};
 use crate::statistics::{DatabaseStatistics, Health, Statistics, Writing};
 use crate::sync::lock;
-use crate::txn::Stop;
+use crate::txn::StopReason;
 use crate::wal::Wal;
 
 /// Databases in one folder. Cloning a store is cheap, and clones are the same store.
@@ -90,16 +90,16 @@ impl Store {
     /// Returns whether the WAL exists and has its last segment.
     pub(crate) fn has_wal(&self) -> bool {
         let wal = self.registry.wal.as_ref();
-        wal.is_some_and(|wal| wal.exists() && !wal.lacks_end)
+        wal.is_some_and(|wal| wal.exists() && !wal.is_tail_missing)
     }
 
     /// Opens the databases that have WAL records, so that an unused one cannot retain segments for ever. A database
     /// that fails to open reports that on its first use.
     fn recover(&self) -> Result<()> {
-        if let Some(wal) = self.open_logged()?
+        if let Some(wal) = self.open_recovered()?
             && !self.registry.options.has_list
         {
-            wal.all_are_open(&[]);
+            wal.finish_recovery(&[]);
         }
         Ok(())
     }
@@ -116,7 +116,7 @@ impl Store {
         mut is_lost: impl FnMut(&str) -> Result<bool, E>,
     ) -> Result<Vec<String>, E> {
         let mut lost = Vec::new();
-        if let Some(wal) = self.open_logged()? {
+        if let Some(wal) = self.open_recovered()? {
             for name in wal.recovered_names() {
                 if check_name(&name).is_ok() && !self.database_exists(&name)? && is_lost(&name)? {
                     lost.push(name);
@@ -124,7 +124,7 @@ impl Store {
             }
             lost.sort_unstable();
             lost.dedup();
-            wal.all_are_open(&lost);
+            wal.finish_recovery(&lost);
         }
         Ok(lost)
     }
@@ -139,7 +139,7 @@ impl Store {
     }
 
     /// Opens the databases that have WAL records. Returns the WAL if all are open and it still has orphaned records.
-    fn open_logged(&self) -> Result<Option<&Wal>> {
+    fn open_recovered(&self) -> Result<Option<&Wal>> {
         let Some(wal) = self.registry.wal() else {
             return Ok(None);
         };
@@ -299,19 +299,19 @@ impl Store {
         self.delete_listed_database(name, || Ok(()))
     }
 
-    /// Deletes a database that the caller lists elsewhere. `forget` removes it from that list durably, and is the
+    /// Deletes a database that the caller lists elsewhere. `unregister` removes it from that list durably, and is the
     /// commit point: if it fails, the database is unchanged. After a crash, call
     /// [`finish_deletions`](Self::finish_deletions).
     ///
-    /// `forget` must not write to the database.
+    /// `unregister` must not write to the database.
     ///
     /// # Errors
     ///
-    /// Those of [`delete_database`](Self::delete_database), and of `forget`.
+    /// Those of [`delete_database`](Self::delete_database), and of `unregister`.
     pub fn delete_listed_database<E: From<Error>>(
         &self,
         name: &str,
-        forget: impl FnOnce() -> Result<(), E>,
+        unregister: impl FnOnce() -> Result<(), E>,
     ) -> Result<(), E> {
         let slot = self.registry.slot(name)?;
         let mut slot = lock(&slot);
@@ -323,10 +323,10 @@ impl Store {
         let is_undecided = || wal.is_some_and(|wal| wal.has_failed());
         let closed = self.registry.files(name);
         let files = slot.as_ref().map_or(&closed, |inner| &inner.files);
-        files.delete(forget, is_undecided)?;
+        files.delete(unregister, is_undecided)?;
         if let Some(inner) = slot.take() {
             // Errors of a deleted database do not matter.
-            let _ = inner.close(Stop::Deleted);
+            let _ = inner.close(StopReason::Deleted);
             inner.forget_streams();
         }
         // A database that failed to open has left its recovered records.
@@ -459,7 +459,7 @@ fn create<E: From<Error>>(
     let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
     let options = Options::default();
     let memory = MemoryBudget::new(options.memory_bytes);
-    let rows = first_rows(name, registry.wal().map(Wal::now).unwrap_or_default());
+    let rows = initial_rows(name, registry.wal().map(Wal::now).unwrap_or_default());
     let files = DatabaseFiles::new(Arc::clone(&folder), name, memory, None);
     files.create_file(DATA_FILE, false)?.write(&rows)?;
     files.close(false, true)?;

@@ -10,7 +10,7 @@ use crate::file_cache::CachedFile;
 use crate::ids::TableId;
 use crate::rows::{ALL_KEYS, KeyRange, with_row_range};
 use crate::sync::lock;
-use crate::txn::{Admission, CatalogChange, Draft, Kind};
+use crate::txn::{Admission, CatalogChange, Draft, WriteKind};
 use crate::worker::Worker;
 use crate::write_set::{Effect, Writes};
 
@@ -68,7 +68,7 @@ impl Sweeper {
             let tree = cleared.map_err(|error| match error {
                 // Nothing was committed, and the other tables can still be written.
                 Error::Corrupted { .. } => error,
-                error => checkpointer.writing_failed(error),
+                error => checkpointer.on_write_error(error),
             })?;
             checkpointer.publish_tree(tree, &before.btree);
         }
@@ -102,8 +102,8 @@ impl Sweeper {
             return Ok(true);
         }
         let mut change = CatalogChange::begin(&head.tail.catalog);
-        change.after.swept(table, &mut change.writes);
-        let draft = Draft::internal(Kind::Internal, writes, Some(change));
+        change.after.finish_sweep(table, &mut change.writes);
+        let draft = Draft::internal(WriteKind::Internal, writes, Some(change));
         // After a conflict or a displacement, the next step retries.
         if let Admission::Admitted(entry) = self.file.checkpointer.admit(draft, &head)? {
             let finished = self.file.pipeline.wait_for(&entry);

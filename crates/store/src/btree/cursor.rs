@@ -23,7 +23,7 @@ const SCAN_PAGES: usize = 32;
 
 pub(crate) struct Cursor<'t> {
     tree: &'t Tree,
-    span: Span,
+    span: KeySpan,
     direction: Direction,
     /// Until the first step.
     root: Option<PageRef>,
@@ -54,14 +54,14 @@ enum Node<'t> {
 }
 
 /// A half-open range of keys.
-pub(super) struct Span {
+pub(super) struct KeySpan {
     /// The start, then the end.
     bytes: Vec<u8>,
     start_bytes: usize,
     has_end: bool,
 }
 
-impl Span {
+impl KeySpan {
     pub fn new((start, end): KeyRange<'_>) -> Self {
         let mut bytes = Vec::with_capacity(96);
         if let Bound::Included(key) | Bound::Excluded(key) = start {
@@ -146,7 +146,7 @@ impl<'t> Cursor<'t> {
     pub fn new(tree: &'t Tree, range: KeyRange<'_>, direction: Direction) -> Self {
         Self {
             tree,
-            span: Span::new(range),
+            span: KeySpan::new(range),
             direction,
             root: tree.commit.root,
             path: Vec::with_capacity(6),
@@ -240,7 +240,8 @@ impl<'t> Cursor<'t> {
                 let leaf = PackedLeaf::new(&page);
                 let first = leaf.find_group(span.start());
                 let end = end_of(first + 1..leaf.groups(), |group| {
-                    span.end().is_none_or(|end| leaf.begins_by(group, end))
+                    span.end()
+                        .is_none_or(|end| leaf.starts_at_or_before(group, end))
                 });
                 (first..end, Node::Packed(page, at))
             }

@@ -29,7 +29,9 @@ impl FreeList {
             Err(error) => return Err(error),
         };
         match tree.commit.free_list {
-            Some(own) if !free.remove(own.extent()) => Err(tree.file.damaged(own)),
+            Some(list_page) if !free.remove(list_page.extent()) => {
+                Err(tree.file.damaged(list_page))
+            }
             _ => Ok(free),
         }
     }

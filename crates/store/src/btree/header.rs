@@ -19,7 +19,7 @@ const ALWAYS_SET: u8 = 4;
 const SLOTS: usize = 64;
 pub(super) const SLOT_BYTES: usize = 128;
 /// The first byte of a slot.
-const OWN_SLOT: u8 = 0x80;
+const NATIVE_SLOT: u8 = 0x80;
 const REDB_SLOT: u8 = 3;
 
 /// Returns whether these are the first bytes of a database file.
@@ -45,7 +45,7 @@ pub(super) struct Commit {
 impl Commit {
     pub fn encode(&self) -> [u8; SLOT_BYTES] {
         let mut slot = [0; SLOT_BYTES];
-        slot[0] = OWN_SLOT;
+        slot[0] = NATIVE_SLOT;
         for (flag, at, page) in [(1, 8, self.root), (2, 40, self.free_list)] {
             if let Some(page) = page {
                 slot[flag] = 1;
@@ -74,7 +74,7 @@ impl Commit {
     }
 
     /// In a slot of redb, the root is a leaf that describes the table `rows`.
-    fn of_redb(self, file: &dyn Backing) -> Option<Self> {
+    fn resolve_legacy(self, file: &dyn Backing) -> Option<Self> {
         let tables = self.root?;
         let page = read_page(file, tables.extent(), None)
             .ok()
@@ -121,7 +121,7 @@ impl Header {
     }
 
     /// Returns whether the magic and the flags are possible.
-    pub fn is_sound(&self) -> bool {
+    pub fn is_valid(&self) -> bool {
         has_header(&self.0) && self.0[FLAGS] & !(DIRTY | SECOND_SLOT) == ALWAYS_SET
     }
 
@@ -153,7 +153,7 @@ impl Header {
         SLOTS + usize::from(self.0[FLAGS] & SECOND_SLOT) * SLOT_BYTES
     }
 
-    pub fn is_of_redb(&self) -> bool {
+    pub fn is_legacy(&self) -> bool {
         self.0[self.slot_start()] == REDB_SLOT
     }
 
@@ -161,8 +161,8 @@ impl Header {
     pub fn commit(&self, file: &dyn Backing) -> Option<Commit> {
         let slot = self.0[self.slot_start()..].first_chunk()?;
         match slot[0] {
-            OWN_SLOT => Commit::decode(slot),
-            REDB_SLOT => Commit::decode(slot)?.of_redb(file),
+            NATIVE_SLOT => Commit::decode(slot),
+            REDB_SLOT => Commit::decode(slot)?.resolve_legacy(file),
             _ => None,
         }
     }

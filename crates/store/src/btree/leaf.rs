@@ -5,7 +5,7 @@
 
 use super::packed::common_prefix;
 use super::page::{BLOCK_BYTES, LEAF, WIDE_LEAF, partition, push_number, u16_at, u32_at};
-use crate::rows::open_row_value;
+use crate::rows::verify_row_value;
 
 /// The second byte of a leaf whose rows all matched their checksums when it was written. Its own checksum covers them then.
 const VERIFIED: u8 = 0x56;
@@ -175,7 +175,7 @@ impl<'p> Leaf<'p> {
         (
             RowChecksum {
                 bytes: *bytes,
-                matches: self.page[1] == VERIFIED || open_row_value(key, stored).is_some(),
+                matches: self.page[1] == VERIFIED || verify_row_value(key, stored).is_some(),
             },
             value,
         )
@@ -201,7 +201,7 @@ impl<'p> Leaf<'p> {
     pub fn has_intact_row(self) -> bool {
         self.rows()
             .flatten()
-            .any(|(key, value)| open_row_value(&key, value).is_some())
+            .any(|(key, value)| verify_row_value(&key, value).is_some())
     }
 }
 

@@ -35,7 +35,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 pub(crate) use self::cursor::Cursor;
-use self::cursor::Span;
+use self::cursor::KeySpan;
 pub(crate) use self::file_info::FileInfo;
 use self::free_list::FreeList;
 use self::header::Header;
@@ -126,8 +126,8 @@ impl BTreeFile {
     }
 
     /// Makes the next commit clear the dirty flag. It must be the final checkpoint.
-    pub(crate) fn end_with_next_commit(&self) {
-        lock(&self.writer).is_ending = true;
+    pub(crate) fn mark_final_commit(&self) {
+        lock(&self.writer).is_final_commit = true;
     }
 
     /// Returns the tree of the last commit.
@@ -207,13 +207,13 @@ impl BTreeFile {
         rows: impl IntoIterator<Item = Row<'r>>,
         packed: &PackedTables,
     ) -> Result<Arc<Tree>> {
-        let cleared = &ranges.into_iter().map(Span::new).collect::<Vec<_>>();
+        let cleared = &ranges.into_iter().map(KeySpan::new).collect::<Vec<_>>();
         self.commit_all(cleared, &mut rows.into_iter().map(Edit::Insert), packed)
     }
 
     fn commit_all(
         &self,
-        cleared: &[Span],
+        cleared: &[KeySpan],
         edits: &mut dyn Iterator<Item = Edit<'_>>,
         packed: &PackedTables,
     ) -> Result<Arc<Tree>> {
@@ -232,7 +232,7 @@ impl BTreeFile {
         let mut writer = lock(&self.writer);
         match writer.commit(batch) {
             Ok(()) => Ok(ControlFlow::Continue(Arc::clone(&writer.tree))),
-            Err(Abort::Duplicate(taken)) => Ok(ControlFlow::Break(taken)),
+            Err(Abort::Duplicate(duplicate)) => Ok(ControlFlow::Break(duplicate)),
             Err(Abort::Failed(error)) => Err(error),
         }
     }

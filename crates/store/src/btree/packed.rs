@@ -104,7 +104,7 @@ impl<'p> PackedLeaf<'p> {
     }
 
     /// Returns whether the first key of a group is at most `key`.
-    pub fn begins_by(self, group: usize, key: &[u8]) -> bool {
+    pub fn starts_at_or_before(self, group: usize, key: &[u8]) -> bool {
         let mut lengths = Lengths::default();
         let (own, _) = split_row(&mut self.group(group), &mut lengths).unwrap_or_default();
         let shared = self.first.0.get(..lengths[0]).unwrap_or_default();
@@ -121,7 +121,9 @@ impl<'p> PackedLeaf<'p> {
         if self.groups() <= PREFETCHED_GROUPS_MAX {
             (1..self.groups()).for_each(|group| prefetch_start::<1>(self.group(group)));
         }
-        partition(1..self.groups(), |group| self.begins_by(group, key)) - 1
+        partition(1..self.groups(), |group| {
+            self.starts_at_or_before(group, key)
+        }) - 1
     }
 
     /// Calls `each` with the rows of a group until it returns false. Returns `None` if the page is malformed.
@@ -207,11 +209,12 @@ fn push_row(
     page: &mut Vec<u8>,
 ) -> Lengths {
     // Sharing a byte less is cheaper than changing two numbers.
-    let steady = |shared: usize, before: usize| if shared == before + 1 { before } else { shared };
-    let shared = steady(common_prefix(key, base.0), before[0]);
-    let front = steady(common_prefix(value, base.1), before[2]);
+    let stabilize =
+        |shared: usize, before: usize| if shared == before + 1 { before } else { shared };
+    let shared = stabilize(common_prefix(key, base.0), before[0]);
+    let front = stabilize(common_prefix(value, base.1), before[2]);
     let back = value[front..].iter().rev().zip(base.1.iter().rev());
-    let back = steady(
+    let back = stabilize(
         back.take_while(|(one, other)| one == other).count(),
         before[4],
     );

@@ -13,7 +13,7 @@ use super::read_ahead::RandomReadAhead;
 use crate::error::{Error, Result};
 use crate::fs::Backing;
 use crate::memory::{MemoryBudget, PREFETCH_KEYS, Reuse};
-use crate::rows::{VALUE_BYTES_MAX, open_row_value};
+use crate::rows::{VALUE_BYTES_MAX, verify_row_value};
 use crate::sync::lock;
 
 /// The largest page that is allocated without checking the length of the file.
@@ -163,6 +163,6 @@ fn has_damaged_row(page: &[u8]) -> bool {
             rows.is_sorted_by(|one, next| one.0 < next.0)
                 && rows
                     .iter()
-                    .any(|(key, value)| open_row_value(key, value).is_none())
+                    .any(|(key, value)| verify_row_value(key, value).is_none())
         })
 }

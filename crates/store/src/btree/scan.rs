@@ -21,7 +21,7 @@ use super::row_buffer::RowBuffer;
 use crate::fs::Backing;
 use crate::ids::TableId;
 use crate::metadata::WAL_POSITION_KEY;
-use crate::rows::{open_row_value, split_row_key};
+use crate::rows::{split_row_key, verify_row_value};
 
 /// Set in the numbers of node-local tables.
 const NODE_BIT: u32 = 1 << 31;
@@ -81,7 +81,7 @@ impl VisitedBlocks {
 struct TreeWalk {
     seen: VisitedBlocks,
     /// The remaining depth limit at the leaves.
-    leaves_at: Option<usize>,
+    leaf_level: Option<usize>,
     lost: Vec<LostRange>,
     lost_bytes: usize,
 }
@@ -101,15 +101,15 @@ fn is_lost(lost: &[LostRange], key: &[u8]) -> bool {
     lost.is_some_and(|lost| is_within(key, (lost.start.as_deref(), lost.end.as_deref())))
 }
 
-/// Calls `take` unless the row's key is unwanted, which means that it is misplaced or stale.
-fn take_wanted<E>(
+/// Calls `emit` unless the row's key is unwanted, which means that it is misplaced or stale.
+fn emit_if<E>(
     found: Finding<'_>,
     is_wanted: impl Fn(&[u8]) -> bool,
-    take: &mut OnFinding<'_, E>,
+    emit: &mut OnFinding<'_, E>,
 ) -> Result<(), E> {
     match found {
         Finding::Row(key, ..) | Finding::Damaged(key) if !is_wanted(key) => Ok(()),
-        found => take(found),
+        found => emit(found),
     }
 }
 
@@ -137,12 +137,12 @@ impl<'f> Scan<'f> {
     /// Finds the last commit of a file.
     pub(crate) fn new(file: &'f dyn Backing) -> Option<Self> {
         let header = Header::read(file).unwrap_or(Header::BLANK);
-        let was_closed = header.is_sound() && !header.is_dirty();
+        let was_closed = header.is_valid() && !header.is_dirty();
         let mut commits = [header, header.flipped()]
             .iter()
             .filter_map(|header| header.commit(file))
             .collect::<Vec<_>>();
-        if was_closed || !header.is_sound() {
+        if was_closed || !header.is_valid() {
             // Otherwise the last commit may be torn, which the flags indicate.
             commits.sort_by_key(|commit| std::cmp::Reverse(commit.number));
         }
@@ -155,8 +155,8 @@ impl<'f> Scan<'f> {
         };
         let free_list = scan.commit.and_then(|commit| commit.free_list);
         scan.free = free_list.and_then(|at| FreeList::decode(&scan.read_intact(at)?));
-        if commits.len() < 2 && !(header.is_sound() && header.commit(file).is_some()) {
-            scan.search();
+        if commits.len() < 2 && !(header.is_valid() && header.commit(file).is_some()) {
+            scan.find_last_commit();
         }
         Some(scan)
     }
@@ -181,8 +181,8 @@ impl<'f> Scan<'f> {
 
     /// Finds the last commit without the header, by the newest free list. A later commit's list may be damaged too.
     /// Then another leaf has a higher WAL position, and all rows are uncertain.
-    fn search(&mut self) {
-        let (mut newest, mut furthest) = (None::<(Commit, u64)>, Vec::new());
+    fn find_last_commit(&mut self) {
+        let (mut newest, mut max_position) = (None::<(Commit, u64)>, Vec::new());
         for (block, page) in
             (1..self.blocks).filter_map(|block| Some((block, self.read(block, 1)?)))
         {
@@ -191,10 +191,10 @@ impl<'f> Scan<'f> {
                 .into_iter()
                 .chain(found)
                 .max_by_key(|(commit, _)| commit.number);
-            furthest = furthest.max(wal_position(&page).unwrap_or_default());
+            max_position = max_position.max(wal_position(&page).unwrap_or_default());
         }
         let newest = newest.filter(|(commit, _)| {
-            self.first_leaf(commit).and_then(|leaf| wal_position(&leaf)) == Some(furthest)
+            self.first_leaf(commit).and_then(|leaf| wal_position(&leaf)) == Some(max_position)
         });
         self.commit = newest.map(|(commit, _)| commit);
         self.free = newest
@@ -209,56 +209,56 @@ impl<'f> Scan<'f> {
             .last()
     }
 
-    /// Calls `take` with every result.
-    pub(crate) fn rows<E>(&self, take: &mut OnFinding<'_, E>) -> Result<(), E> {
+    /// Calls `emit` with every result.
+    pub(crate) fn rows<E>(&self, emit: &mut OnFinding<'_, E>) -> Result<(), E> {
         let mut walk = TreeWalk {
             seen: VisitedBlocks::new(self.blocks),
-            leaves_at: None,
+            leaf_level: None,
             lost: Vec::new(),
             lost_bytes: 0,
         };
         let mut count = 0;
-        let mut take_one = |found: Finding<'_>| {
+        let mut emit_counted = |found: Finding<'_>| {
             count += u64::from(!matches!(found, Finding::Row(.., false)));
-            take(found)
+            emit(found)
         };
         if let Some(root) = self.commit.and_then(|commit| commit.root) {
             let all = (None, None);
-            self.follow(root, all, LEVELS_MAX, &mut walk, &mut take_one)?;
+            self.walk_subtree(root, all, LEVELS_MAX, &mut walk, &mut emit_counted)?;
         } else {
             walk.add_lost((None, None), LEVELS_MAX);
         }
         let lost = walk.lost;
-        if lost.iter().any(|lost| Some(lost.levels) != walk.leaves_at) {
-            let counts = |block| self.free.as_ref().is_none_or(|free| !free.contains(block));
-            let is_wanted = |block| !walk.seen.contains(block) && counts(block);
-            self.others(&is_wanted, self.free.is_some(), &mut |found| {
-                take_wanted(found, |key| is_lost(&lost, key), &mut take_one)
+        if lost.iter().any(|lost| Some(lost.levels) != walk.leaf_level) {
+            let is_live = |block| self.free.as_ref().is_none_or(|free| !free.contains(block));
+            let is_wanted = |block| !walk.seen.contains(block) && is_live(block);
+            self.scan_leaves(&is_wanted, self.free.is_some(), &mut |found| {
+                emit_if(found, |key| is_lost(&lost, key), &mut emit_counted)
             })?;
         }
         if self.free.is_some() && self.commit.is_some_and(|commit| commit.rows <= count) {
             return Ok(()); // All rows below the damaged pages were recovered.
         }
         for LostRange { start, end, .. } in lost {
-            take(Finding::Lost(start.as_deref(), end.as_deref()))?;
+            emit(Finding::Lost(start.as_deref(), end.as_deref()))?;
         }
         Ok(())
     }
 
-    /// Calls `take` with the stale rows in free pages.
-    pub(crate) fn stale_rows<E>(&self, take: &mut OnFinding<'_, E>) -> Result<(), E> {
-        let counts = |block| self.free.as_ref().is_some_and(|free| !free.contains(block));
-        self.others(&|block| !counts(block), false, take)
+    /// Calls `emit` with the stale rows in free pages.
+    pub(crate) fn stale_rows<E>(&self, emit: &mut OnFinding<'_, E>) -> Result<(), E> {
+        let is_live = |block| self.free.as_ref().is_some_and(|free| !free.contains(block));
+        self.scan_leaves(&|block| !is_live(block), false, emit)
     }
 
     /// Takes the rows of a page and of those below it.
-    fn follow<E>(
+    fn walk_subtree<E>(
         &self,
         at: PageRef,
         fences: Fences<'_>,
         levels: usize,
         walk: &mut TreeWalk,
-        take: &mut OnFinding<'_, E>,
+        emit: &mut OnFinding<'_, E>,
     ) -> Result<(), E> {
         let page = (!walk.seen.contains(at.block))
             .then(|| self.read(at.block, at.blocks))
@@ -267,24 +267,24 @@ impl<'f> Scan<'f> {
         let page = page.as_deref().unwrap_or_default();
         match page.first().filter(|_| at.matches(page)) {
             Some(&(LEAF | WIDE_LEAF | PACKED)) => {
-                walk.leaves_at = Some(levels);
-                take_leaf(page, true, take)
+                walk.leaf_level = Some(levels);
+                emit_leaf(page, true, emit)
             }
             Some(&BRANCH) if levels > 0 => {
                 let branch = Branch::new(page);
                 (0..=branch.separators).try_for_each(|index| {
                     let fences = branch.fences(index, fences);
-                    self.follow(branch.child(index), fences, levels - 1, walk, take)
+                    self.walk_subtree(branch.child(index), fences, levels - 1, walk, emit)
                 })
             }
             _ => {
                 let leaf = DamagedLeaf::new(page, fences);
-                if leaf.has_rows || leaf.has_all {
-                    take_leaf(page, !leaf.is_stale, &mut |found| {
-                        take_wanted(found, |key| is_within(key, fences), take)
+                if leaf.has_rows || leaf.is_complete {
+                    emit_leaf(page, !leaf.is_stale, &mut |found| {
+                        emit_if(found, |key| is_within(key, fences), emit)
                     })?;
                 }
-                if !leaf.has_all || leaf.is_stale {
+                if !leaf.is_complete || leaf.is_stale {
                     walk.add_lost(fences, levels);
                 }
                 Ok(())
@@ -293,17 +293,17 @@ impl<'f> Scan<'f> {
     }
 
     /// Extracts the rows of all leaves in the wanted blocks.
-    fn others<E>(
+    fn scan_leaves<E>(
         &self,
         is_wanted: &dyn Fn(u64) -> bool,
         is_certain: bool,
-        take: &mut OnFinding<'_, E>,
+        emit: &mut OnFinding<'_, E>,
     ) -> Result<(), E> {
         let mut block = 1;
         while block < self.blocks {
             let leaf = is_wanted(block).then(|| self.leaf(block)).flatten();
             if let Some(leaf) = &leaf {
-                take_leaf(leaf, is_certain, take)?;
+                emit_leaf(leaf, is_certain, emit)?;
             }
             block += leaf.map_or(1, |leaf| (leaf.len() / BLOCK_BYTES) as u64);
         }
@@ -334,7 +334,7 @@ fn wal_position(page: &[u8]) -> Option<Vec<u8>> {
         .rows()
         .flatten()
         .find(|(key, _)| is_position(key))?;
-    Some(open_row_value(&key, value)?.get(8..)?.to_vec())
+    Some(verify_row_value(&key, value)?.get(8..)?.to_vec())
 }
 
 /// The diagnosis of a leaf that fails its checksum.
@@ -342,44 +342,46 @@ struct DamagedLeaf {
     /// Whether it has any row that matches its own checksum.
     has_rows: bool,
     /// Whether all rows can be delimited, and lie in the leaf's key range.
-    has_all: bool,
+    is_complete: bool,
     /// Whether all rows are intact. Then the page is stale: the disk lost its last write.
     is_stale: bool,
 }
 
 impl DamagedLeaf {
     fn new(page: &[u8], (start, end): Fences<'_>) -> Self {
-        let (mut has_rows, mut has_all, mut is_stale) = (false, true, true);
+        let (mut has_rows, mut is_complete, mut is_stale) = (false, true, true);
         let mut last = start;
         let rows = Leaf::new(page).rows().collect::<Vec<_>>();
         for entry in rows.iter().map(Option::as_ref) {
-            let is_intact = entry.is_some_and(|(key, value)| open_row_value(key, value).is_some());
+            let is_intact =
+                entry.is_some_and(|(key, value)| verify_row_value(key, value).is_some());
             has_rows |= is_intact;
             is_stale &= is_intact;
             let key = entry.map(|(key, _)| &key[..]);
-            has_all &= key.is_some_and(|key| last.is_none_or(|last| last < key));
+            is_complete &= key.is_some_and(|key| last.is_none_or(|last| last < key));
             last = key.or(last);
         }
-        has_all &= has_rows || Leaf::new(page).prefix.is_empty();
-        has_all &= !rows.is_empty() && end.is_none_or(|end| last.is_some_and(|last| last <= end));
+        is_complete &= has_rows || Leaf::new(page).prefix.is_empty();
+        is_complete &=
+            !rows.is_empty() && end.is_none_or(|end| last.is_some_and(|last| last <= end));
         Self {
             has_rows,
-            has_all,
+            is_complete,
             is_stale,
         }
     }
 }
 
 /// Extracts the rows of a leaf that can be delimited.
-fn take_leaf<E>(page: &[u8], is_certain: bool, take: &mut OnFinding<'_, E>) -> Result<(), E> {
+fn emit_leaf<E>(page: &[u8], is_certain: bool, emit: &mut OnFinding<'_, E>) -> Result<(), E> {
     if page.first() == Some(&PACKED) {
         let (leaf, mut rows) = (PackedLeaf::new(page), RowBuffer::default());
         leaf.decode(0..leaf.groups(), &mut rows);
         return (0..rows.len())
-            .try_for_each(|row| take(Finding::Row(rows.key(row), rows.value(row), is_certain)));
+            .try_for_each(|row| emit(Finding::Row(rows.key(row), rows.value(row), is_certain)));
     }
     for (ref key, value) in Leaf::new(page).rows().flatten() {
-        take(match open_row_value(key, value) {
+        emit(match verify_row_value(key, value) {
             Some(value) => Finding::Row(key, value, is_certain),
             None => Finding::Damaged(key),
         })?;

@@ -46,7 +46,7 @@ fn key(table: u32, number: u32) -> Vec<u8> {
     .concat()
 }
 
-fn commit(btree: &BTreeFile, cleared: &[Span], edits: &Edits) -> Arc<Tree> {
+fn commit(btree: &BTreeFile, cleared: &[KeySpan], edits: &Edits) -> Arc<Tree> {
     let edits = &mut edits
         .iter()
         .map(|(key, value)| Edit::Write(key.clone(), value.as_deref()));
@@ -111,7 +111,7 @@ proptest! {
                     edits.insert(key(table, number), value);
                 }
             }
-            let tree = commit(&btree, cleared.map(Span::new).as_slice(), &edits);
+            let tree = commit(&btree, cleared.map(KeySpan::new).as_slice(), &edits);
             for (key, value) in edits {
                 assert!(tree.get(&key).unwrap() == value);
                 match value {

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use super::cursor::Span;
+use super::cursor::KeySpan;
 use super::header::Commit;
 use super::leaf::Leaf;
 use super::packed::PackedLeaf;
@@ -174,7 +174,7 @@ impl Tree {
         let Some(root) = self.commit.root else {
             return Ok(());
         };
-        let span = Span::new(range);
+        let span = KeySpan::new(range);
         let mut pending = vec![(root, self.height(root)?)];
         while let Some((at, height)) = pending.pop() {
             if !each(at.extent(), height) {

@@ -4,7 +4,7 @@ use std::iter::Peekable;
 use std::ops::Range;
 
 use super::builder::{Builder, LEAF_BYTES_MAX};
-use super::cursor::Span;
+use super::cursor::KeySpan;
 use super::header::Commit;
 use super::leaf::Leaf;
 use super::packed::PackedLeaf;
@@ -47,7 +47,7 @@ impl Edit<'_> {
 /// The changes of one commit.
 pub(super) struct Batch<'b, 'a> {
     /// Ranges whose stored rows are removed, ascending.
-    pub cleared: &'b [Span],
+    pub cleared: &'b [KeySpan],
     /// Ascending.
     pub edits: &'b mut dyn Iterator<Item = Edit<'a>>,
     pub packed: &'b PackedTables,
@@ -95,7 +95,7 @@ pub(super) fn update(
 
 struct Update<'u, 'a, 'f> {
     tree: &'u Tree,
-    cleared: &'u [Span],
+    cleared: &'u [KeySpan],
     edits: Peekable<&'u mut (dyn Iterator<Item = Edit<'a>> + 'u)>,
     builder: Builder<'u, 'f>,
     replaced: Vec<Range<u64>>,
@@ -105,17 +105,14 @@ struct Update<'u, 'a, 'f> {
 impl Update<'_, '_, '_> {
     fn subtree(&mut self, at: PageRef, height: usize, fences: Fences<'_>) -> Result<(), Abort> {
         let (lower, upper) = fences;
-        let is_by_upper = |key: &[u8]| upper.is_none_or(|upper| !is_less(upper, key));
+        let is_in_page = |key: &[u8]| upper.is_none_or(|upper| !is_less(upper, key));
         let cleared = self
             .cleared
             .iter()
             .find(|span| lower.is_none_or(|lower| span.reaches_past(lower)));
         let cleared = cleared.filter(|span| upper.is_none_or(|upper| !span.starts_after(upper)));
-        let is_touched = cleared.is_some()
-            || self
-                .edits
-                .peek()
-                .is_some_and(|edit| is_by_upper(edit.key()));
+        let is_touched =
+            cleared.is_some() || self.edits.peek().is_some_and(|edit| is_in_page(edit.key()));
         let is_merged = at.blocks == 1 && self.builder.is_underfull(height);
         match (is_touched || is_merged).then(|| self.read(at, height, fences)) {
             Some(Ok(page)) if height > 0 => {
@@ -128,14 +125,14 @@ impl Update<'_, '_, '_> {
             }
             Some(Ok(page)) => {
                 self.leaf(at, &page)?;
-                self.apply_while(is_by_upper)
+                self.apply_while(is_in_page)
             }
             // Dropping a table gets rid of its damaged leaves.
             Some(Err(Error::Corrupted { .. }))
                 if height == 0 && cleared.is_some_and(|span| covers(span, fences)) =>
             {
                 self.replace(at);
-                self.apply_while(is_by_upper)
+                self.apply_while(is_in_page)
             }
             Some(Err(error)) if is_touched => Err(error.into()),
             _ => Ok(self.builder.push_subtree(
@@ -167,20 +164,20 @@ impl Update<'_, '_, '_> {
         if page[0] == PACKED {
             let leaf = PackedLeaf::new(page);
             for group in 0..leaf.groups() {
-                let mut kept = Ok(());
+                let mut result = Ok(());
                 let visited = leaf.visit(group, |key, value| {
-                    match self.reach(key, value) {
+                    match self.merge_row(key, value) {
                         Ok(true) => {
                             if let Err(error) = self.builder.push_row(key, value, None) {
-                                kept = Err(error.into());
+                                result = Err(error.into());
                             }
                         }
                         Ok(false) => {}
-                        Err(abort) => kept = Err(abort),
+                        Err(abort) => result = Err(abort),
                     }
-                    kept.is_ok()
+                    result.is_ok()
                 });
-                kept?;
+                result?;
                 visited.ok_or_else(|| self.tree.file.damaged(at))?;
             }
         }
@@ -190,7 +187,7 @@ impl Update<'_, '_, '_> {
             key.truncate(leaf.prefix.len());
             key.extend_from_slice(leaf.suffix(row));
             let (checksum, value) = leaf.value(row, key);
-            if self.reach(key, value)? {
+            if self.merge_row(key, value)? {
                 if leaf.len == 1 && value.len() > LEAF_BYTES_MAX {
                     return Ok(self.builder.push_single(at, key)?);
                 }
@@ -202,13 +199,13 @@ impl Update<'_, '_, '_> {
     }
 
     /// Applies the edits before a stored row, and returns whether that row survives.
-    fn reach(&mut self, key: &[u8], value: &[u8]) -> Result<bool, Abort> {
+    fn merge_row(&mut self, key: &[u8], value: &[u8]) -> Result<bool, Abort> {
         while let [span, later @ ..] = self.cleared
             && !span.ends_after(key)
         {
             self.cleared = later;
         }
-        let mut stays = self
+        let mut survives = self
             .cleared
             .first()
             .is_none_or(|span| span.starts_after(key));
@@ -219,7 +216,7 @@ impl Update<'_, '_, '_> {
         {
             self.apply_while(|edited| is_less(edited, key))?;
             match self.edits.peek().filter(|edit| edit.key() == key) {
-                Some(Edit::Insert(row)) if stays => {
+                Some(Edit::Insert(row)) if survives => {
                     let (table, key) = split_row_key(key).unwrap_or((TableId::META, &[]));
                     return Err(Abort::Duplicate(DuplicateKey {
                         table,
@@ -228,11 +225,11 @@ impl Update<'_, '_, '_> {
                         second: row.value.to_vec(),
                     }));
                 }
-                edit => stays &= edit.is_none(),
+                edit => survives &= edit.is_none(),
             }
         }
-        self.rows = self.rows.saturating_sub((!stays).into());
-        Ok(stays)
+        self.rows = self.rows.saturating_sub((!survives).into());
+        Ok(survives)
     }
 
     fn apply_while(&mut self, is_due: impl Fn(&[u8]) -> bool) -> Result<(), Abort> {
@@ -261,7 +258,7 @@ impl Update<'_, '_, '_> {
     }
 }
 
-fn covers(span: &Span, (lower, upper): Fences<'_>) -> bool {
+fn covers(span: &KeySpan, (lower, upper): Fences<'_>) -> bool {
     lower.is_some_and(|lower| !span.starts_after(lower))
         && upper.is_some_and(|upper| span.ends_after(upper))
 }

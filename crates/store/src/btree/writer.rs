@@ -37,7 +37,7 @@ pub(super) struct Writer {
     is_header_stale: bool,
     has_failed_sync: bool,
     /// Whether the next commit clears the dirty flag.
-    pub is_ending: bool,
+    pub is_final_commit: bool,
     /// The blocks that the last commit does not use. They are read when they are first needed.
     free: Option<FreeList>,
     /// Earlier trees that may still be held, each with the blocks that it does not use.
@@ -55,7 +55,7 @@ impl Writer {
             _ if length < offset_of(1) => return Err(corrupted("it is truncated")),
             _ => Header::read(&*backing).map_err(|source| info.io("read", source))?,
         };
-        let commit = header.commit(&*backing).filter(|_| header.is_sound());
+        let commit = header.commit(&*backing).filter(|_| header.is_valid());
         let commit = commit.ok_or_else(|| corrupted("its header is damaged"))?;
         if length < offset_of(commit.blocks) {
             return Err(corrupted("it is truncated"));
@@ -74,7 +74,7 @@ impl Writer {
             header,
             is_header_stale: false,
             has_failed_sync: false,
-            is_ending: false,
+            is_final_commit: false,
             free: None,
             retired: Vec::new(),
         })
@@ -135,7 +135,7 @@ impl Writer {
         let file = Arc::clone(&self.tree.file);
         let backing = &*file.backing()?;
         self.mark_dirty(backing, true)?;
-        if self.header.is_of_redb() {
+        if self.header.is_legacy() {
             // Its slot needs a page outside of the tree, which counts as free.
             let commit = self.tree.commit;
             self.activate(backing, &commit, true)?;
@@ -153,7 +153,7 @@ impl Writer {
             .write_pages(batch, &mut pages)
             .inspect_err(|_| truncate(backing, end, 0))?;
 
-        self.activate(backing, &commit, !self.is_ending)?;
+        self.activate(backing, &commit, !self.is_final_commit)?;
         truncate(backing, pages.writable.end(), SLACK_BYTES);
         self.free = Some(pages.free);
         file.retire(replaced.iter().cloned().flatten());

@@ -23,7 +23,7 @@ impl MasterKeys {
         match self.0 {}
     }
 
-    pub(crate) fn renew_file(&self, _: &dyn Backing) -> io::Result<()> {
+    pub(crate) fn rewrap_file_key(&self, _: &dyn Backing) -> io::Result<()> {
         match self.0 {}
     }
 

@@ -13,7 +13,7 @@ use crate::error::Result;
 use crate::fs::{Backing, DATA_FILE, Folder, OpenMode};
 
 /// The maximum size of one encrypted write.
-const PIECE_BYTES: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
 /// A file with transparent encryption.
 pub(super) struct EncryptedFile {
@@ -47,8 +47,8 @@ impl MasterKeys {
     }
 
     /// Rewraps a file's data key with the current master key.
-    pub(crate) fn renew_file(&self, file: &dyn Backing) -> io::Result<()> {
-        Header::read(self, file)?.renew(self, file)
+    pub(crate) fn rewrap_file_key(&self, file: &dyn Backing) -> io::Result<()> {
+        Header::read(self, file)?.rewrap(self, file)
     }
 }
 
@@ -108,20 +108,20 @@ impl Backing for EncryptedFile {
 
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let mut at = offset;
-        for piece in bytes.chunks(PIECE_BYTES) {
-            let (start, before, length) = blocks_around(at, piece.len());
+        for chunk in bytes.chunks(CHUNK_BYTES) {
+            let (start, before, length) = blocks_around(at, chunk.len());
             let mut blocks = vec![0; length];
-            if length > piece.len() {
+            if length > chunk.len() {
                 let last = length - BLOCK_BYTES;
                 self.read_edge(start, &mut blocks[..BLOCK_BYTES])?;
                 if last > 0 {
                     self.read_edge(start + last as u64, &mut blocks[last..])?;
                 }
             }
-            blocks[before..before + piece.len()].copy_from_slice(piece);
+            blocks[before..before + chunk.len()].copy_from_slice(chunk);
             self.key.encrypt(start, &mut blocks);
             self.file.write(self.header_bytes + start, &blocks)?;
-            at += piece.len() as u64;
+            at += chunk.len() as u64;
         }
         Ok(())
     }
@@ -247,7 +247,7 @@ mod tests {
         );
 
         keys.add(2, &[2; 32]);
-        keys.renew_file(&*raw).unwrap();
+        keys.rewrap_file_key(&*raw).unwrap();
         keys.remove(1);
         assert_eq!(&read(&keys).unwrap(), b"sixteen bytes...");
         assert_eq!(&read(&other).unwrap(), b"sixteen bytes...");
@@ -282,7 +282,7 @@ mod tests {
 
             let other = self::keys(2);
             other.add(1, &[1; 32]);
-            other.renew_file(&*raw).unwrap();
+            other.rewrap_file_key(&*raw).unwrap();
             assert!(other.has_intact_key(&*raw).unwrap());
             other.remove(1);
             other.open_file(raw).unwrap();
@@ -332,9 +332,9 @@ mod tests {
                 }
                 keys.add(2, &[2; 32]);
                 let failing = Failing(Arc::clone(&raw), AtomicUsize::new(writes));
-                keys.renew_file(&failing).unwrap_err();
+                keys.rewrap_file_key(&failing).unwrap_err();
                 keys.open_file(Arc::clone(&raw)).unwrap();
-                keys.renew_file(&*raw).unwrap();
+                keys.rewrap_file_key(&*raw).unwrap();
                 assert!(keys.has_intact_key(&*raw).unwrap());
             }
         }

@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 
 use super::keys::{MasterKeys, fill_randomly};
 use super::xts::KEY_BYTES;
-use super::{HEADERS_AT, MAGIC, OVERHEAD_BYTES, START_BYTES, format_of};
+use super::{HEADER_OFFSETS, MAGIC, OVERHEAD_BYTES, START_BYTES, format_of};
 use crate::fs::Backing;
 
 /// The offsets of one header format.
@@ -31,7 +31,7 @@ struct Layout {
     /// The sectors with the key.
     slots: [u64; 2],
     /// The offset of the key in a slot. Format 2 has the magic and the format before it.
-    key_at: usize,
+    key_offset: usize,
 }
 
 const LAYOUTS: [Layout; 2] = [
@@ -39,7 +39,7 @@ const LAYOUTS: [Layout; 2] = [
         format: 1,
         bytes: 4096,
         slots: [512, 1024],
-        key_at: 0,
+        key_offset: 0,
     },
     LAYOUT,
 ];
@@ -48,8 +48,8 @@ const LAYOUTS: [Layout; 2] = [
 const LAYOUT: Layout = Layout {
     format: 2,
     bytes: 64 << 10,
-    slots: HEADERS_AT,
-    key_at: START_BYTES,
+    slots: HEADER_OFFSETS,
+    key_offset: START_BYTES,
 };
 
 const SECTOR_BYTES: usize = 512;
@@ -121,7 +121,7 @@ impl Header {
     }
 
     /// Writes the key again, encrypted with the current master key.
-    pub fn renew(&self, keys: &MasterKeys, file: &dyn Backing) -> io::Result<()> {
+    pub fn rewrap(&self, keys: &MasterKeys, file: &dyn Backing) -> io::Result<()> {
         // Write the known-good slot last: the other may be damaged, and a crash can tear the one being written.
         for slot in [1 - self.slot, self.slot] {
             self.write(keys, file, slot)?;
@@ -135,7 +135,7 @@ impl Header {
         wrapped.extend_from_slice(&*self.key);
         keys.encrypt(ASSOCIATED, &mut wrapped, 0);
         let mut sector = [0; SECTOR_BYTES];
-        let (start, rest) = sector.split_at_mut(self.layout.key_at);
+        let (start, rest) = sector.split_at_mut(self.layout.key_offset);
         if !start.is_empty() {
             start[..MAGIC.len()].copy_from_slice(MAGIC);
             start[MAGIC.len()..].copy_from_slice(&self.layout.format.to_le_bytes());
@@ -148,7 +148,7 @@ impl Header {
 impl Layout {
     fn read_key(&self, keys: &MasterKeys, file: &dyn Backing, slot: usize) -> io::Result<Key> {
         let mut wrapped = [0; WRAPPED_BYTES];
-        file.read(self.slots[slot] + self.key_at as u64, &mut wrapped)?;
+        file.read(self.slots[slot] + self.key_offset as u64, &mut wrapped)?;
         let found = keys.decrypt(ASSOCIATED, &wrapped).map(Zeroizing::new);
         let found = found.map_err(|reason| invalid(reason.to_string()))?;
         let mut key = Zeroizing::new([0; KEY_BYTES]);

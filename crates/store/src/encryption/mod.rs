@@ -43,7 +43,7 @@ const MAGIC: &[u8; 8] = b"BonsaiEn";
 /// The length of the magic and the header format.
 const START_BYTES: usize = MAGIC.len() + 4;
 /// The offsets of the header's copies. Format 1 has the magic only at the first.
-const HEADERS_AT: [u64; 2] = [0, 60 << 10];
+const HEADER_OFFSETS: [u64; 2] = [0, 60 << 10];
 
 /// The ciphertext overhead: key number, nonce and tag.
 pub(crate) const OVERHEAD_BYTES: usize = 4 + 24 + 16;
@@ -55,8 +55,8 @@ pub(crate) fn is_encrypted(file: &dyn Backing) -> io::Result<bool> {
 
 /// Returns the format of the header of an encrypted file.
 fn format_of(file: &dyn Backing) -> io::Result<Option<u32>> {
-    let mut is_read = Ok(());
-    for offset in HEADERS_AT {
+    let mut result = Ok(());
+    for offset in HEADER_OFFSETS {
         let mut start = [0; START_BYTES];
         if file.length()? < offset + start.len() as u64 {
             break;
@@ -65,7 +65,7 @@ fn format_of(file: &dyn Backing) -> io::Result<Option<u32>> {
             // In a plaintext file, the second offset holds user data.
             Ok(()) if has_header(&start) => break,
             Ok(()) => {}
-            Err(error) => is_read = Err(error),
+            Err(error) => result = Err(error),
         }
         if let Some(format) = start.strip_prefix(MAGIC)
             && let Some(format) = format.first_chunk()
@@ -73,5 +73,5 @@ fn format_of(file: &dyn Backing) -> io::Result<Option<u32>> {
             return Ok(Some(u32::from_le_bytes(*format)));
         }
     }
-    is_read.map(|()| None)
+    result.map(|()| None)
 }

@@ -37,10 +37,10 @@ impl Xts {
         let mut tweaks = Tweaks::new(&self.tweak_cipher, offset);
         for batch in batches(bytes) {
             let tweaks = tweaks.take(batch.len());
-            mix(batch, &tweaks);
+            xor_tweaks(batch, &tweaks);
             self.blocks
                 .encrypt_blocks(Array::cast_slice_from_core_mut(batch));
-            mix(batch, &tweaks);
+            xor_tweaks(batch, &tweaks);
         }
     }
 
@@ -49,20 +49,20 @@ impl Xts {
         let mut tweaks = Tweaks::new(&self.tweak_cipher, offset);
         for batch in batches(bytes) {
             let tweaks = tweaks.take(batch.len());
-            let mut never_written = 0_u32;
+            let mut holes = 0_u32;
             for (index, block) in batch.iter().enumerate() {
-                never_written |= u32::from(*block == [0; BLOCK_BYTES]) << index;
+                holes |= u32::from(*block == [0; BLOCK_BYTES]) << index;
             }
-            if never_written.count_ones() as usize == batch.len() {
+            if holes.count_ones() as usize == batch.len() {
                 continue;
             }
-            mix(batch, &tweaks);
+            xor_tweaks(batch, &tweaks);
             self.blocks
                 .decrypt_blocks(Array::cast_slice_from_core_mut(batch));
-            mix(batch, &tweaks);
-            while never_written > 0 {
-                batch[never_written.trailing_zeros() as usize] = [0; BLOCK_BYTES];
-                never_written &= never_written - 1;
+            xor_tweaks(batch, &tweaks);
+            while holes > 0 {
+                batch[holes.trailing_zeros() as usize] = [0; BLOCK_BYTES];
+                holes &= holes - 1;
             }
         }
     }
@@ -74,7 +74,7 @@ fn batches(bytes: &mut [u8]) -> impl Iterator<Item = &mut [Block]> {
     blocks.chunks_mut(BATCH_BLOCKS)
 }
 
-fn mix(blocks: &mut [Block], tweaks: &[u128; BATCH_BLOCKS]) {
+fn xor_tweaks(blocks: &mut [Block], tweaks: &[u128; BATCH_BLOCKS]) {
     for (block, tweak) in blocks.iter_mut().zip(tweaks) {
         *block = (u128::from_le_bytes(*block) ^ tweak).to_le_bytes();
     }

@@ -59,7 +59,7 @@ impl DatabaseFiles {
     pub(crate) fn remove_salvaged(&self) {
         // Without a database file, it is the evidence of an interrupted swap.
         if matches!(self.exists(DATA_FILE), Ok(true)) {
-            let _ = self.remove_if_there(NEW_FILE);
+            let _ = self.remove_if_exists(NEW_FILE);
         }
     }
 

@@ -25,13 +25,13 @@ impl DatabaseFiles {
 
     fn key_error(&self, action: &'static str, path: &str, source: io::Error) -> Error {
         if source.kind() == io::ErrorKind::InvalidData {
-            return self.encrypted(source.to_string());
+            return self.decrypt_error(source.to_string());
         }
         self.folder.error(action, path, source)
     }
 
     /// Initializes encryption on a new file, if `is_encrypted`.
-    pub(super) fn begin(
+    pub(super) fn init_encryption(
         &self,
         path: &str,
         file: Arc<dyn Backing>,
@@ -47,14 +47,14 @@ impl DatabaseFiles {
     pub(crate) fn keys(&self) -> Result<&MasterKeys> {
         let keys = self.keys.as_ref();
         keys.ok_or_else(|| {
-            self.encrypted(
+            self.decrypt_error(
                 "the vault, which has the keys, is not open: it requires the feature `encryption`"
                     .to_owned(),
             )
         })
     }
 
-    fn encrypted(&self, detail: String) -> Error {
+    fn decrypt_error(&self, detail: String) -> Error {
         Error::Encrypted {
             path: self.data_path(),
             detail,
@@ -64,7 +64,7 @@ impl DatabaseFiles {
     /// Decrypts a WAL or journal record.
     pub(crate) fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>> {
         let decrypted = self.keys()?.decrypt(associated, encrypted);
-        decrypted.map_err(|reason| self.encrypted(format!("a WAL record: {reason}")))
+        decrypted.map_err(|reason| self.decrypt_error(format!("a WAL record: {reason}")))
     }
 
     /// Returns whether the file of the database is encrypted.
@@ -76,10 +76,10 @@ impl DatabaseFiles {
     /// registry slot of a closed one.
     pub(crate) fn renew_keys(&self) -> Result<()> {
         // A pending deletion may still be rolled back.
-        self.renew_keys_of(&[DATA_FILE, DELETED_FILE])
+        self.rewrap_keys_of(&[DATA_FILE, DELETED_FILE])
     }
 
-    pub(crate) fn renew_keys_of(&self, names: &[&str]) -> Result<()> {
+    pub(crate) fn rewrap_keys_of(&self, names: &[&str]) -> Result<()> {
         for name in names {
             // The database's name may belong to an unrelated file.
             if !self.exists(name)? {
@@ -92,7 +92,7 @@ impl DatabaseFiles {
                 opened => self.io("open", &path, opened)?,
             };
             if self.io("read", &path, encryption::is_encrypted(&*file))? {
-                let renewed = self.keys()?.renew_file(&*file);
+                let renewed = self.keys()?.rewrap_file_key(&*file);
                 renewed.map_err(|source| self.key_error("write", &path, source))?;
             }
         }
@@ -111,10 +111,10 @@ impl DatabaseFiles {
     }
 
     /// Returns the plaintext of a WAL record. An encrypted database accepts only encrypted records.
-    pub(crate) fn open_record<'r>(&self, record: &'r Record) -> Result<Cow<'r, [u8]>> {
+    pub(crate) fn decrypt_record<'r>(&self, record: &'r Record) -> Result<Cow<'r, [u8]>> {
         match &record.associated {
             None if self.is_encrypted() => {
-                Err(self.encrypted("a WAL record is not encrypted".to_owned()))
+                Err(self.decrypt_error("a WAL record is not encrypted".to_owned()))
             }
             None => Ok(Cow::Borrowed(&record.content)),
             Some(associated) => self.decrypt(associated, &record.content).map(Cow::Owned),

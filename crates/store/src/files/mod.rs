@@ -32,7 +32,7 @@ pub(crate) const SNAPSHOT_FILE: &str = "data.redb.copy";
 const DELETED_FILE: &str = "data.redb.deleted";
 
 /// The buffer size for copying.
-const PIECE_BYTES: usize = 16 << 10;
+const CHUNK_BYTES: usize = 16 << 10;
 
 /// The files of one database.
 pub(crate) struct DatabaseFiles {
@@ -134,8 +134,8 @@ impl DatabaseFiles {
 
     /// Creates the database file as a copy of `content`, which must be cleanly closed.
     pub(crate) fn create(&self, content: &dyn Backing, is_encrypted: bool) -> Result<()> {
-        self.remove_if_there(SNAPSHOT_FILE)?;
-        self.remove_leftovers()?;
+        self.remove_if_exists(SNAPSHOT_FILE)?;
+        self.remove_temp_files()?;
         let folder = self.folder.create_folder(&self.database);
         self.io("create", &self.database, folder)?;
         let created = self.create_new(content, is_encrypted);
@@ -146,7 +146,7 @@ impl DatabaseFiles {
     fn create_new(&self, content: &dyn Backing, is_encrypted: bool) -> Result<()> {
         let path = self.path(NEW_FILE);
         let file = self.io("create", &path, self.folder.open(&path, OpenMode::Create))?;
-        let file = self.begin(&path, file, is_encrypted)?;
+        let file = self.init_encryption(&path, file, is_encrypted)?;
         self.io("write", &path, copy(content, &*file))?;
         self.io("sync", &path, file.sync())?;
         self.rename(NEW_FILE, DATA_FILE)
@@ -155,7 +155,7 @@ impl DatabaseFiles {
     pub(crate) fn create_file(&self, name: &str, is_encrypted: bool) -> Result<Arc<BTreeFile>> {
         let path = self.path(name);
         let file = self.io("create", &path, self.folder.open(&path, OpenMode::Create))?;
-        let file = self.begin(&path, file, is_encrypted)?;
+        let file = self.init_encryption(&path, file, is_encrypted)?;
         self.btree(file, false)
     }
 
@@ -167,7 +167,7 @@ impl DatabaseFiles {
     fn rename(&self, from: &str, to: &str) -> Result<()> {
         let (from, to) = (self.path(from), self.path(to));
         self.io("rename", &from, self.folder.rename(&from, &to))?;
-        self.folder.sync_names(&self.database)
+        self.folder.sync_folder(&self.database)
     }
 
     /// Returns the length of the database file.
@@ -197,28 +197,28 @@ impl DatabaseFiles {
         self.folder.has(&self.path(name))
     }
 
-    fn remove_if_there(&self, name: &str) -> Result<()> {
+    fn remove_if_exists(&self, name: &str) -> Result<()> {
         self.folder.remove_if_exists(&self.path(name))
     }
 
     /// Removes temporary files that cannot be resumed.
-    pub(crate) fn remove_leftovers(&self) -> Result<()> {
+    pub(crate) fn remove_temp_files(&self) -> Result<()> {
         for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE] {
-            self.remove_if_there(leftover)?;
+            self.remove_if_exists(leftover)?;
         }
         Ok(())
     }
 
-    /// Renames the file durably for deletion, then runs `forget`. [`remove`](Self::remove) unlinks it later. A failure
-    /// restores the name, unless `is_undecided` says that the outcome of `forget` is unknown until reopening.
+    /// Renames the file durably for deletion, then runs `unregister`. [`remove`](Self::remove) unlinks it later. A failure
+    /// restores the name, unless `is_undecided` says that the outcome of `unregister` is unknown until reopening.
     pub(crate) fn delete<E: From<Error>>(
         &self,
-        forget: impl FnOnce() -> Result<(), E>,
+        unregister: impl FnOnce() -> Result<(), E>,
         is_undecided: impl FnOnce() -> bool,
     ) -> Result<(), E> {
         let mut is_deleted = lock(&self.is_deleted);
         let renamed = self.rename(DATA_FILE, DELETED_FILE);
-        if let Err(error) = renamed.map_err(E::from).and_then(|()| forget()) {
+        if let Err(error) = renamed.map_err(E::from).and_then(|()| unregister()) {
             if !is_undecided() && matches!(self.exists(DATA_FILE), Ok(false)) {
                 // If this fails as well, the next opening does it.
                 let _ = self.restore();
@@ -241,15 +241,15 @@ impl DatabaseFiles {
 
     /// Removes the remaining files of a deleted database, and its folder if that is then empty.
     pub(crate) fn remove(&self) -> Result<()> {
-        self.remove_if_there(SNAPSHOT_FILE)?;
+        self.remove_if_exists(SNAPSHOT_FILE)?;
         let deleted = self.folder.open(&self.path(DELETED_FILE), OpenMode::Write);
-        self.remove_leftovers()?;
+        self.remove_temp_files()?;
         match self.folder.remove_folder(&self.database) {
             Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => return Ok(()),
             removed => self.io("remove", &self.database, removed)?,
         }
         let parent = parent(&self.database);
-        self.folder.sync_names(parent)?;
+        self.folder.sync_folder(parent)?;
         if let Ok(deleted) = deleted {
             crate::fs::reclaim(deleted);
         }
@@ -269,7 +269,7 @@ impl DatabaseFiles {
 
     /// Removes the temporary file `name`. A failure is ignored: the next open removes the file.
     pub(crate) fn discard(&self, name: &str) {
-        let _ = self.remove_if_there(name);
+        let _ = self.remove_if_exists(name);
     }
 
     /// Opens the raw database file for reading.
@@ -298,19 +298,19 @@ impl DatabaseFiles {
 
 /// Copies a file into an empty one, leaving holes for zeros.
 fn copy(from: &dyn Backing, to: &dyn Backing) -> io::Result<()> {
-    const ZEROS: [u8; PIECE_BYTES] = [0; PIECE_BYTES];
+    const ZEROS: [u8; CHUNK_BYTES] = [0; CHUNK_BYTES];
     let length = from.length()?;
     to.resize(length)?;
-    let mut piece = vec![0; PIECE_BYTES];
+    let mut chunk = vec![0; CHUNK_BYTES];
     let mut at = 0;
     while at < length {
-        let left = usize::try_from(length - at).unwrap_or(PIECE_BYTES);
-        piece.truncate(left);
-        from.read(at, &mut piece)?;
-        if piece != ZEROS[..piece.len()] {
-            to.write(at, &piece)?;
+        let left = usize::try_from(length - at).unwrap_or(CHUNK_BYTES);
+        chunk.truncate(left);
+        from.read(at, &mut chunk)?;
+        if chunk != ZEROS[..chunk.len()] {
+            to.write(at, &chunk)?;
         }
-        at += piece.len() as u64;
+        at += chunk.len() as u64;
     }
     Ok(())
 }

@@ -11,14 +11,14 @@ use crate::fs::{DATA_FILE, IncrementalSync, OpenMode, reclaim};
 impl DatabaseFiles {
     /// Creates an empty snapshot file.
     pub(crate) fn create_snapshot(&self, is_encrypted: bool) -> Result<Arc<BTreeFile>> {
-        self.remove_if_there(SNAPSHOT_FILE)?;
+        self.remove_if_exists(SNAPSHOT_FILE)?;
         let path = self.path(SNAPSHOT_FILE);
         let created = self
             .open_file(SNAPSHOT_FILE, OpenMode::Create)
             .and_then(|file| {
                 let file = Arc::new(IncrementalSync::new(file));
-                self.folder.sync_names(&self.database)?;
-                self.btree(self.begin(&path, file, is_encrypted)?, false)
+                self.folder.sync_folder(&self.database)?;
+                self.btree(self.init_encryption(&path, file, is_encrypted)?, false)
             });
         created.inspect_err(|_| self.discard(SNAPSHOT_FILE))
     }

@@ -37,15 +37,15 @@ impl Backing for IncrementalSync {
     }
 
     fn write(&self, mut offset: u64, bytes: &[u8]) -> io::Result<()> {
-        for piece in bytes.chunks(SYNC_BYTES) {
+        for chunk in bytes.chunks(SYNC_BYTES) {
             if self.unsynced_bytes.load(Ordering::Relaxed) >= SYNC_BYTES {
                 // A write that reports a full disk is repeated, which would hide a failed sync.
                 self.sync().map_err(io::Error::other)?;
             }
-            self.file.write(offset, piece)?;
+            self.file.write(offset, chunk)?;
             self.unsynced_bytes
-                .fetch_add(piece.len(), Ordering::Relaxed);
-            offset += piece.len() as u64;
+                .fetch_add(chunk.len(), Ordering::Relaxed);
+            offset += chunk.len() as u64;
         }
         Ok(())
     }

@@ -230,7 +230,7 @@ impl dyn Folder {
     }
 
     /// Like [`Folder::sync`], with the store's error type.
-    pub(crate) fn sync_names(&self, path: &str) -> Result<()> {
+    pub(crate) fn sync_folder(&self, path: &str) -> Result<()> {
         self.sync(path)
             .map_err(|source| self.error(SYNC, path, source))
     }

@@ -20,7 +20,7 @@ use crate::recovery::recover;
 use crate::statistics::Counters;
 use crate::sweep::Sweeper;
 use crate::sync::lock;
-use crate::txn::{Leases, Limits, Pipeline, Quorum, Stop};
+use crate::txn::{Leases, Limits, Pipeline, Quorum, StopReason};
 use crate::wal::{Wal, WalClient};
 
 /// The components of one open database, shared by all its handles.
@@ -53,14 +53,14 @@ impl Instance {
         };
         let opened = recover(&files, wal.map(Arc::as_ref), options, limits.freeze_bytes())?;
         let (name, published) = (files.database.clone(), Arc::new(opened.published));
-        let was_replayed = !published.is_all_stored();
+        let was_replayed = !published.is_checkpointed();
         let (applied, index) = (published.stored.progress.records, published.progress.index);
         let quorum = opened.raft_log.is_some().then(|| Quorum::new(index));
         let stream = wal.map(|wal| (Arc::clone(wal), opened.stream));
         let pipeline = Pipeline::new(published, limits, stream, quorum);
         let checkpointer = Checkpointer::new(pipeline, files, opened.stream, options);
-        if let Some((wal, (stream, kept))) = wal.zip(opened.raft_log) {
-            let raft_log = RaftLog::new(&name, wal, stream, kept);
+        if let Some((wal, (stream, entries))) = wal.zip(opened.raft_log) {
+            let raft_log = RaftLog::new(&name, wal, stream, entries);
             let _ = checkpointer.raft_log.set(Arc::new(raft_log));
         }
         let file = CachedFile::new(&checkpointer, cache);
@@ -123,7 +123,7 @@ impl Instance {
     }
 
     /// Refuses new writes, waits for the admitted ones, checkpoints them, and closes the file.
-    pub(crate) fn close(&self, stop: Stop) -> Result<()> {
+    pub(crate) fn close(&self, stop: StopReason) -> Result<()> {
         let stopped = self.pipeline.stop(stop);
         self.sweeper.worker.join();
         self.checkpointer.close(stop, stopped)

@@ -15,7 +15,7 @@ use super::pending::PendingCommit;
 use super::{Instance, Pending};
 use crate::error::{Error, Result};
 use crate::ids::LogIndex;
-use crate::txn::{Admission, Attempts, CommitQueueEntry, Draft, Head, Kind, Plan};
+use crate::txn::{Admission, Attempts, CommitQueueEntry, Draft, Plan, ReadView, WriteKind};
 
 /// The time that a transaction waits for this node to become the leader. A new Raft group needs one election.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
@@ -48,7 +48,7 @@ impl Instance {
     /// Runs a transaction to its commit. Retries if another leader's entry displaces it.
     pub(crate) fn run<T, E: From<Error>>(
         self: &Arc<Self>,
-        kind: Kind,
+        kind: WriteKind,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<(T, Option<LogIndex>), E> {
         loop {
@@ -64,7 +64,7 @@ impl Instance {
     /// Plans a transaction until it is admitted.
     pub(crate) fn submit<T, E: From<Error>>(
         self: &Arc<Self>,
-        kind: Kind,
+        kind: WriteKind,
         may_lease: bool,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>> {
@@ -80,7 +80,7 @@ impl Instance {
     /// The non-generic part of `submit`. `plan` returns whether it succeeded.
     fn plan_until_admitted(
         self: &Arc<Self>,
-        kind: Kind,
+        kind: WriteKind,
         may_lease: bool,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
     ) -> Result<Pending<Option<LogIndex>, Error>> {
@@ -105,9 +105,9 @@ impl Instance {
                 failed => return Ok(pending(failed.map(|_| None), head.tail)),
             };
             let changes_tables = draft.catalog.is_some();
-            let since = (kind == Kind::Transaction).then(Instant::now);
+            let since = (kind == WriteKind::Transaction).then(Instant::now);
             let admission = match self.checkpointer.admit(draft, &head) {
-                Err(Error::NotLeading { .. }) if self.will_lead(&mut deadline) => continue,
+                Err(Error::NotLeading { .. }) if self.await_election(&mut deadline) => continue,
                 admission => admission?,
             };
             return Ok(match admission {
@@ -117,7 +117,7 @@ impl Instance {
                     pending.commit.since = since;
                     pending
                 }
-                Admission::Nothing(entry) => pending(Ok(None), entry),
+                Admission::Unchanged(entry) => pending(Ok(None), entry),
                 Admission::Refused(entry, error) => pending(Err(error), entry),
                 Admission::Conflict => {
                     self.counters.add_conflict();
@@ -128,7 +128,7 @@ impl Instance {
     }
 
     /// Waits for an expected election, and returns whether this node leads. `deadline` spans all attempts.
-    fn will_lead(&self, deadline: &mut Option<Instant>) -> bool {
+    fn await_election(&self, deadline: &mut Option<Instant>) -> bool {
         let until = *deadline.get_or_insert_with(|| Instant::now() + ELECTION_TIMEOUT);
         let quorum = self.pipeline.quorum();
         quorum.is_some_and(|quorum| quorum.wait_for_lead(until)) && Instant::now() < until
@@ -137,8 +137,8 @@ impl Instance {
     /// Runs the user's plan. There is no draft if it fails.
     fn draft(
         &self,
-        head: &Head,
-        kind: Kind,
+        head: &ReadView,
+        kind: WriteKind,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
     ) -> Result<Option<Draft>> {
         let mut planned = Plan::new(head, kind);

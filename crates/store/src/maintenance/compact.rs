@@ -18,14 +18,14 @@ use super::import::Import;
 use crate::btree::{BTreeFile, PackedTables};
 use crate::error::{Error, Result};
 use crate::files::COMPACT_FILE;
-use crate::ids::Stream;
+use crate::ids::StreamId;
 use crate::instance::Instance;
 use crate::metadata::progress_rows;
 use crate::mvcc::{FrozenMemtable, Version};
 use crate::rows::split_row_key;
 
 /// The maximum bytes of keys and values copied per commit.
-const PIECE_BYTES: usize = 4 << 20;
+const CHUNK_BYTES: usize = 4 << 20;
 
 /// Compacts the file of a database. With `encrypts`, it encrypts a plaintext file and skips an encrypted one.
 pub(crate) fn compact(inner: &Instance, encrypts: bool, progress: OnProgress<'_>) -> Result<()> {
@@ -41,23 +41,23 @@ pub(crate) fn compact(inner: &Instance, encrypts: bool, progress: OnProgress<'_>
         .checkpointer
         .begin_writing(&inner.pipeline.last_published())?;
     inner.checkpointer.flush_locked()?;
-    let exchanged = fill_and_exchange(inner, is_encrypted, progress);
-    exchanged.inspect_err(|_| inner.files.discard(COMPACT_FILE))
+    let swapped = copy_and_swap(inner, is_encrypted, progress);
+    swapped.inspect_err(|_| inner.files.discard(COMPACT_FILE))
 }
 
 /// The caller holds `file_lock`.
-fn fill_and_exchange(inner: &Instance, is_encrypted: bool, progress: OnProgress<'_>) -> Result<()> {
+fn copy_and_swap(inner: &Instance, is_encrypted: bool, progress: OnProgress<'_>) -> Result<()> {
     let mut compaction = Compaction {
         packed: inner.checkpointer.packed_tables(),
-        fresh: inner.files.create_file(COMPACT_FILE, is_encrypted)?,
+        target: inner.files.create_file(COMPACT_FILE, is_encrypted)?,
         cursor: None,
         copied: 0,
-        piece_bytes: (inner.files.memory.bytes() / 16).clamp(PIECE_BYTES / 4, PIECE_BYTES),
+        chunk_bytes: (inner.files.memory.bytes() / 16).clamp(CHUNK_BYTES / 4, CHUNK_BYTES),
     };
     loop {
         inner.pipeline.check_usable()?;
         let published = inner.pipeline.last_published();
-        compaction.copy_piece(&published)?;
+        compaction.copy_chunk(&published)?;
         if progress(compaction.copied).is_break() {
             return Err(Error::Cancelled);
         }
@@ -67,60 +67,60 @@ fn fill_and_exchange(inner: &Instance, is_encrypted: bool, progress: OnProgress<
         drop(published);
         inner
             .checkpointer
-            .step_with(|frozen| compaction.carry_over(inner.checkpointer.stream, frozen))?;
+            .flush_frozen_with(|frozen| compaction.catch_up(inner.checkpointer.stream, frozen))?;
     }
 
-    let rows = compaction.fresh.tree()?;
+    let rows = compaction.target.tree()?;
     if let Err(error) = inner.files.install_compacted(is_encrypted) {
         // The rename may or may not have happened. Both files are equal as long as nothing more is written.
         return Err(inner.pipeline.poison(error));
     }
-    inner.checkpointer.publish_tree(rows, &compaction.fresh);
+    inner.checkpointer.publish_tree(rows, &compaction.target);
     Ok(())
 }
 
 struct Compaction {
     packed: PackedTables,
-    fresh: Arc<BTreeFile>,
+    target: Arc<BTreeFile>,
     /// The last row key copied. `None` before the first piece and after the last.
     cursor: Option<Vec<u8>>,
     /// The number of rows copied.
     copied: u64,
-    piece_bytes: usize,
+    chunk_bytes: usize,
 }
 
 impl Compaction {
     /// Copies the next piece.
-    fn copy_piece(&mut self, published: &Version) -> Result<()> {
+    fn copy_chunk(&mut self, published: &Version) -> Result<()> {
         let after = self.cursor.as_deref();
-        let mut piece = Import::default();
+        let mut chunk = Import::default();
         let mut last = None;
         published.all_stored_rows(after)?.visit(|row_key, value| {
             self.copied += 1;
             if let Some((table, key)) = split_row_key(row_key) {
-                piece.put_slices(table, key, value);
+                chunk.put_slices(table, key, value);
             }
-            if piece.bytes() < self.piece_bytes {
+            if chunk.bytes() < self.chunk_bytes {
                 return Ok::<_, Error>(ControlFlow::Continue(()));
             }
             last = Some(row_key.to_vec());
             Ok(ControlFlow::Break(()))
         })?;
-        if let ControlFlow::Break(taken) = self.fresh.import(piece.rows(), &self.packed)? {
+        if let ControlFlow::Break(duplicate) = self.target.import(chunk.rows(), &self.packed)? {
             // The old file has the row twice, or out of order.
-            return Err(published.damaged(taken.table, &taken.key));
+            return Err(published.damaged(duplicate.table, &duplicate.key));
         }
         self.cursor = last;
         Ok(())
     }
 
     /// Brings the rows already copied to the state of a checkpoint.
-    fn carry_over(&self, stream: Stream, frozen: &FrozenMemtable) -> Result<()> {
+    fn catch_up(&self, stream: StreamId, frozen: &FrozenMemtable) -> Result<()> {
         // The WAL position sorts first, so the first piece has copied it.
         let progress = progress_rows(stream, frozen.progress);
         let is_copied = |row_key: &[u8]| Some(row_key) <= self.cursor.as_deref();
         let memtable = &frozen.memtable;
-        self.fresh
+        self.target
             .write_memtable(memtable, &is_copied, &progress, &self.packed)?;
         Ok(())
     }

@@ -209,8 +209,8 @@ pub(crate) fn import(inner: &Instance, rows: &mut Import) -> Result<Option<Dupli
         return Ok(None);
     }
     rows.sort();
-    if let Some(taken) = rows.first_duplicate() {
-        return Ok(Some(taken));
+    if let Some(duplicate) = rows.first_duplicate() {
+        return Ok(Some(duplicate));
     }
     let _importing = lock(&inner.sweeper.importing);
     let _file_lock = inner.file.lock_file()?;
@@ -230,8 +230,8 @@ pub(crate) fn import(inner: &Instance, rows: &mut Import) -> Result<Option<Dupli
     let published = inner.pipeline.last_published();
     let btree = &published.stored.btree;
     let written = btree.import(rows.rows(), &inner.checkpointer.packed_tables());
-    let after = match written.map_err(|error| inner.checkpointer.writing_failed(error))? {
-        ControlFlow::Break(taken) => return Ok(Some(taken)),
+    let after = match written.map_err(|error| inner.checkpointer.on_write_error(error))? {
+        ControlFlow::Break(duplicate) => return Ok(Some(duplicate)),
         ControlFlow::Continue(after) => after,
     };
     inner.checkpointer.publish_tree(after, btree);

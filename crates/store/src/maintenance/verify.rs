@@ -212,7 +212,7 @@ fn visit(
                 between: None,
                 detail: format!("the value under key {} is damaged", display_key(key)),
             }),
-            ScanItem::Lost(lost) => report.problems.push(Problem {
+            ScanItem::LostPage(lost) => report.problems.push(Problem {
                 table: name(lost.table),
                 key: None,
                 between: Some(lost.keys.clone()),

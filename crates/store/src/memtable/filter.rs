@@ -32,7 +32,7 @@ impl BloomFilter {
     }
 
     /// Returns whether a row may have been added.
-    pub(crate) fn may_hold(&self, row_key: &[u8]) -> bool {
+    pub(crate) fn may_contain(&self, row_key: &[u8]) -> bool {
         let (word, bits) = self.probe(row_key);
         word.load(Ordering::Relaxed) & bits == bits
     }
@@ -64,8 +64,8 @@ mod tests {
             for number in 0..1_000 {
                 filter.add(&key(number));
             }
-            assert!((0..1_000).all(|number| filter.may_hold(&key(number))));
-            let wrong = (1_000..11_000).filter(|number| filter.may_hold(&key(*number)));
+            assert!((0..1_000).all(|number| filter.may_contain(&key(number))));
+            let wrong = (1_000..11_000).filter(|number| filter.may_contain(&key(*number)));
             let wrong = wrong.count();
             assert!(wrong < 800, "{wrong} of 10,000 with {length} bytes");
         }

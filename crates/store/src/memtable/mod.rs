@@ -128,7 +128,7 @@ impl Memtable {
     }
 
     /// Like `add`, for the rows of a WAL record. Their keys must be distinct.
-    pub(crate) fn add_logged<'w>(
+    pub(crate) fn add_replayed<'w>(
         &self,
         rows: impl Iterator<Item = (TableId, &'w [u8], Option<&'w [u8]>)>,
         version: u64,
@@ -224,7 +224,7 @@ impl Memtable {
     }
 
     /// Removes a row that will never be published, if it was added.
-    pub(crate) fn withdraw(&self, table: TableId, key: &[u8], number: u64) {
+    pub(crate) fn undo(&self, table: TableId, key: &[u8], number: u64) {
         if let Entry::Occupied(mut entry) =
             write(&self.rows).entry(with_row_key(table, key, Key::new))
             && let Some(version) = entry
@@ -250,7 +250,7 @@ impl Memtable {
 
     /// Returns whether a checkpoint is due: the memtable is full, or its tombstones have cost readers more than a
     /// checkpoint would.
-    pub(crate) fn is_large(&self, bytes_max: usize) -> bool {
+    pub(crate) fn needs_checkpoint(&self, bytes_max: usize) -> bool {
         let (fixed, bytes_each) = CHECKPOINT_TOMBSTONES;
         self.bytes() >= bytes_max
             || self.skipped_tombstones.load(Relaxed) > fixed + self.bytes() / bytes_each
@@ -265,7 +265,7 @@ impl Memtable {
         if self
             .filter
             .get()
-            .is_some_and(|filter| !filter.may_hold(row_key))
+            .is_some_and(|filter| !filter.may_contain(row_key))
         {
             return None;
         }

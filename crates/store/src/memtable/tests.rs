@@ -72,9 +72,9 @@ fn a_rollback_keeps_other_versions() {
     let bytes = memtable.bytes();
     add(&memtable, &[1], 2, None);
     add(&memtable, &[2], 2, Some(&[20]));
-    memtable.withdraw(TABLE, &[1], 2);
-    memtable.withdraw(TABLE, &[2], 2);
-    memtable.withdraw(TABLE, &[3], 2);
+    memtable.undo(TABLE, &[1], 2);
+    memtable.undo(TABLE, &[2], 2);
+    memtable.undo(TABLE, &[3], 2);
     assert_eq!(memtable.bytes(), bytes);
     add(&memtable, &[2], 3, Some(&[21]));
     assert_eq!(
@@ -159,7 +159,7 @@ fn versions_may_be_added_out_of_order() {
     for version in [2, 4, 1, 3] {
         add(&memtable, &[1], version.into(), Some(&[version]));
     }
-    memtable.withdraw(TABLE, &[1], 3);
+    memtable.undo(TABLE, &[1], 3);
     let found = (1..=4).map(|version| {
         memtable
             .find(&row_key(&[1]), version)
@@ -180,7 +180,7 @@ fn often_skipped_tombstones_trigger_a_checkpoint() {
             memtable.range(1, ALL_KEYS, Direction::Ascending).count(),
             1_000
         );
-        memtable.is_large(1 << 20)
+        memtable.needs_checkpoint(1 << 20)
     };
     assert!(matches!((0..200).find(is_large_after_reading), Some(10..)));
 }

@@ -22,12 +22,12 @@ pub(crate) struct FileRange<'a> {
     direction: Direction,
     skips_damage: bool,
     /// Replaces the current row.
-    lost: Option<Box<Lost>>,
+    lost: Option<Box<LostPage>>,
 }
 
 /// Rows of a table that cannot be read, because the page that has them is damaged.
 #[derive(Clone, Debug)]
-pub(crate) struct Lost {
+pub(crate) struct LostPage {
     pub(crate) table: TableId,
     /// A key after all lost rows in scan order, and before the next readable one.
     sort_key: Vec<u8>,
@@ -44,7 +44,7 @@ pub(crate) enum ScanItem<'r> {
         /// The key that an intact row would be returned with.
         sort_key: &'r [u8],
     },
-    Lost(&'r Lost),
+    LostPage(&'r LostPage),
 }
 
 impl<'r> ScanItem<'r> {
@@ -53,7 +53,7 @@ impl<'r> ScanItem<'r> {
         match self {
             Self::Intact(key, _) => key,
             Self::Damaged { sort_key, .. } => sort_key,
-            Self::Lost(lost) => &lost.sort_key,
+            Self::LostPage(lost) => &lost.sort_key,
         }
     }
 }
@@ -104,7 +104,7 @@ impl<'a> FileRange<'a> {
         Ok(())
     }
 
-    /// Returns the key of the current row, and whether that is a [`Lost`].
+    /// Returns the key of the current row, and whether that is a [`LostPage`].
     #[inline]
     pub(crate) fn sort_key(&self) -> Option<(&[u8], bool)> {
         if let Some(lost) = &self.lost {
@@ -121,7 +121,7 @@ impl<'a> FileRange<'a> {
     #[inline]
     pub(crate) fn row(&self) -> Option<ScanItem<'_>> {
         if let Some(lost) = &self.lost {
-            return Some(ScanItem::Lost(lost));
+            return Some(ScanItem::LostPage(lost));
         }
         let (cursor, (sort_key, _)) = (self.cursor.as_ref()?, self.sort_key()?);
         if let Some(value) = cursor.value() {
@@ -136,7 +136,7 @@ impl<'a> FileRange<'a> {
     }
 
     #[cold]
-    fn describe_loss(&self, table: TableId) -> Lost {
+    fn describe_loss(&self, table: TableId) -> LostPage {
         let (lower, upper) = self.cursor.as_ref().map(Cursor::fences).unwrap_or_default();
         let of_table = |row_key: &[u8]| {
             split_row_key(row_key)
@@ -161,7 +161,7 @@ impl<'a> FileRange<'a> {
                 .and_then(of_table)
                 .map_or_else(Vec::new, |lower| [&lower[..], &[0]].concat()),
         };
-        Lost {
+        LostPage {
             table,
             sort_key,
             keys: keys.unwrap_or_default(),

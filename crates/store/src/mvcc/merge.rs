@@ -67,7 +67,7 @@ pub(crate) struct Merge<'a> {
     layers: Vec<Layer<'a>>,
     pub(crate) stored: FileRange<'a>,
     /// Whether `stored` is at a row that was not passed yet, or at its end.
-    is_ahead: bool,
+    is_peeked: bool,
     direction: Direction,
 }
 
@@ -85,7 +85,7 @@ impl<'a> Merge<'a> {
         Self {
             layers: layers.collect(),
             stored,
-            is_ahead: false,
+            is_peeked: false,
             direction,
         }
     }
@@ -96,10 +96,10 @@ impl<'a> Merge<'a> {
         mut visitor: &mut dyn FnMut(ScanItem<'_>) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
         while let Some(first) = self.first_layer() {
-            self.read_ahead()?;
+            self.peek_stored()?;
             let order = self.order_of_stored(self.layers[first].key().unwrap_or_default());
             let flow = if order.is_lt() {
-                self.is_ahead = false;
+                self.is_peeked = false;
                 self.stored
                     .row()
                     .map_or(ControlFlow::Continue(()), &mut visitor)
@@ -109,7 +109,7 @@ impl<'a> Merge<'a> {
                 #[cfg(debug_assertions)]
                 let returned = row.map(|row| row.sort_key().to_vec());
                 let flow = row.map_or(ControlFlow::Continue(()), &mut visitor);
-                self.pass(first, order.is_eq());
+                self.skip_key(first, order.is_eq());
                 #[cfg(debug_assertions)]
                 self.check(returned.as_deref());
                 flow
@@ -119,8 +119,8 @@ impl<'a> Merge<'a> {
             }
         }
         loop {
-            self.read_ahead()?;
-            self.is_ahead = false;
+            self.peek_stored()?;
+            self.is_peeked = false;
             match self.stored.row().map(&mut visitor) {
                 None => return Ok(ControlFlow::Continue(())),
                 Some(ControlFlow::Break(())) => return Ok(ControlFlow::Break(())),
@@ -129,8 +129,8 @@ impl<'a> Merge<'a> {
         }
     }
 
-    fn read_ahead(&mut self) -> Result<()> {
-        if !std::mem::replace(&mut self.is_ahead, true) {
+    fn peek_stored(&mut self) -> Result<()> {
+        if !std::mem::replace(&mut self.is_peeked, true) {
             self.stored.advance()?;
         }
         Ok(())
@@ -175,10 +175,10 @@ impl<'a> Merge<'a> {
         for layer in layers[..1].iter().chain(others) {
             value = match layer {
                 Layer::Writes { head, .. } => match head {
-                    Some((_, effect)) => value.under(effect),
+                    Some((_, effect)) => value.apply_older(effect),
                     None => value,
                 },
-                Layer::Memory(range, _) => value.under_row(range.value()),
+                Layer::Memory(range, _) => value.apply_older_row(range.value()),
             };
         }
         let below = match (&value, below) {
@@ -186,13 +186,15 @@ impl<'a> Merge<'a> {
             (_, Some(ScanItem::Intact(_, below))) => Some(below),
             _ => None,
         };
-        value.over(below).map(|value| ScanItem::Intact(key, value))
+        value
+            .with_base(below)
+            .map(|value| ScanItem::Intact(key, value))
     }
 
     /// Moves every layer past the key of the `first`, and past the row that was read ahead if it has the same key.
-    fn pass(&mut self, first: usize, with_stored: bool) {
+    fn skip_key(&mut self, first: usize, with_stored: bool) {
         if with_stored {
-            self.is_ahead = false;
+            self.is_peeked = false;
         }
         if let Some((first, others)) = self.layers[first..].split_first_mut() {
             for layer in others {
@@ -213,7 +215,7 @@ impl<'a> Merge<'a> {
                 "1: a layer stayed behind"
             );
         }
-        if self.is_ahead {
+        if self.is_peeked {
             assert!(
                 self.order_of_stored(returned).is_gt(),
                 "1: the rows stayed behind"
@@ -231,7 +233,7 @@ pub(crate) enum Resolution<'a> {
 
 impl<'a> Resolution<'a> {
     /// Applies the effect of the next older layer.
-    pub(crate) fn under(self, effect: &'a Effect) -> Self {
+    pub(crate) fn apply_older(self, effect: &'a Effect) -> Self {
         let least = match self {
             Self::Open(least) => least,
             decided @ Self::Decided(_) => return decided,
@@ -244,7 +246,7 @@ impl<'a> Resolution<'a> {
     }
 
     /// Applies a memtable row or tombstone.
-    pub(crate) fn under_row(self, value: Option<&'a [u8]>) -> Self {
+    pub(crate) fn apply_older_row(self, value: Option<&'a [u8]>) -> Self {
         match self {
             Self::Open(least) => Self::Decided(least.max(value)),
             decided @ Self::Decided(_) => decided,
@@ -252,7 +254,7 @@ impl<'a> Resolution<'a> {
     }
 
     /// Returns the final value, given the one below all layers.
-    pub(crate) fn over<'b>(self, stored: Option<&'b [u8]>) -> Option<&'b [u8]>
+    pub(crate) fn with_base<'b>(self, stored: Option<&'b [u8]>) -> Option<&'b [u8]>
     where
         'a: 'b,
     {
@@ -266,7 +268,7 @@ impl<'a> Resolution<'a> {
     pub(crate) fn finish(self, stored: Option<Vec<u8>>) -> Option<Vec<u8>> {
         match self {
             Self::Open(None) => stored,
-            value => value.over(stored.as_deref()).map(<[u8]>::to_vec),
+            value => value.with_base(stored.as_deref()).map(<[u8]>::to_vec),
         }
     }
 }
@@ -278,7 +280,7 @@ mod tests {
     fn resolve(layers: &[&Effect], stored: Option<&[u8]>) -> Option<Vec<u8>> {
         let mut value = Resolution::Open(None);
         for effect in layers {
-            value = value.under(effect);
+            value = value.apply_older(effect);
         }
         value.finish(stored.map(<[u8]>::to_vec))
     }

@@ -10,4 +10,4 @@ pub(crate) use self::file_range::ScanItem;
 pub(crate) use self::merge::{Layer, Merge, Resolution};
 pub use self::read::{Entries, Read};
 pub use self::snapshot::Snapshot;
-pub(crate) use self::version::{FileVersion, FrozenMemtable, Version, missing};
+pub(crate) use self::version::{FileVersion, FrozenMemtable, Version, table_missing};

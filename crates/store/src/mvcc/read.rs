@@ -148,7 +148,7 @@ impl<'a> Entries<'a> {
                 ScanItem::Damaged { table, key, .. } => {
                     visitor(key, Err(published.damaged(table, key)))
                 }
-                ScanItem::Lost(lost) => visitor(row.sort_key(), Err(published.lost(lost))),
+                ScanItem::LostPage(lost) => visitor(row.sort_key(), Err(published.lost(lost))),
             };
             visited.unwrap_or_else(|error| {
                 failure = Some(error);

@@ -9,7 +9,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::file_range::{FileRange, Lost};
+use super::file_range::{FileRange, LostPage};
 use super::{Entries, Layer, Merge};
 use crate::btree::{BTreeFile, Cursor, FileInfo, Tree};
 use crate::catalog::Catalog;
@@ -39,7 +39,7 @@ impl FileVersion {
     }
 
     /// Returns a copy without the tree, for a file that is about to be closed.
-    pub(crate) fn without_rows(&self) -> Self {
+    pub(crate) fn without_tree(&self) -> Self {
         Self {
             tree: None,
             btree: Arc::clone(&self.btree),
@@ -115,7 +115,7 @@ impl Version {
         if self.catalog.contains(table) {
             Ok(())
         } else {
-            Err(missing(self.info(), table))
+            Err(table_missing(self.info(), table))
         }
     }
 
@@ -186,7 +186,7 @@ impl Version {
         range: KeyRange<'_>,
         direction: Direction,
     ) -> Vec<Layer<'_>> {
-        if self.is_all_stored() {
+        if self.is_checkpointed() {
             return Vec::new();
         }
         let layers = with_row_range(table, range, |rows| {
@@ -202,7 +202,7 @@ impl Version {
     }
 
     /// Returns whether nothing is in memory, so that reading the file is enough.
-    pub(crate) fn is_all_stored(&self) -> bool {
+    pub(crate) fn is_checkpointed(&self) -> bool {
         self.memtables().next().is_none()
     }
 
@@ -269,7 +269,7 @@ impl Version {
 
     /// Returns the error for a damaged page.
     #[cold]
-    pub(crate) fn lost(&self, lost: &Lost) -> Error {
+    pub(crate) fn lost(&self, lost: &LostPage) -> Error {
         Error::DamagedPage {
             database: self.info().database.clone(),
             table: self.catalog.describe(lost.table),
@@ -279,7 +279,7 @@ impl Version {
 }
 
 #[cold]
-pub(crate) fn missing(info: &FileInfo, table: TableId) -> Error {
+pub(crate) fn table_missing(info: &FileInfo, table: TableId) -> Error {
     Error::TableMissing {
         database: info.database.clone(),
         table,

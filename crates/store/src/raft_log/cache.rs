@@ -27,13 +27,13 @@ pub(crate) struct RaftLogCache {
     /// The number of the last hard state record.
     pub(super) state_record: u64,
     /// Whether the start of the log has advanced without a record in the WAL.
-    pub(super) has_jumped: bool,
+    pub(super) has_unlogged_start: bool,
     /// The number of the last record.
     pub(crate) last_record: u64,
     /// The leadership and index of the last entry, if it is an accepted proposal.
     pub(super) last_accepted: Option<(u64, LogIndex)>,
     /// Whether a snapshot has replaced the database.
-    pub(super) has_ended: bool,
+    pub(super) is_closed: bool,
 }
 
 impl RaftLogCache {
@@ -45,7 +45,7 @@ impl RaftLogCache {
         };
         cache.last_record = records.last().map_or(0, |last| last.progress.records);
         if let Some(record) = records.iter().rfind(|record| record.kind == HARD_STATE) {
-            cache.state = Arc::new(files.open_record(record)?.into_owned());
+            cache.state = Arc::new(files.decrypt_record(record)?.into_owned());
             cache.state_record = record.progress.records;
             let (term, index) = (record.term, record.progress.index);
             cache.purge(EntryId { term, index });
@@ -58,7 +58,7 @@ impl RaftLogCache {
             if index <= cache.purged.index {
                 cache.entries.clear();
             } else if !is_behind_gap
-                && let Some(entry) = Entry::of(record, files.open_record(record)?.into_owned())
+                && let Some(entry) = Entry::of(record, files.decrypt_record(record)?.into_owned())
             {
                 cache.push(record.progress.records, entry);
             }
@@ -70,12 +70,12 @@ impl RaftLogCache {
     pub(crate) fn advance_start(&mut self, id: EntryId) {
         if self.last().index < id.index {
             self.purge(id);
-            self.has_jumped = true;
+            self.has_unlogged_start = true;
         }
     }
 
     /// Returns the number of the last record that is not needed any more.
-    pub(super) fn unneeded(&self) -> u64 {
+    pub(super) fn last_obsolete(&self) -> u64 {
         let first = self.entries.get(self.count_up_to(self.released.index));
         let first = first.map_or(u64::MAX, |(record, _)| *record);
         let first = match self.state_record {

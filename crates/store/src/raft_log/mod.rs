@@ -20,7 +20,7 @@ pub(crate) use self::entry::{last_entry, read_members, set_members};
 use crate::encryption::MasterKeys;
 use crate::error::{Error, Result};
 use crate::files::{DatabaseFiles, SNAPSHOT_FILE};
-use crate::ids::{LogIndex, Progress, Stream};
+use crate::ids::{LogIndex, Progress, StreamId};
 use crate::sync::lock;
 use crate::wal::{EMPTY_ENTRY, ENTRY, HARD_STATE, MEMBERS_ENTRY, Wal, WalClient, encode_entry};
 
@@ -35,7 +35,7 @@ pub struct SyncPoint(u64);
 pub struct RaftLog {
     database: String,
     wal: Arc<Wal>,
-    stream: Stream,
+    stream: StreamId,
     keys: OnceLock<MasterKeys>,
     cache: Mutex<RaftLogCache>,
     /// The state of an incoming snapshot.
@@ -43,14 +43,19 @@ pub struct RaftLog {
 }
 
 impl RaftLog {
-    pub(crate) fn new(database: &str, wal: &Arc<Wal>, stream: Stream, cache: RaftLogCache) -> Self {
+    pub(crate) fn new(
+        database: &str,
+        wal: &Arc<Wal>,
+        stream: StreamId,
+        cache: RaftLogCache,
+    ) -> Self {
         Self {
             database: database.to_owned(),
             wal: Arc::clone(wal),
             stream,
             keys: OnceLock::new(),
             cache: Mutex::new(cache),
-            incoming: Mutex::new(IncomingSnapshot::Nothing),
+            incoming: Mutex::new(IncomingSnapshot::Idle),
         }
     }
 
@@ -109,7 +114,7 @@ impl RaftLog {
     pub fn append(&self, steps: impl IntoIterator<Item = (EntryId, Step)>) -> Result<()> {
         let mut cache = lock(&self.cache);
         for (id, step) in steps {
-            let (content, taken) = match step {
+            let (content, accepted) = match step {
                 Step::Known(content) => (content, None),
                 Step::Proposed(proposal) => cache.accept(id, &proposal),
             };
@@ -125,7 +130,7 @@ impl RaftLog {
                 sequence: entry.sequence(),
             };
             self.enqueue(&mut cache, progress, (kind, id.term), &content)?;
-            cache.last_accepted = taken;
+            cache.last_accepted = accepted;
             let record = cache.last_record;
             cache.push(record, entry);
         }
@@ -139,7 +144,7 @@ impl RaftLog {
         kind: (u8, u64),
         content: &Arc<Vec<u8>>,
     ) -> Result<()> {
-        if cache.has_ended {
+        if cache.is_closed {
             return Err(Error::Closed);
         }
         let mut record = encode_entry(self.stream, progress, kind, content);
@@ -230,8 +235,8 @@ impl RaftLog {
         let mut cache = lock(&self.cache);
         let client = Arc::downgrade(self);
         self.wal
-            .register(self.stream, &self.database, cache.unneeded(), client);
-        if std::mem::take(&mut cache.has_jumped) {
+            .register(self.stream, &self.database, cache.last_obsolete(), client);
+        if std::mem::take(&mut cache.has_unlogged_start) {
             // The next entry's sync makes this durable.
             self.save_state(&mut cache)?;
         }
@@ -239,8 +244,8 @@ impl RaftLog {
     }
 
     /// Refuses further appends, because a snapshot replaces the database.
-    pub(crate) fn end(&self) {
-        lock(&self.cache).has_ended = true;
+    pub(crate) fn close(&self) {
+        lock(&self.cache).is_closed = true;
     }
 
     /// Discards the stream from the WAL.
@@ -269,7 +274,7 @@ impl RaftLog {
         if cache.released != cache.saved_released || (1..=record).contains(&cache.state_record) {
             self.save_state(&mut cache)?;
         }
-        let (unneeded, point) = (cache.unneeded(), cache.enqueued);
+        let (unneeded, point) = (cache.last_obsolete(), cache.enqueued);
         drop(cache);
         // The only durable copy of the vote may be in a segment that is about to be removed.
         self.sync_up_to(point)?;
@@ -288,7 +293,7 @@ impl RaftLog {
             && last_entry.is_none_or(|now| now > then)
         {
             files.discard(SNAPSHOT_FILE);
-            *incoming = IncomingSnapshot::Nothing;
+            *incoming = IncomingSnapshot::Idle;
         }
     }
 }
@@ -304,7 +309,7 @@ impl WalClient for RaftLog {
 /// The state of a replica's incoming snapshot file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IncomingSnapshot {
-    Nothing,
+    Idle,
     InProgress,
     /// Holds the replica's last entry at the start of the transfer.
     Interrupted(EntryId),

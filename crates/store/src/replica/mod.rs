@@ -29,7 +29,7 @@ use crate::raft_log::{
     Content, Entry, EntryId, Members, Proposal, RaftLog, last_entry, read_members,
 };
 use crate::registry::Registry;
-use crate::txn::{Kind, Plan, Quorum};
+use crate::txn::{Plan, Quorum, WriteKind};
 use crate::wal::WalClient;
 
 /// A callback that adds node-local writes to an entry from another leader.
@@ -152,7 +152,7 @@ impl Replica {
         self.inner.pipeline.check_usable()?;
         self.raft_log.sync()?;
         if self.inner.pipeline.is_stalled() {
-            self.inner.checkpointer.step()?;
+            self.inner.checkpointer.flush_frozen()?;
         }
         Ok(())
     }
@@ -170,7 +170,7 @@ impl Replica {
             .read(after, up_to)
             .iter()
             .try_for_each(|entry| {
-                if !self.has_planned(entry) {
+                if !self.is_own_proposal(entry) {
                     return self.apply_foreign(entry, local_effects);
                 }
                 self.quorum().commit(entry.id.index);
@@ -201,7 +201,7 @@ impl Replica {
     }
 
     /// Returns whether `entry` is this node's own queued proposal.
-    fn has_planned(&self, entry: &Entry) -> bool {
+    fn is_own_proposal(&self, entry: &Entry) -> bool {
         matches!(entry.content, Content::Writes(_))
             && entry.id.term == self.quorum().term()
             && entry.id.index <= self.inner.pipeline.last_index()
@@ -221,12 +221,12 @@ impl Replica {
             });
             pipeline.roll_back(self.quorum().committed(), &cause);
         }
-        let submitted = self
-            .inner
-            .submit(Kind::Foreign(entry.sequence()), true, &mut |plan| {
-                plan.follow(entry)?;
-                local_effects(plan, entry)
-            });
+        let submitted =
+            self.inner
+                .submit(WriteKind::Foreign(entry.sequence()), true, &mut |plan| {
+                    plan.apply_foreign(entry)?;
+                    local_effects(plan, entry)
+                });
         // It is known to be committed, so there is nothing to wait for.
         let mut pending = submitted?;
         pending.take_result()?;

@@ -5,25 +5,25 @@ use std::sync::Arc;
 
 use super::Replica;
 use crate::error::{Error, Result};
-use crate::ids::{Stream, TableId};
+use crate::ids::{StreamId, TableId};
 use crate::instance::Instance;
 use crate::metadata::RAFT_LOG_KEY;
 use crate::raft_log::{EntryId, RaftLog, RaftLogCache, last_entry, set_members};
 use crate::store::Store;
 use crate::sync::lock;
-use crate::txn::{Admission, Draft, Kind};
+use crate::txn::{Admission, Draft, WriteKind};
 use crate::write_set::Writes;
 
 impl Store {
     /// Converts a database into a replicated one. Open handles stay valid.
     ///
-    /// `founders` is the initial [membership](crate::Content::Members) if this node's data bootstraps the Raft group,
+    /// `initial_members` is the initial [membership](crate::Content::Members) if this node's data bootstraps the Raft group,
     /// and `None` on a joining node.
     ///
     /// # Errors
     ///
     /// Those of [`database`](Self::database) and of writing; [`Error::ReadOnly`] also for a store in memory.
-    pub fn replicate(&self, name: &str, founders: Option<&[u8]>) -> Result<()> {
+    pub fn replicate(&self, name: &str, initial_members: Option<&[u8]>) -> Result<()> {
         let inner = self.database(name)?.inner;
         let wal = match &self.registry.wal {
             Some(wal) if !inner.checkpointer.read_only => wal,
@@ -36,8 +36,8 @@ impl Store {
         if inner.raft_log().is_some() {
             return Ok(());
         }
-        let stream = Stream::pick();
-        record_replication(&inner, stream, founders)?;
+        let stream = StreamId::random();
+        record_replication(&inner, stream, initial_members)?;
         let _file_lock = lock(&inner.checkpointer.file_lock);
         // The file must name the Raft log's stream before the WAL has any record of it.
         let flush = || inner.checkpointer.flush_locked();
@@ -52,7 +52,7 @@ impl Store {
             let _ = inner.checkpointer.raft_log.set(raft_log);
             Ok(())
         })?;
-        if let (Some(quorum), Some(_)) = (inner.pipeline.quorum(), founders) {
+        if let (Some(quorum), Some(_)) = (inner.pipeline.quorum(), initial_members) {
             // The founder accepts writes after its first election.
             quorum.expect_lead(true);
         }
@@ -76,16 +76,20 @@ impl Store {
 }
 
 /// Records in the database that it is replicated, with its Raft log in `stream`.
-fn record_replication(inner: &Instance, stream: Stream, founders: Option<&[u8]>) -> Result<()> {
+fn record_replication(
+    inner: &Instance,
+    stream: StreamId,
+    initial_members: Option<&[u8]>,
+) -> Result<()> {
     inner.check_write()?;
     let head = inner.file.head()?;
     let mut writes = Writes::default();
-    if let Some(founders) = founders {
+    if let Some(initial_members) = initial_members {
         let index = head.tail.progress.index;
-        set_members(&mut writes, EntryId { term: 0, index }, founders);
+        set_members(&mut writes, EntryId { term: 0, index }, initial_members);
     }
     writes.put(TableId::NODE_META, RAFT_LOG_KEY, &stream.0.to_be_bytes());
-    let draft = Draft::internal(Kind::Internal, writes, None);
+    let draft = Draft::internal(WriteKind::Internal, writes, None);
     match inner.checkpointer.admit(draft, &head)? {
         Admission::Admitted(entry) => inner.finish(&entry, false),
         _ => Err(Error::Closed),

@@ -13,14 +13,14 @@ use crate::rows::{KeyRange, Row, TABLE_BYTES};
 pub type BlockHash = fn(&[u8]) -> [u8; 32];
 
 /// All rows of a key range.
-pub(super) struct Part<'a> {
+pub(super) struct Chunk<'a> {
     after: &'a [u8],
     /// Empty if the range has no end.
     through: &'a [u8],
     rows: &'a [u8],
 }
 
-impl<'a> Part<'a> {
+impl<'a> Chunk<'a> {
     /// Returns `None` unless the rows are intact, ascend, and lie in the range.
     pub fn decode(mut rows: &'a [u8]) -> Option<Self> {
         let (after, through) = take_pair(&mut rows)?;

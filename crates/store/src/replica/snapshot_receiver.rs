@@ -6,18 +6,18 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::snapshot_format::{BlockHash, Part, push_pair};
+use super::snapshot_format::{BlockHash, Chunk, push_pair};
 use super::{RaftSnapshotMeta, Replica};
 use crate::btree::{BTreeFile, Cursor, PackedTables};
 use crate::error::{Error, Result};
 use crate::files::{DatabaseFiles, SNAPSHOT_FILE};
-use crate::ids::{Progress, Stream, TableId};
+use crate::ids::{Progress, StreamId, TableId};
 use crate::metadata::{NAME_KEY, RAFT_LOG_KEY, progress_rows};
 use crate::raft_log::{EntryId, IncomingSnapshot, RaftLog};
 use crate::rows::{Direction, split_row_key};
 use crate::store::Store;
 use crate::sync::lock;
-use crate::txn::Stop;
+use crate::txn::StopReason;
 
 /// The bytes of rows per digest. One changed row causes this much to be resent.
 const BLOCK_BYTES: usize = 32 << 10;
@@ -33,14 +33,14 @@ pub struct SnapshotReceiver {
     raft_log: Arc<RaftLog>,
     last_entry: EntryId,
     /// None when it is closed.
-    fresh: Option<Arc<BTreeFile>>,
+    target: Option<Arc<BTreeFile>>,
     /// Whether the file is retained for the next attempt.
-    is_kept: bool,
+    is_resumable: bool,
     /// The last key that has a digest, until all have one.
     compared: Option<Vec<u8>>,
     /// Parts that are not committed.
-    parts: Vec<Vec<u8>>,
-    parts_bytes: usize,
+    chunks: Vec<Vec<u8>>,
+    pending_bytes: usize,
     is_packed: fn(&str) -> bool,
     packed: PackedTables,
     done_bytes: u64,
@@ -58,16 +58,16 @@ impl SnapshotReceiver {
     /// Read errors. The partial snapshot is then discarded.
     pub fn next_digests(mut self, hash: BlockHash) -> Result<(Self, Vec<u8>)> {
         let (mut digests, mut block, mut bytes) = (Vec::new(), Vec::new(), 0);
-        let (Some(fresh), Some(after)) = (&self.fresh, self.compared.take()) else {
+        let (Some(target), Some(after)) = (&self.target, self.compared.take()) else {
             return Ok((self, digests));
         };
-        self.is_kept = false;
+        self.is_resumable = false;
         let mut last = Vec::new();
-        let tree = fresh.tree()?;
+        let tree = target.tree()?;
         let range = (Bound::Excluded(&after[..]), Bound::Unbounded);
         let mut rows = Cursor::new(&tree, range, Direction::Ascending);
         while bytes < Self::COMPARED_BYTES && rows.advance()? {
-            let damaged = || fresh.info.corrupted("a row does not match its checksum");
+            let damaged = || target.info.corrupted("a row does not match its checksum");
             let (row_key, value) = (rows.key(), rows.value().ok_or_else(damaged)?);
             push_pair(row_key, value, &mut block);
             row_key.clone_into(&mut last);
@@ -80,7 +80,7 @@ impl SnapshotReceiver {
         if !block.is_empty() {
             push_pair(&last, &hash(&block), &mut digests);
         }
-        self.is_kept = true;
+        self.is_resumable = true;
         self.done_bytes += (bytes + block.len()) as u64;
         self.compared = (!digests.is_empty()).then_some(last);
         Ok((self, digests))
@@ -91,22 +91,22 @@ impl SnapshotReceiver {
     /// # Errors
     ///
     /// Write errors, and [`Error::Corrupted`] for a malformed part. The partial snapshot is then discarded.
-    pub fn write(mut self, part: Vec<u8>) -> Result<Self> {
-        let is_first = !std::mem::take(&mut self.is_kept);
-        let fresh = self.fresh.as_ref().ok_or(Error::Closed)?;
-        let Some(is_last) = Part::decode(&part).map(|part| part.is_last()) else {
-            return Err(fresh.info.corrupted("a snapshot part is malformed"));
+    pub fn write(mut self, chunk: Vec<u8>) -> Result<Self> {
+        let is_first = !std::mem::take(&mut self.is_resumable);
+        let target = self.target.as_ref().ok_or(Error::Closed)?;
+        let Some(is_last) = Chunk::decode(&chunk).map(|chunk| chunk.is_last()) else {
+            return Err(target.info.corrupted("a snapshot part is malformed"));
         };
         if self.compared.is_none() {
-            self.done_bytes += part.len() as u64;
+            self.done_bytes += chunk.len() as u64;
         }
         // A short part may remove a whole block.
-        self.parts_bytes += part.len().max(BLOCK_BYTES);
-        self.parts.push(part);
+        self.pending_bytes += chunk.len().max(BLOCK_BYTES);
+        self.chunks.push(chunk);
         // A file that is kept has at least one commit.
-        if is_first || is_last || self.parts_bytes >= COMMIT_BYTES {
-            let parts = self.parts.iter().filter_map(|part| Part::decode(part));
-            for row in parts.clone().flat_map(Part::rows) {
+        if is_first || is_last || self.pending_bytes >= COMMIT_BYTES {
+            let chunks = self.chunks.iter().filter_map(|chunk| Chunk::decode(chunk));
+            for row in chunks.clone().flat_map(Chunk::rows) {
                 // The catalog comes before the tables that it names.
                 if let Some((TableId::CATALOG, name)) = split_row_key(row.row_key)
                     && let Some(table) = TableId::from_bytes(row.value)
@@ -115,15 +115,15 @@ impl SnapshotReceiver {
                     self.packed.insert(table);
                 }
             }
-            fresh.replace(
-                parts.clone().map(|part| part.range()),
-                parts.flat_map(Part::rows),
+            target.replace(
+                chunks.clone().map(|chunk| chunk.range()),
+                chunks.flat_map(Chunk::rows),
                 &self.packed,
             )?;
-            self.parts.clear();
-            self.parts_bytes = 0;
+            self.chunks.clear();
+            self.pending_bytes = 0;
         }
-        self.is_kept = true;
+        self.is_resumable = true;
         Ok(self)
     }
 
@@ -135,10 +135,10 @@ impl SnapshotReceiver {
 
 impl Drop for SnapshotReceiver {
     fn drop(&mut self) {
-        let mut left = IncomingSnapshot::Nothing;
-        if self.fresh.take().is_some() {
+        let mut left = IncomingSnapshot::Idle;
+        if self.target.take().is_some() {
             let _ = self.files.close(false, false);
-            if self.is_kept && !self.raft_log.contains(self.state.last) {
+            if self.is_resumable && !self.raft_log.contains(self.state.last) {
                 left = IncomingSnapshot::Interrupted(self.last_entry);
             } else {
                 self.files.discard(SNAPSHOT_FILE);
@@ -166,31 +166,31 @@ impl Store {
         if before == IncomingSnapshot::InProgress {
             return Err(Error::SnapshotInProgress { database });
         }
-        let mut received = SnapshotReceiver {
+        let mut receiver = SnapshotReceiver {
             state,
             files: self.registry.files(name),
             last_entry: raft_log.last(),
             raft_log,
-            fresh: None,
-            is_kept: false,
+            target: None,
+            is_resumable: false,
             compared: None,
-            parts: Vec::new(),
-            parts_bytes: 0,
+            chunks: Vec::new(),
+            pending_bytes: 0,
             is_packed: self.registry.options.is_packed,
             packed: PackedTables::default(),
             done_bytes: 0,
         };
         let is_encrypted = state.is_encrypted || inner.files.is_encrypted();
         if state.last != EntryId::default()
-            && let Some(fresh) = received.files.open_snapshot(is_encrypted)
+            && let Some(target) = receiver.files.open_snapshot(is_encrypted)
         {
-            received.fresh = Some(fresh);
-            received.compared = Some(Vec::new());
-            received.is_kept = true;
+            receiver.target = Some(target);
+            receiver.compared = Some(Vec::new());
+            receiver.is_resumable = true;
         } else {
-            received.fresh = Some(received.files.create_snapshot(is_encrypted)?);
+            receiver.target = Some(receiver.files.create_snapshot(is_encrypted)?);
         }
-        Ok(received)
+        Ok(receiver)
     }
 
     /// Replaces the database by a complete snapshot. Node-local tables are lost, and must be rebuilt. Open handles then
@@ -200,27 +200,27 @@ impl Store {
     ///
     /// Those of [`replica`](Self::replica) and of writing. The database is then unchanged, or the store must be
     /// reopened.
-    pub fn install(&self, mut received: SnapshotReceiver) -> Result<()> {
-        let name = received.files.database.clone();
+    pub fn install(&self, mut receiver: SnapshotReceiver) -> Result<()> {
+        let name = receiver.files.database.clone();
         let inner = self.database(&name)?.inner;
-        let is_the_same = |raft_log: &&Arc<RaftLog>| Arc::ptr_eq(raft_log, &received.raft_log);
+        let is_the_same = |raft_log: &&Arc<RaftLog>| Arc::ptr_eq(raft_log, &receiver.raft_log);
         let Some(raft_log) = inner.raft_log().filter(is_the_same) else {
             return Err(Error::DatabaseNotFound(name));
         };
         let slot = self.registry.slot(&name)?;
         let mut slot = lock(&slot);
         self.registry.check_open()?;
-        received.is_kept = false;
-        if let Some(fresh) = &received.fresh {
-            write_end(fresh, &name, received.state, &raft_log.saved())?;
+        receiver.is_resumable = false;
+        if let Some(target) = &receiver.target {
+            write_metadata(target, &name, receiver.state, &raft_log.saved())?;
         }
-        received.files.close(false, true)?;
-        received.files.renew_keys_of(&[SNAPSHOT_FILE])?;
-        received.fresh = None;
-        raft_log.end();
+        receiver.files.close(false, true)?;
+        receiver.files.rewrap_keys_of(&[SNAPSHOT_FILE])?;
+        receiver.target = None;
+        raft_log.close();
         // The old file is obsolete, so a failure to close it on a full disk is harmless.
-        let _ = inner.close(Stop::Closed);
-        received.files.install_snapshot()?;
+        let _ = inner.close(StopReason::Closed);
+        receiver.files.install_snapshot()?;
         inner.forget_streams();
         *slot = None;
         Ok(())
@@ -228,8 +228,8 @@ impl Store {
 }
 
 /// Writes the file's own metadata, including Raft's hard state.
-fn write_end(
-    fresh: &BTreeFile,
+fn write_metadata(
+    target: &BTreeFile,
     database: &str,
     state: RaftSnapshotMeta,
     hard_state: &[u8],
@@ -239,13 +239,13 @@ fn write_end(
         index: state.last.index,
         sequence: state.sequence,
     };
-    let mut writes = progress_rows(Stream::pick(), progress);
+    let mut writes = progress_rows(StreamId::random(), progress);
     writes.put(TableId::META, NAME_KEY, database.as_bytes());
-    let raft_log = Stream::pick().0.to_be_bytes();
+    let raft_log = StreamId::random().0.to_be_bytes();
     writes.put(
         TableId::NODE_META,
         RAFT_LOG_KEY,
         &[&raft_log, hard_state].concat(),
     );
-    fresh.write(&writes).map(drop)
+    target.write(&writes).map(drop)
 }

@@ -17,7 +17,7 @@ use crate::raft_log::{EntryId, Members, read_members};
 use crate::rows::split_row_key;
 
 /// A part takes no more rows when it has this length.
-const PART_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// The metadata of a Raft snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub struct RaftSnapshot {
     /// Rows up to this key are read.
     after: Vec<u8>,
     /// The ranges that follow.
-    wanted: VecDeque<PendingRange>,
+    pending: VecDeque<PendingRange>,
 }
 
 /// A key range that starts after the previous one.
@@ -50,7 +50,7 @@ struct PendingRange {
 }
 
 /// Returns whether a row is replicated state, not metadata of this node's file.
-fn is_copied(published: &Version, table: TableId, key: &[u8]) -> bool {
+fn is_replicated(published: &Version, table: TableId, key: &[u8]) -> bool {
     match table {
         TableId::META => [NEXT_TABLE_KEY, TERM_KEY, MEMBERS_KEY].contains(&key),
         TableId::CATALOG => true,
@@ -69,7 +69,7 @@ impl RaftSnapshot {
                 is_encrypted,
             },
             after: Vec::new(),
-            wanted: [PendingRange::default()].into(),
+            pending: [PendingRange::default()].into(),
         }
     }
 
@@ -91,15 +91,15 @@ impl RaftSnapshot {
     /// differ, or all remaining rows if `digests` is empty. Returns `None` if they are malformed.
     #[must_use]
     pub fn compare(&mut self, mut digests: &[u8], hash: BlockHash) -> Option<()> {
-        self.wanted.clear();
+        self.pending.clear();
         if digests.is_empty() {
-            self.wanted.push_back(PendingRange::default());
+            self.pending.push_back(PendingRange::default());
         }
         let mut last = &self.after[..];
         while !digests.is_empty() {
             let (through, digest) = take_pair(&mut digests)?;
             last = (through > last).then_some(through)?;
-            self.wanted.push_back(PendingRange {
+            self.pending.push_back(PendingRange {
                 through: through.to_vec(),
                 digest: Some((hash, digest.try_into().ok()?)),
             });
@@ -116,11 +116,11 @@ impl RaftSnapshot {
         while let Some(PendingRange {
             mut through,
             digest,
-        }) = self.wanted.pop_front()
+        }) = self.pending.pop_front()
         {
             let mut rows = Vec::new();
             if let Some(last) = self.read(&through, &mut rows)? {
-                self.wanted.push_front(PendingRange {
+                self.pending.push_front(PendingRange {
                     through,
                     digest: None,
                 });
@@ -147,13 +147,13 @@ impl RaftSnapshot {
         let (mut last, mut outcome) = (Vec::new(), Ok(None));
         let _ = published.all_rows(Some(&self.after))?.visit(&mut |row| {
             outcome = match row {
-                ScanItem::Lost(page) => Err(published.lost(page)),
+                ScanItem::LostPage(page) => Err(published.lost(page)),
                 _ if is_beyond(row.sort_key()) => Ok(None),
                 ScanItem::Damaged { table, key, .. } => Err(published.damaged(table, key)),
-                ScanItem::Intact(..) if rows.len() >= PART_BYTES => Ok(Some(last.clone())),
+                ScanItem::Intact(..) if rows.len() >= CHUNK_BYTES => Ok(Some(last.clone())),
                 ScanItem::Intact(row_key, value) => {
                     if split_row_key(row_key)
-                        .is_some_and(|(table, key)| is_copied(published, table, key))
+                        .is_some_and(|(table, key)| is_replicated(published, table, key))
                     {
                         push_pair(row_key, value, rows);
                         row_key.clone_into(&mut last);

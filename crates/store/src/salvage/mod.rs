@@ -178,7 +178,7 @@ impl<'a> Salvage<'a> {
         has_wal: bool,
         mark: Mark<'_>,
     ) -> Result<(Salvaged, WalContinuation)> {
-        scan.rows(&mut |found| self.take(found))?;
+        scan.rows(&mut |found| self.add_finding(found))?;
         self.complete_system_rows(scan)?;
         let path = files.data_path();
         let Some(found) = self.system_rows.format() else {
@@ -207,13 +207,13 @@ impl<'a> Salvage<'a> {
         Ok((salvaged, continuation))
     }
 
-    fn take(&mut self, found: Finding<'_>) -> Result<()> {
+    fn add_finding(&mut self, found: Finding<'_>) -> Result<()> {
         match found {
             Finding::Row(row_key, value, is_certain) => match split_row_key(row_key) {
                 Some((table, _)) if table < TableId::FIRST => {
-                    self.system_rows.take(row_key, value, is_certain);
+                    self.system_rows.add(row_key, value, is_certain);
                 }
-                Some((table, key)) => self.take_row(table, key, value, is_certain)?,
+                Some((table, key)) => self.add_row(table, key, value, is_certain)?,
                 None => {}
             },
             Finding::Damaged(row_key) => {
@@ -232,7 +232,7 @@ impl<'a> Salvage<'a> {
         Ok(())
     }
 
-    fn take_row(
+    fn add_row(
         &mut self,
         table: TableId,
         key: &[u8],
@@ -288,7 +288,7 @@ impl<'a> Salvage<'a> {
             if let Finding::Row(row_key, value, _) = found
                 && split_row_key(row_key).is_some_and(|(table, _)| table < TableId::FIRST)
             {
-                self.system_rows.take(row_key, value, false);
+                self.system_rows.add(row_key, value, false);
             }
             Ok(())
         })
@@ -341,14 +341,18 @@ impl<'a> Salvage<'a> {
             let counts = self.counts.iter().filter(|(table, _)| is_wanted(table));
             counts.map(|(_, count)| count).sum()
         };
-        let place = |row_key: &Vec<u8>| {
+        let table_key = |row_key: &Vec<u8>| {
             let (table, key) = split_row_key(row_key)?;
             Some(TableKey {
                 table: names.get(&table).cloned().unwrap_or_default(),
                 key: key.to_vec(),
             })
         };
-        let mut damaged = self.damaged.iter().filter_map(place).collect::<Vec<_>>();
+        let mut damaged = self
+            .damaged
+            .iter()
+            .filter_map(table_key)
+            .collect::<Vec<_>>();
         damaged.sort_unstable();
         damaged.dedup();
         Ok(Salvaged {
@@ -356,8 +360,8 @@ impl<'a> Salvage<'a> {
             damaged,
             gaps: self.gaps(&names),
             orphaned_rows: count(&|table| {
-                let is_logged =
-                    continuation == WalContinuation::Replay && self.system_rows.is_later(*table);
+                let is_logged = continuation == WalContinuation::Replay
+                    && self.system_rows.is_created_in_wal(*table);
                 !names.contains_key(table) && !dropped.contains(table) && !is_logged
             }),
             was_marked,

@@ -6,15 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::catalog::NEXT_TABLE_KEY;
-use crate::ids::{Progress, Stream, TableId};
+use crate::ids::{Progress, StreamId, TableId};
 use crate::metadata::{
-    APPLIED_KEY, FORMAT_KEY, NAME_KEY, WAL_POSITION_KEY, decode_wal_position, progress_rows,
+    FORMAT_KEY, NAME_KEY, SEQUENCE_KEY, WAL_POSITION_KEY, decode_wal_position, progress_rows,
 };
 use crate::rows::{split_row_key, to_row_key};
 use crate::write_set::{Effect, Writes};
 
 /// The jump of indexes and sequences when their last values are lost, so that none is reused.
-const SKIPPED: u64 = 1 << 32;
+const SKIP_AHEAD: u64 = 1 << 32;
 
 /// The relation of the new file to the WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ fn number(bytes: &[u8]) -> Option<u32> {
 
 impl SystemRows {
     /// Adds a row. Their numbers only grow, so the greatest stale version is the latest.
-    pub(super) fn take(&mut self, row_key: &[u8], value: &[u8], is_certain: bool) {
+    pub(super) fn add(&mut self, row_key: &[u8], value: &[u8], is_certain: bool) {
         let known = self.0.entry(row_key.to_vec()).or_default();
         if (known.0, &known.1[..]) <= (is_certain, value) {
             *known = (is_certain, value.to_vec());
@@ -60,7 +60,7 @@ impl SystemRows {
 
     /// Returns whether a table was created after the file was written, so that only the WAL has its name. Imports write
     /// rows of such tables.
-    pub(super) fn is_later(&self, id: TableId) -> bool {
+    pub(super) fn is_created_in_wal(&self, id: TableId) -> bool {
         let (meta, first) = (id.scope().meta_table(), id.scope().first_table());
         let next = self.0.get(&to_row_key(meta, NEXT_TABLE_KEY));
         let next = next.and_then(|(_, next)| number(next));
@@ -69,7 +69,7 @@ impl SystemRows {
 
     /// Returns whether the file's WAL position is certain.
     pub(super) fn is_progress_known(&self) -> bool {
-        let mut rows = [WAL_POSITION_KEY, APPLIED_KEY]
+        let mut rows = [WAL_POSITION_KEY, SEQUENCE_KEY]
             .into_iter()
             .map(|key| self.meta(key));
         rows.all(|row| row.is_some_and(|(is_certain, _)| *is_certain))
@@ -81,11 +81,11 @@ impl SystemRows {
             .meta(WAL_POSITION_KEY)
             .and_then(|(_, position)| decode_wal_position(position));
         let [_, records, index] = position.unwrap_or_default();
-        let sequence = self.meta(APPLIED_KEY);
+        let sequence = self.meta(SEQUENCE_KEY);
         let sequence = sequence.and_then(|(_, sequence)| Some(*sequence.first_chunk()?));
         let sequence = sequence.map_or(0, u64::from_be_bytes);
-        let [index, sequence] = [index, sequence].map(|number| number.saturating_add(SKIPPED));
-        progress_rows(Stream::pick(), Progress::new(records, index, sequence))
+        let [index, sequence] = [index, sequence].map(|number| number.saturating_add(SKIP_AHEAD));
+        progress_rows(StreamId::random(), Progress::new(records, index, sequence))
     }
 
     fn rows(&self) -> impl Iterator<Item = (TableId, &[u8], &[u8])> {
@@ -115,8 +115,8 @@ impl SystemRows {
 
     /// Returns whether a table with rows is named only by a stale catalog row, so that it may have been dropped.
     pub(super) fn may_be_dropped(&self, mut has_rows: impl FnMut(TableId) -> bool) -> bool {
-        let mut former = self.0.iter().filter(|(_, (is_certain, _))| !is_certain);
-        former.any(|(row_key, (_, id))| {
+        let mut stale = self.0.iter().filter(|(_, (is_certain, _))| !is_certain);
+        stale.any(|(row_key, (_, id))| {
             split_row_key(row_key).is_some_and(|(table, _)| is_catalog(table))
                 && number(id).is_some_and(|id| has_rows(TableId::new(id)))
         })
@@ -153,7 +153,7 @@ impl SystemRows {
             writes.put(id.scope().catalog_table(), name.as_bytes(), &id.to_bytes());
             count(*id);
         }
-        let is_logged = |id| continuation == WalContinuation::Replay && self.is_later(id);
+        let is_logged = |id| continuation == WalContinuation::Replay && self.is_created_in_wal(id);
         for id in found.filter(|id| !names.contains_key(id) && !is_logged(*id)) {
             writes.put(TableId::DROPPED, &id.to_bytes(), &[]);
             count(id);

@@ -78,7 +78,7 @@ impl CommitQueueEntry {
     }
 
     /// Appends an entry without writes. Its commit point may be lower only if all earlier entries are committed.
-    pub(crate) fn extend_blank(&self, commit_point: u64) -> Arc<Self> {
+    pub(crate) fn extend_empty(&self, commit_point: u64) -> Arc<Self> {
         let blank = Self::new(self.position + 1, self.progress, Arc::clone(&self.catalog));
         self.link(blank, commit_point)
     }
@@ -106,7 +106,7 @@ impl CommitQueueEntry {
     }
 
     /// Removes the writes from whichever memtable holds them.
-    pub(crate) fn withdraw(&self, memtables: [&Memtable; 2]) {
+    pub(crate) fn undo(&self, memtables: [&Memtable; 2]) {
         // Taking the target also cancels a pending insert.
         if lock(&self.memtable).take().is_some() {
             return;
@@ -114,7 +114,7 @@ impl CommitQueueEntry {
         for (table, rows) in self.writes.tables() {
             for (key, _) in rows.iter() {
                 for memtable in memtables {
-                    memtable.withdraw(table, key, self.position);
+                    memtable.undo(table, key, self.position);
                 }
             }
         }
@@ -184,7 +184,7 @@ mod tests {
     }
 
     fn extended(last: &Arc<CommitQueueEntry>) -> Arc<CommitQueueEntry> {
-        last.extend_blank(0)
+        last.extend_empty(0)
     }
 
     #[test]

@@ -15,7 +15,7 @@ pub(crate) const NUMBER_BYTES: usize = 8;
 
 /// The origin of a write set, which decides its durability and replication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum WriteKind {
     Transaction,
     /// Writes to node-local tables, which can be rebuilt from the replicated ones.
     Derived,
@@ -37,7 +37,7 @@ pub(crate) struct MaxMerge {
 /// A planned transaction, not yet admitted.
 #[derive(Debug)]
 pub(crate) struct Draft {
-    pub(crate) kind: Kind,
+    pub(crate) kind: WriteKind,
     pub(crate) writes: Writes,
     pub(crate) appends: Vec<Append>,
     pub(crate) read_set: ReadSet,
@@ -78,7 +78,11 @@ impl CatalogChange {
 
 impl Draft {
     /// Returns a draft with writes that no other one can conflict with.
-    pub(crate) fn internal(kind: Kind, writes: Writes, catalog: Option<CatalogChange>) -> Self {
+    pub(crate) fn internal(
+        kind: WriteKind,
+        writes: Writes,
+        catalog: Option<CatalogChange>,
+    ) -> Self {
         Self {
             kind,
             writes,
@@ -121,7 +125,7 @@ impl Draft {
         let mut last = entry;
         while let Some(next) = last.next() {
             // A follower's local effects depend on its catalog.
-            let is_foreign = matches!(self.kind, Kind::Foreign(_));
+            let is_foreign = matches!(self.kind, WriteKind::Foreign(_));
             let has_other_tables = is_foreign && !Arc::ptr_eq(&last.catalog, &next.catalog);
             if has_other_tables || !self.validate_against(&next.writes) {
                 return None;
@@ -157,19 +161,23 @@ impl Draft {
     /// Returns whether the draft changes replicated state.
     pub(super) fn is_replicated(&self) -> bool {
         let is_replicated = |table: TableId| table.scope() == Scope::Replicated;
-        let listed = self
+        let catalog_writes = self
             .catalog
             .iter()
             .flat_map(|change| change.writes.tables());
         match self.kind {
-            Kind::Transaction => {
+            WriteKind::Transaction => {
                 // Most drafts append a record, which is cheaper to check than the written tables.
                 let appended = self.appends.iter().map(|append| append.table);
-                let written = self.writes.tables().chain(listed).map(|(table, _)| table);
+                let written = self
+                    .writes
+                    .tables()
+                    .chain(catalog_writes)
+                    .map(|(table, _)| table);
                 appended.chain(written).any(is_replicated)
             }
-            Kind::Foreign(_) => true,
-            Kind::Derived | Kind::Internal => false,
+            WriteKind::Foreign(_) => true,
+            WriteKind::Derived | WriteKind::Internal => false,
         }
     }
 
@@ -177,7 +185,7 @@ impl Draft {
     pub(super) fn assign_progress(&mut self, before: Progress, is_replicated: bool) -> Progress {
         let index = before.index.plus(u64::from(is_replicated));
         let mut sequence = match self.kind {
-            Kind::Foreign(sequence) => sequence.max(before.sequence),
+            WriteKind::Foreign(sequence) => sequence.max(before.sequence),
             _ => before.sequence.max(self.sequence_min),
         };
         for mut append in self.appends.drain(..) {
@@ -226,7 +234,7 @@ mod tests {
     }
 
     fn draft(writes: Writes) -> Draft {
-        Draft::internal(Kind::Transaction, writes, None)
+        Draft::internal(WriteKind::Transaction, writes, None)
     }
 
     #[test]

@@ -18,7 +18,7 @@ const LEASE_MIN: Duration = Duration::from_millis(20);
 #[derive(Debug, Default)]
 pub(crate) struct Leases {
     /// Whether a lease is held, for the lock-free fast path.
-    is_any: AtomicBool,
+    is_held: AtomicBool,
     state: Mutex<State>,
     ended: Condvar,
 }
@@ -85,7 +85,7 @@ impl<'a> Attempts<'a> {
 
 impl Leases {
     pub(crate) fn is_held(&self) -> bool {
-        self.is_any.load(Ordering::Acquire)
+        self.is_held.load(Ordering::Acquire)
     }
 
     /// Waits until no other transaction has a lease.
@@ -100,7 +100,7 @@ impl Leases {
         let mut state = self.wait_for_end();
         state.expires = Some(Instant::now() + duration);
         state.last += 1;
-        self.is_any.store(true, Ordering::Release);
+        self.is_held.store(true, Ordering::Release);
         Lease {
             leases: self,
             number: state.last,
@@ -141,7 +141,7 @@ impl Drop for Lease<'_> {
         let mut state = lock(&self.leases.state);
         if state.last == self.number {
             state.expires = None;
-            self.leases.is_any.store(false, Ordering::Release);
+            self.leases.is_held.store(false, Ordering::Release);
             self.leases.ended.notify_all();
         }
     }
@@ -157,7 +157,7 @@ mod tests {
         let expired = leases.take(Duration::ZERO);
         let next = leases.take(Duration::from_secs(3_600));
         drop(expired);
-        assert!(leases.is_any.load(Ordering::Acquire));
+        assert!(leases.is_held.load(Ordering::Acquire));
         drop(next);
         leases.wait();
     }

@@ -9,8 +9,8 @@ mod quorum;
 mod read_set;
 
 pub(crate) use self::commit_queue::CommitQueueEntry;
-pub(crate) use self::draft::{CatalogChange, Draft, Kind};
+pub(crate) use self::draft::{CatalogChange, Draft, WriteKind};
 pub(crate) use self::lease::{Attempts, Leases};
-pub(crate) use self::pipeline::{Admission, Head, Limits, Pipeline, Stop};
+pub(crate) use self::pipeline::{Admission, Limits, Pipeline, ReadView, StopReason};
 pub use self::plan::Plan;
 pub(crate) use self::quorum::Quorum;

@@ -7,12 +7,12 @@
 use std::ops::Bound;
 
 use super::draft::{Append, MaxMerge, NUMBER_BYTES};
-use super::{CatalogChange, Draft, Head, Kind};
+use super::{CatalogChange, Draft, ReadView, WriteKind};
 use crate::catalog::{Catalog, NEXT_TABLE_KEY};
 use crate::error::{Error, Result};
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::key::Key;
-use crate::mvcc::{Entries, Layer, Merge, Read, Resolution, missing};
+use crate::mvcc::{Entries, Layer, Merge, Read, Resolution, table_missing};
 use crate::raft_log::Entry;
 use crate::rows::{Direction, KeyRange, check_size};
 use crate::value::WriteValue;
@@ -22,20 +22,20 @@ use crate::write_set::{Effect, Writes};
 ///
 /// Reads see the plan's own writes, except for appended entries, whose keys are not known yet.
 pub struct Plan<'a> {
-    head: &'a Head,
+    head: &'a ReadView,
     draft: Draft,
     empty_range: EmptyRange,
     /// The error of the first invalid write.
-    refused: Option<Error>,
+    write_error: Option<Error>,
 }
 
 impl<'a> Plan<'a> {
-    pub(crate) fn new(head: &'a Head, kind: Kind) -> Self {
+    pub(crate) fn new(head: &'a ReadView, kind: WriteKind) -> Self {
         Self {
             head,
             draft: Draft::internal(kind, Writes::default(), None),
             empty_range: EmptyRange::default(),
-            refused: None,
+            write_error: None,
         }
     }
 
@@ -110,14 +110,14 @@ impl<'a> Plan<'a> {
 
     /// Refuses derived writes that create or drop a replicated table.
     fn check_scope(&mut self, table: TableId) {
-        if self.draft.kind == Kind::Derived && table.scope() == Scope::Replicated {
-            self.refused
+        if self.draft.kind == WriteKind::Derived && table.scope() == Scope::Replicated {
+            self.write_error
                 .get_or_insert(Error::ReplicatedInDerived { table });
         }
     }
 
     /// Adds the writes of another leader's Raft entry.
-    pub(crate) fn follow(&mut self, entry: &Entry) -> Result<()> {
+    pub(crate) fn apply_foreign(&mut self, entry: &Entry) -> Result<()> {
         let corrupted = || {
             let info = self.head.published.info();
             info.corrupted(format!("entry {} cannot be read", entry.id.index))
@@ -130,7 +130,7 @@ impl<'a> Plan<'a> {
                     let id = effect.value().map(TableId::from_bytes);
                     let id = id.map(|id| id.ok_or_else(corrupted)).transpose()?;
                     let change = self.change_catalog();
-                    if !change.after.follow(name, id, &mut change.writes) {
+                    if !change.after.apply_foreign(name, id, &mut change.writes) {
                         return Err(corrupted());
                     }
                 } else if table != TableId::META || *key != *NEXT_TABLE_KEY {
@@ -189,14 +189,14 @@ impl<'a> Plan<'a> {
 
     /// Inserts or replaces the value under `key`.
     pub fn put(&mut self, table: TableId, key: Vec<u8>, value: Vec<u8>) {
-        if self.accepts(table, key.len(), value.len()) {
+        if self.validate_size(table, key.len(), value.len()) {
             self.draft.writes.set(table, key, Effect::Put(value.into()));
         }
     }
 
     /// Removes `key`, if it exists.
     pub fn delete(&mut self, table: TableId, key: Vec<u8>) {
-        if self.accepts(table, key.len(), 0) {
+        if self.validate_size(table, key.len(), 0) {
             self.draft.writes.set(table, key, Effect::Delete);
         }
     }
@@ -225,15 +225,16 @@ impl<'a> Plan<'a> {
 
     fn push_append(&mut self, table: TableId, suffix: &[u8], value: Vec<u8>, is_first: bool) {
         let is_possible = match self.draft.kind {
-            Kind::Transaction => true,
-            Kind::Foreign(_) => table.scope() == Scope::Node,
-            Kind::Derived | Kind::Internal => false,
+            WriteKind::Transaction => true,
+            WriteKind::Foreign(_) => table.scope() == Scope::Node,
+            WriteKind::Derived | WriteKind::Internal => false,
         };
         if !is_possible {
-            self.refused.get_or_insert(Error::AppendInDerived { table });
+            self.write_error
+                .get_or_insert(Error::AppendInDerived { table });
             return;
         }
-        if self.accepts(table, NUMBER_BYTES + suffix.len(), value.len()) {
+        if self.validate_size(table, NUMBER_BYTES + suffix.len(), value.len()) {
             let key = [&[0; NUMBER_BYTES], suffix].concat();
             self.draft.appends.push(Append {
                 table,
@@ -269,7 +270,7 @@ impl<'a> Plan<'a> {
 
     /// Stores the byte-wise maximum of `value` and the key's value at admission. Concurrent max merges do not conflict.
     pub fn merge_max(&mut self, table: TableId, key: Vec<u8>, value: Vec<u8>) {
-        if !self.accepts(table, key.len(), value.len()) {
+        if !self.validate_size(table, key.len(), value.len()) {
             return;
         }
         let value = WriteValue::from(value);
@@ -280,7 +281,7 @@ impl<'a> Plan<'a> {
             None => match self.find_base(table, &key) {
                 Ok(()) => Effect::MaxMerge(value),
                 Err(error) => {
-                    self.refused.get_or_insert(error);
+                    self.write_error.get_or_insert(error);
                     return;
                 }
             },
@@ -301,14 +302,14 @@ impl<'a> Plan<'a> {
 
     /// Returns whether nothing has been written so far.
     pub fn is_empty(&self) -> bool {
-        self.draft.is_empty() && self.refused.is_none()
+        self.draft.is_empty() && self.write_error.is_none()
     }
 
-    fn accepts(&mut self, table: TableId, key_bytes: usize, value_bytes: usize) -> bool {
+    fn validate_size(&mut self, table: TableId, key_bytes: usize, value_bytes: usize) -> bool {
         let Err(error) = check_size(table, key_bytes, value_bytes) else {
             return true;
         };
-        self.refused.get_or_insert(error);
+        self.write_error.get_or_insert(error);
         false
     }
 
@@ -316,7 +317,7 @@ impl<'a> Plan<'a> {
         if self.catalog().contains(table) {
             Ok(())
         } else {
-            Err(missing(self.head.published.info(), table))
+            Err(table_missing(self.head.published.info(), table))
         }
     }
 
@@ -325,7 +326,7 @@ impl<'a> Plan<'a> {
         let mut value = Resolution::Open(None);
         for entry in &self.head.queued {
             if let Some(effect) = entry.writes.get(table, key) {
-                value = value.under(effect);
+                value = value.apply_older(effect);
             }
         }
         if let Resolution::Decided(_) = value {
@@ -336,7 +337,7 @@ impl<'a> Plan<'a> {
 
     /// Ends planning.
     pub(crate) fn into_draft(mut self) -> Result<Draft> {
-        if let Some(error) = self.refused.take() {
+        if let Some(error) = self.write_error.take() {
             return Err(error);
         }
         self.draft.read_set.close();

@@ -68,11 +68,11 @@ impl Frame {
             is_last: bytes[32] & LAST != 0,
             checksum: short(0),
         };
-        let is_possible = frame.offset == offset
+        let is_valid = frame.offset == offset
             && (1..=FRAGMENT_BYTES_MAX).contains(&length)
             && bytes[32] & !LAST == 0
             && bytes[33..] == [0; 3];
-        is_possible.then_some(frame)
+        is_valid.then_some(frame)
     }
 
     /// Returns the length including the header and end marker.

@@ -27,7 +27,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use self::queue::{Queue, QueuedRecord, Waiter};
-use self::record::Encoded;
+use self::record::EncodedRecord;
 pub(crate) use self::record::{
     EMPTY_ENTRY, ENTRY, HARD_STATE, MEMBERS_ENTRY, Record, encode, encode_entry, encode_local,
     encode_replicated, for_each_write,
@@ -39,7 +39,7 @@ use self::writer::Writer;
 use crate::error::{Error, Result};
 use crate::fs::{Folder, OpenMode, WAL_FOLDER};
 use crate::histogram::Histogram;
-use crate::ids::{Stream, WalTime};
+use crate::ids::{StreamId, WalTime};
 use crate::statistics::Writing;
 use crate::sync::lock;
 
@@ -61,11 +61,11 @@ pub(crate) struct Wal {
     /// Sync latencies.
     pub(crate) syncs: Arc<Histogram>,
     /// Whether the last group failed on a full disk.
-    is_refusing: AtomicBool,
+    is_disk_full: AtomicBool,
     /// Whether the last segments were missing when the WAL was opened.
-    pub(crate) lacks_end: bool,
+    pub(crate) is_tail_missing: bool,
     /// The recovered records of databases that are not open yet.
-    recovered: Mutex<HashMap<Stream, RecoveredStream>>,
+    recovered: Mutex<HashMap<StreamId, RecoveredStream>>,
 }
 
 /// The WAL's callbacks into the owner of a stream.
@@ -79,7 +79,7 @@ pub(crate) trait WalClient: Send + Sync {
 
 /// A failed WAL write.
 #[derive(Clone, Debug)]
-pub(crate) struct Failure {
+pub(crate) struct WalError {
     pub(crate) cause: Arc<Error>,
     /// Whether the WAL is poisoned. Otherwise the disk was full, and the record left no trace.
     pub(crate) is_fatal: bool,
@@ -104,10 +104,10 @@ impl Wal {
             group_bytes,
             queue: Mutex::default(),
             durable: AtomicU64::new(0),
-            lacks_end: recovered.lacks_end,
+            is_tail_missing: recovered.is_tail_missing,
             recovered: Mutex::new(recovered.streams),
             syncs: Arc::clone(&writer.syncs),
-            is_refusing: AtomicBool::new(false),
+            is_disk_full: AtomicBool::new(false),
             writer: Mutex::new(writer),
             retention,
         })
@@ -121,8 +121,8 @@ impl Wal {
     /// Removes the segments before this one, durably, unless some database needs them. Returns whether they were
     /// removed.
     pub(crate) fn remove_before(&self, segment: u64) -> Result<bool> {
-        self.remove_unneeded();
-        self.folder.sync_names(WAL_FOLDER)?;
+        self.remove_obsolete();
+        self.folder.sync_folder(WAL_FOLDER)?;
         Ok(lock(&self.retention).first() >= segment)
     }
 
@@ -171,13 +171,13 @@ impl Wal {
     }
 
     /// Returns the recovered records of a stream.
-    pub(crate) fn recovered(&self, stream: Stream) -> Option<Arc<Vec<Record>>> {
+    pub(crate) fn recovered(&self, stream: StreamId) -> Option<Arc<Vec<Record>>> {
         let recovered = lock(&self.recovered);
         recovered.get(&stream).map(|one| Arc::clone(&one.records))
     }
 
     /// Returns whether records after `last` were written to this stream and then lost.
-    pub(crate) fn lacks_records(&self, stream: Stream, last: u64) -> bool {
+    pub(crate) fn has_lost_records(&self, stream: StreamId, last: u64) -> bool {
         let recovered = lock(&self.recovered);
         recovered
             .get(&stream)
@@ -190,7 +190,7 @@ impl Wal {
     }
 
     /// Returns whether another stream than `own` wrote under `name` after the file of `own` was `created`.
-    pub(crate) fn has_successor(&self, name: &str, own: Stream, created: WalTime) -> bool {
+    pub(crate) fn has_successor(&self, name: &str, own: StreamId, created: WalTime) -> bool {
         let is_later = |announced: &Announcement| announced.name == name && announced.at > created;
         lock(&self.recovered).iter().any(|(stream, recovered)| {
             *stream != own
@@ -202,7 +202,7 @@ impl Wal {
     /// Registers an open database that has replayed its recovered records.
     pub(crate) fn register(
         &self,
-        stream: Stream,
+        stream: StreamId,
         name: &str,
         applied: u64,
         database: Weak<dyn WalClient>,
@@ -213,7 +213,7 @@ impl Wal {
 
     /// Declares that all databases are open. Discards the remaining recovered records, except those of `lost`
     /// databases.
-    pub(crate) fn all_are_open(&self, lost: &[String]) {
+    pub(crate) fn finish_recovery(&self, lost: &[String]) {
         if lost.is_empty() {
             lock(&self.retention).mark_all_known();
         }
@@ -221,31 +221,31 @@ impl Wal {
     }
 
     /// Discards the recovered records of deleted databases, selected by name.
-    pub(crate) fn forget_recovered(&self, is_gone: impl Fn(Option<&str>) -> bool) {
+    pub(crate) fn forget_recovered(&self, is_deleted: impl Fn(Option<&str>) -> bool) {
         let gone: Vec<_> = lock(&self.recovered)
-            .extract_if(|_, recovered| is_gone(recovered.name()))
+            .extract_if(|_, recovered| is_deleted(recovered.name()))
             .collect();
         for (stream, _) in gone {
             lock(&self.retention).forget(stream);
         }
-        self.remove_unneeded();
+        self.remove_obsolete();
     }
 
     /// Enqueues the next record of a stream. Returns its LSN if it must be durable before readers see it; otherwise it
     /// is flushed with the next group.
     pub(crate) fn enqueue(
         &self,
-        stream: Stream,
+        stream: StreamId,
         record: u64,
-        content: Encoded,
+        content: EncodedRecord,
         is_synced: bool,
-    ) -> Result<Option<u64>, Failure> {
+    ) -> Result<Option<u64>, WalError> {
         let mut queue = lock(&self.queue);
         if let Some(cause) = &queue.failure {
-            return Err(Failure::fatal(cause, false));
+            return Err(WalError::fatal(cause, false));
         }
         if let Some(cause) = queue.stopped(stream) {
-            return Err(Failure::transient(cause));
+            return Err(WalError::transient(cause));
         }
         Ok(queue.enqueue(stream, record, content, is_synced, UNWRITTEN_BYTES_MAX))
     }
@@ -254,13 +254,13 @@ impl Wal {
     /// full disk it stays queued.
     pub(crate) fn enqueue_unsynced(
         &self,
-        stream: Stream,
+        stream: StreamId,
         record: u64,
-        content: Encoded,
-    ) -> Result<u64, Failure> {
+        content: EncodedRecord,
+    ) -> Result<u64, WalError> {
         let mut queue = lock(&self.queue);
         if let Some(cause) = &queue.failure {
-            return Err(Failure::fatal(cause, false));
+            return Err(WalError::fatal(cause, false));
         }
         queue.enqueue(stream, record, content, false, usize::MAX);
         Ok(queue.enqueued)
@@ -279,12 +279,12 @@ impl Wal {
         lsn: u64,
         rollback_cause: &OnceLock<Arc<Error>>,
         publish: &dyn Fn(),
-    ) -> Result<(), Failure> {
+    ) -> Result<(), WalError> {
         loop {
             // A rollback precedes the advance of `durable`, so read them in the opposite order.
             let is_passed = lsn <= self.durable();
             if let Some(cause) = rollback_cause.get() {
-                return Err(Failure::transient(cause));
+                return Err(WalError::transient(cause));
             }
             if is_passed {
                 return Ok(());
@@ -294,7 +294,7 @@ impl Wal {
     }
 
     /// Makes all enqueued records durable.
-    pub(crate) fn sync(&self, publish: &dyn Fn()) -> Result<(), Failure> {
+    pub(crate) fn sync(&self, publish: &dyn Fn()) -> Result<(), WalError> {
         let (end, rejected) = {
             let queue = lock(&self.queue);
             (queue.enqueued, queue.rejected.0)
@@ -304,20 +304,20 @@ impl Wal {
             if let (now, Some(cause)) = &lock(&self.queue).rejected
                 && *now != rejected
             {
-                return Err(Failure::transient(cause));
+                return Err(WalError::transient(cause));
             }
         }
         Ok(())
     }
 
     /// Leads or waits for one group commit, unless `lsn` is already durable.
-    fn advance_to(&self, lsn: u64, publish: &dyn Fn()) -> Result<(), Failure> {
+    fn advance_to(&self, lsn: u64, publish: &dyn Fn()) -> Result<(), WalError> {
         let mut queue = lock(&self.queue);
         if lsn <= queue.durable {
             return Ok(());
         }
         if let Some(cause) = &queue.failure {
-            return Err(Failure::fatal(cause, lsn <= queue.taken));
+            return Err(WalError::fatal(cause, lsn <= queue.taken));
         }
         if lsn > queue.taken && queue.may_write() {
             let group = queue.take(self.group_bytes);
@@ -333,20 +333,20 @@ impl Wal {
 
     /// Writes a group and wakes its waiters. A panic poisons the WAL like a failed sync, or they would wait for ever.
     fn lead(&self, group: Vec<QueuedRecord>, publish: &dyn Fn()) {
-        let mut served = Vec::new();
-        let write = AssertUnwindSafe(|| self.write_group(group, publish, &mut served));
+        let mut completed = Vec::new();
+        let write = AssertUnwindSafe(|| self.write_group(group, publish, &mut completed));
         if catch_unwind(write).is_err() {
             self.fail(&Arc::new(Error::Panicked));
         }
-        notify(served);
+        notify(completed);
     }
 
-    /// Writes a group and records the outcome in the queue. On success, `served` receives its waiters.
+    /// Writes a group and records the outcome in the queue. On success, `completed` receives its waiters.
     fn write_group(
         &self,
         group: Vec<QueuedRecord>,
         publish: &dyn Fn(),
-        served: &mut Vec<Arc<Waiter>>,
+        completed: &mut Vec<Arc<Waiter>>,
     ) {
         let written = lock(&self.writer).write_group(&group);
         match written {
@@ -361,12 +361,12 @@ impl Wal {
                 database.request_checkpoint();
             }
         }
-        if self.is_refusing.load(Ordering::Relaxed) {
-            self.is_refusing.store(false, Ordering::Relaxed);
+        if self.is_disk_full.load(Ordering::Relaxed) {
+            self.is_disk_full.store(false, Ordering::Relaxed);
         }
         let next_leader = {
             let mut queue = lock(&self.queue);
-            *served = queue.synced();
+            *completed = queue.synced();
             self.durable.store(queue.durable, Ordering::Release);
             queue.next_leader()
         };
@@ -377,7 +377,7 @@ impl Wal {
 
     /// Rejects a group that did not fit on the disk.
     fn reject(&self, group: Vec<QueuedRecord>, cause: &Arc<Error>) {
-        self.is_refusing.store(true, Ordering::Relaxed);
+        self.is_disk_full.store(true, Ordering::Relaxed);
         let (streams, durable) = {
             let mut queue = lock(&self.queue);
             (queue.reject(group, cause), queue.durable)
@@ -411,7 +411,7 @@ impl Wal {
     pub(crate) fn writing(&self) -> Writing {
         if self.has_failed() {
             Writing::Failed
-        } else if self.is_refusing.load(Ordering::Relaxed) {
+        } else if self.is_disk_full.load(Ordering::Relaxed) {
             Writing::DiskFull
         } else {
             Writing::Possible
@@ -430,30 +430,30 @@ impl Wal {
     }
 
     /// Accepts records of a stream again, after its database has rolled back the rejected ones.
-    pub(crate) fn resume(&self, stream: Stream) {
+    pub(crate) fn resume(&self, stream: StreamId) {
         lock(&self.queue).resume(stream);
     }
 
     /// Returns the stream's last record in segments that are overdue for removal, or 0.
-    pub(crate) fn overdue(&self, stream: Stream) -> u64 {
+    pub(crate) fn overdue(&self, stream: StreamId) -> u64 {
         lock(&self.retention).overdue(stream)
     }
 
     /// Records that a stream is checkpointed up to record `applied`.
-    pub(crate) fn advance(&self, stream: Stream, applied: u64) {
+    pub(crate) fn advance(&self, stream: StreamId, applied: u64) {
         lock(&self.retention).advance(stream, applied);
-        self.remove_unneeded();
+        self.remove_obsolete();
     }
 
     /// Discards a stream whose database was durably deleted.
-    pub(crate) fn forget(&self, stream: Stream) {
+    pub(crate) fn forget(&self, stream: StreamId) {
         lock(&self.retention).forget(stream);
         lock(&self.recovered).remove(&stream);
-        self.remove_unneeded();
+        self.remove_obsolete();
     }
 
     /// Removes obsolete segments. A failed removal is retried after the next opening.
-    fn remove_unneeded(&self) {
+    fn remove_obsolete(&self) {
         let mut retention = lock(&self.retention);
         for id in retention.purge() {
             if self.folder.remove(&path_of(id)).is_err() {
@@ -467,7 +467,7 @@ impl Wal {
         let mut writer = lock(&self.writer);
         let is_intact = writer.close();
         let has_failed = lock(&self.queue).close(Error::Closed);
-        self.remove_unneeded();
+        self.remove_obsolete();
         let retention = lock(&self.retention);
         let last = retention.last();
         if has_failed || !is_intact || last == 0 || retention.is_any_needed() {
@@ -484,7 +484,7 @@ impl Wal {
     }
 }
 
-impl Failure {
+impl WalError {
     fn closed() -> Self {
         Self::fatal(&Arc::new(Error::Closed), true)
     }

@@ -14,9 +14,9 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 
-use super::record::Encoded;
+use super::record::EncodedRecord;
 use crate::error::Error;
-use crate::ids::Stream;
+use crate::ids::StreamId;
 
 /// A one-shot event that wakes the threads which wait for it.
 pub(super) type Waiter = OnceLock<()>;
@@ -41,7 +41,7 @@ pub(super) struct Queue {
     /// All other waiters of queued records. They share one wake-up.
     followers: Option<Arc<Waiter>>,
     /// Streams that may not enqueue until their database has rolled back its rejected records.
-    stopped: HashMap<Stream, Arc<Error>>,
+    stopped: HashMap<StreamId, Arc<Error>>,
     /// The number of rejected groups, and the cause of the last rejection.
     pub(super) rejected: (u64, Option<Arc<Error>>),
     pub(super) failure: Option<Arc<Error>>,
@@ -50,17 +50,17 @@ pub(super) struct Queue {
 /// One encoded write set in the queue.
 pub(super) struct QueuedRecord {
     pub(super) lsn: u64,
-    pub(super) stream: Stream,
+    pub(super) stream: StreamId,
     /// The number of the record within its stream.
     pub(super) record: u64,
-    pub(super) content: Encoded,
+    pub(super) content: EncodedRecord,
     /// Whether it stays invisible until it is durable. Other records may already have been read.
     pub(super) is_awaited: bool,
 }
 
 impl Queue {
     /// Returns the error that stopped a stream, if any.
-    pub(super) fn stopped(&self, stream: Stream) -> Option<&Arc<Error>> {
+    pub(super) fn stopped(&self, stream: StreamId) -> Option<&Arc<Error>> {
         self.stopped.get(&stream)
     }
 
@@ -68,9 +68,9 @@ impl Queue {
     /// `unwritten_max` bytes.
     pub(super) fn enqueue(
         &mut self,
-        stream: Stream,
+        stream: StreamId,
         record: u64,
-        content: Encoded,
+        content: EncodedRecord,
         is_synced: bool,
         unwritten_max: usize,
     ) -> Option<u64> {
@@ -149,7 +149,7 @@ impl Queue {
 
     /// Starts to reject a group on a full disk. Drops its awaited records and all later ones of the same streams, and
     /// puts the others back at the front. Returns the affected streams.
-    pub(super) fn reject(&mut self, group: Vec<QueuedRecord>, cause: &Arc<Error>) -> Vec<Stream> {
+    pub(super) fn reject(&mut self, group: Vec<QueuedRecord>, cause: &Arc<Error>) -> Vec<StreamId> {
         let mut streams = HashSet::new();
         let rest = std::mem::take(&mut self.records);
         self.bytes = 0;
@@ -157,11 +157,11 @@ impl Queue {
             if queued.is_awaited {
                 streams.insert(queued.stream);
             }
-            self.keep(queued, &streams);
+            self.requeue(queued, &streams);
         }
         self.taken = self.durable;
         for queued in rest {
-            self.keep(queued, &streams);
+            self.requeue(queued, &streams);
         }
         for stream in &streams {
             self.stopped.insert(*stream, Arc::clone(cause));
@@ -171,7 +171,7 @@ impl Queue {
         streams.into_iter().collect()
     }
 
-    fn keep(&mut self, queued: QueuedRecord, rejected: &HashSet<Stream>) {
+    fn requeue(&mut self, queued: QueuedRecord, rejected: &HashSet<StreamId>) {
         if !rejected.contains(&queued.stream) {
             self.bytes += queued.content.len();
             self.records.push_back(queued);
@@ -189,7 +189,7 @@ impl Queue {
     }
 
     /// Lets a stopped stream enqueue again.
-    pub(super) fn resume(&mut self, stream: Stream) {
+    pub(super) fn resume(&mut self, stream: StreamId) {
         self.stopped.remove(&stream);
     }
 
@@ -252,9 +252,9 @@ mod tests {
 
     fn enqueue(queue: &mut Queue, stream: u64, record: u64, is_synced: bool) -> Option<u64> {
         queue.enqueue(
-            Stream(stream),
+            StreamId(stream),
             record,
-            Encoded::from(vec![0; 400]),
+            EncodedRecord::from(vec![0; 400]),
             is_synced,
             10_000,
         )
@@ -310,12 +310,12 @@ mod tests {
         enqueue(&mut queue, 1, 4, true);
         enqueue(&mut queue, 3, 1, true);
         let cause = Arc::new(Error::Closed);
-        assert_eq!(queue.reject(group, &cause), [Stream(1)]);
-        assert!(queue.stopped(Stream(1)).is_some());
-        assert!(queue.stopped(Stream(2)).is_none());
+        assert_eq!(queue.reject(group, &cause), [StreamId(1)]);
+        assert!(queue.stopped(StreamId(1)).is_some());
+        assert!(queue.stopped(StreamId(2)).is_none());
         assert!(!queue.may_write(), "before all is undone");
         queue.finish_rejection();
-        queue.resume(Stream(1));
+        queue.resume(StreamId(1));
         assert_eq!(queue.durable, 0);
         // The next record reuses the number of the rejected one.
         enqueue(&mut queue, 1, 2, true);

@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use super::segment::Format;
 use crate::encryption::{MasterKeys, OVERHEAD_BYTES as ENCRYPTION_BYTES};
-use crate::ids::{Progress, Scope, Stream, TableId};
+use crate::ids::{Progress, Scope, StreamId, TableId};
 use crate::value::WriteValue;
 use crate::varint;
 use crate::write_set::{Effect, Writes};
@@ -64,7 +64,7 @@ const TERM_BITS: u32 = 56;
 /// A decoded WAL record.
 #[derive(Clone, Debug)]
 pub(crate) struct Record {
-    pub(crate) stream: Stream,
+    pub(crate) stream: StreamId,
     /// The database's progress including this record.
     pub(crate) progress: Progress,
     pub(crate) kind: u8,
@@ -77,14 +77,14 @@ pub(crate) struct Record {
 
 /// The bytes of a record that is to be written. It shares long values with the write set.
 #[derive(Debug, Default)]
-pub(crate) struct Encoded {
+pub(crate) struct EncodedRecord {
     bytes: Vec<u8>,
     /// The shared values, each with its insertion offset in `bytes`.
     shared: Vec<(usize, Arc<Vec<u8>>)>,
     shared_bytes: usize,
 }
 
-impl Encoded {
+impl EncodedRecord {
     /// Returns the total length.
     pub(super) fn len(&self) -> usize {
         self.bytes.len() + self.shared_bytes
@@ -134,7 +134,7 @@ impl Encoded {
 }
 
 #[cfg(test)]
-impl From<Vec<u8>> for Encoded {
+impl From<Vec<u8>> for EncodedRecord {
     fn from(bytes: Vec<u8>) -> Self {
         Self {
             bytes,
@@ -145,16 +145,16 @@ impl From<Vec<u8>> for Encoded {
 
 /// Encodes a write set. If `is_local`, the header counts all writes as node-local.
 pub(crate) fn encode(
-    stream: Stream,
+    stream: StreamId,
     progress: Progress,
     writes: &Writes,
     is_local: bool,
-) -> Encoded {
-    let mut record = Encoded::default();
+) -> EncodedRecord {
+    let mut record = EncodedRecord::default();
     let count = writes.tables().map(|(_, writes)| writes.len());
     let bytes = FIXED_BYTES + writes.bytes() + count.sum::<usize>() * OVERHEAD_BYTES;
     record.bytes.reserve(bytes.min(RESERVED_BYTES_MAX));
-    push_fixed(stream, progress, WRITES, 0, &mut record.bytes);
+    push_header(stream, progress, WRITES, 0, &mut record.bytes);
     push_writes(writes, Scope::Replicated, &mut record);
     let replicated = if is_local {
         0
@@ -168,9 +168,9 @@ pub(crate) fn encode(
 }
 
 /// Encodes the node-local part of a write set whose replicated part is a Raft entry.
-pub(crate) fn encode_local(stream: Stream, progress: Progress, writes: &Writes) -> Encoded {
-    let mut record = Encoded::default();
-    push_fixed(stream, progress, WRITES, 0, &mut record.bytes);
+pub(crate) fn encode_local(stream: StreamId, progress: Progress, writes: &Writes) -> EncodedRecord {
+    let mut record = EncodedRecord::default();
+    push_header(stream, progress, WRITES, 0, &mut record.bytes);
     push_writes(writes, Scope::Node, &mut record);
     let all = record.len() - FIXED_BYTES;
     set_lengths(0, all, &mut record.bytes[..FIXED_BYTES]);
@@ -179,7 +179,7 @@ pub(crate) fn encode_local(stream: Stream, progress: Progress, writes: &Writes) 
 
 /// Encodes the replicated part of a write set, for an entry.
 pub(crate) fn encode_replicated(writes: &Writes) -> Vec<u8> {
-    let mut record = Encoded::default();
+    let mut record = EncodedRecord::default();
     push_writes(writes, Scope::Replicated, &mut record);
     let mut pieces = Vec::new();
     record.append_to(&mut pieces);
@@ -188,13 +188,13 @@ pub(crate) fn encode_replicated(writes: &Writes) -> Vec<u8> {
 
 /// Encodes a Raft entry or hard state, without copying `content`.
 pub(crate) fn encode_entry(
-    stream: Stream,
+    stream: StreamId,
     progress: Progress,
     (kind, term): (u8, u64),
     content: &Arc<Vec<u8>>,
-) -> Encoded {
-    let mut record = Encoded::default();
-    push_fixed(stream, progress, kind, term, &mut record.bytes);
+) -> EncodedRecord {
+    let mut record = EncodedRecord::default();
+    push_header(stream, progress, kind, term, &mut record.bytes);
     let length = content.len();
     set_lengths(length, length, &mut record.bytes[..FIXED_BYTES]);
     record.shared = vec![(FIXED_BYTES, Arc::clone(content))];
@@ -202,7 +202,7 @@ pub(crate) fn encode_entry(
     record
 }
 
-fn push_fixed(stream: Stream, progress: Progress, kind: u8, term: u64, buffer: &mut Vec<u8>) {
+fn push_header(stream: StreamId, progress: Progress, kind: u8, term: u64, buffer: &mut Vec<u8>) {
     let (index, sequence) = (progress.index.as_u64(), progress.sequence.as_u64());
     debug_assert!(term < 1 << TERM_BITS, "a term that is too large");
     let kind = u64::from(kind) << TERM_BITS | term;
@@ -218,7 +218,7 @@ fn set_lengths(replicated: usize, all: usize, fixed: &mut [u8]) {
     fixed[start + 8..].copy_from_slice(&(all as u64).to_le_bytes());
 }
 
-fn push_writes(writes: &Writes, scope: Scope, record: &mut Encoded) {
+fn push_writes(writes: &Writes, scope: Scope, record: &mut EncodedRecord) {
     for (table, rows) in writes.tables().filter(|(table, _)| table.scope() == scope) {
         for (key, effect) in rows.iter() {
             let bytes = &mut record.bytes;
@@ -234,8 +234,8 @@ fn push_writes(writes: &Writes, scope: Scope, record: &mut Encoded) {
 }
 
 /// Appends the announcement of a stream, with the number of its previous record.
-pub(super) fn announce(stream: Stream, name: &str, last: u64, buffer: &mut Vec<u8>) {
-    push_fixed(stream, Progress::new(last, 0, 0), ANNOUNCEMENT, 0, buffer);
+pub(super) fn announce(stream: StreamId, name: &str, last: u64, buffer: &mut Vec<u8>) {
+    push_header(stream, Progress::new(last, 0, 0), ANNOUNCEMENT, 0, buffer);
     set_lengths(0, name.len(), buffer);
     buffer.extend_from_slice(name.as_bytes());
 }
@@ -243,12 +243,12 @@ pub(super) fn announce(stream: Stream, name: &str, last: u64, buffer: &mut Vec<u
 /// Decodes the next record of a group. Returns `None` if it is malformed or of an unknown kind.
 pub(super) fn take(format: Format, content: &mut &[u8]) -> Option<Record> {
     match format {
-        Format::One => take_v1(content),
-        Format::Two => take_v2(content),
+        Format::One => decode_v1(content),
+        Format::Two => decode_v2(content),
     }
 }
 
-fn take_v2(content: &mut &[u8]) -> Option<Record> {
+fn decode_v2(content: &mut &[u8]) -> Option<Record> {
     let associated = *content.first_chunk()?;
     let [stream, records, index, kind, sequence, replicated, length] = take_numbers(content)?;
     let content = take_slice(length, content)?;
@@ -260,7 +260,7 @@ fn take_v2(content: &mut &[u8]) -> Option<Record> {
         return None;
     }
     Some(Record {
-        stream: Stream(stream),
+        stream: StreamId(stream),
         progress: Progress::new(records, index, sequence),
         kind,
         term,
@@ -270,11 +270,11 @@ fn take_v2(content: &mut &[u8]) -> Option<Record> {
 }
 
 /// Decodes a record of format 1, where only announcements have no index.
-fn take_v1(content: &mut &[u8]) -> Option<Record> {
+fn decode_v1(content: &mut &[u8]) -> Option<Record> {
     let [stream, index, _, sequence, length] = take_numbers(content)?;
     let content = take_slice(length, content)?;
     Some(Record {
-        stream: Stream(stream),
+        stream: StreamId(stream),
         progress: Progress::new(index, index, sequence),
         kind: if index == 0 { ANNOUNCEMENT } else { WRITES },
         term: 0,
@@ -360,7 +360,7 @@ mod tests {
     }
 
     fn encode(records: u64, writes: &Writes, is_local: bool, buffer: &mut Vec<u8>) {
-        let record = super::encode(Stream(9), progress(records), writes, is_local);
+        let record = super::encode(StreamId(9), progress(records), writes, is_local);
         let mut pieces = Vec::new();
         record.append_to(&mut pieces);
         let bytes = pieces.concat();
@@ -387,7 +387,7 @@ mod tests {
         let mut rest = buffer.as_slice();
         for records in 5..7 {
             let record = take(Format::Two, &mut rest).unwrap();
-            assert_eq!(record.stream, Stream(9));
+            assert_eq!(record.stream, StreamId(9));
             assert_eq!(record.progress, progress(records));
             let expected = [
                 (vec![0, 0, 0, 20], None),
@@ -404,7 +404,7 @@ mod tests {
         for cut in 1..9 {
             let record = Record {
                 associated: None,
-                stream: Stream(9),
+                stream: StreamId(9),
                 progress: progress(5),
                 kind: WRITES,
                 term: 0,
@@ -471,11 +471,11 @@ mod tests {
     #[test]
     fn announcements_differ_from_write_sets() {
         let mut buffer = Vec::new();
-        announce(Stream(9), "n\u{e4}me", 4, &mut buffer);
+        announce(StreamId(9), "n\u{e4}me", 4, &mut buffer);
         encode(1, &Writes::default(), false, &mut buffer);
         let mut rest = buffer.as_slice();
         let announced = take(Format::Two, &mut rest).unwrap();
-        assert_eq!(announced.stream, Stream(9));
+        assert_eq!(announced.stream, StreamId(9));
         assert_eq!(announced.announced(), Some(("n\u{e4}me".to_owned(), 4)));
         assert_eq!(take(Format::Two, &mut rest).unwrap().announced(), None);
         assert!(rest.is_empty());

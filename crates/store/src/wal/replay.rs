@@ -14,25 +14,25 @@ use super::segment::{
 };
 use crate::error::{Error, Result};
 use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER};
-use crate::ids::{Stream, WalTime};
+use crate::ids::{StreamId, WalTime};
 
 /// The size of the read buffer.
 const WINDOW_BYTES: usize = 1 << 20;
 const BLOCK_BYTES: usize = 4096;
 
 /// The number of the last record of each stream in one segment.
-pub(super) type Marks = BTreeMap<Stream, u64>;
+pub(super) type LastRecords = BTreeMap<StreamId, u64>;
 
 /// The result of WAL recovery.
 #[derive(Debug, Default)]
 pub(super) struct Recovered {
-    pub(super) streams: HashMap<Stream, RecoveredStream>,
+    pub(super) streams: HashMap<StreamId, RecoveredStream>,
     /// All segment files, including empty ones.
-    pub(super) segments: BTreeMap<u64, Marks>,
+    pub(super) segments: BTreeMap<u64, LastRecords>,
     /// The position after the last valid group.
     pub(super) end: Position,
     /// Whether there were later segments, which are missing.
-    pub(super) lacks_end: bool,
+    pub(super) is_tail_missing: bool,
 }
 
 /// The records of one stream that recovery found.
@@ -69,7 +69,7 @@ pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered> {
     let mut recovered = Recovered::default();
     let mut readable = BTreeMap::new();
     for id in names.iter().filter_map(|name| id_of(name)) {
-        recovered.segments.insert(id, Marks::new());
+        recovered.segments.insert(id, LastRecords::new());
         if let Some(segment) = open(folder, id)? {
             readable.insert(id, segment);
         }
@@ -85,7 +85,7 @@ pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered> {
     let (Some(first), Some(last)) = (path.last(), path.first()) else {
         return Ok(recovered);
     };
-    recovered.lacks_end = last.header.next.is_some();
+    recovered.is_tail_missing = last.header.next.is_some();
     let begin = Position {
         segment: first.header.id,
         offset: HEADER_BYTES as u64,
@@ -132,9 +132,9 @@ fn open(folder: &Arc<dyn Folder>, id: u64) -> Result<Option<Segment>> {
         }),
         DecodedHeader::Unreadable => {
             // A header is written as a whole, and durable before the first frame is written.
-            let is_foreign = !reader.is_blank_from(HEADER_BYTES as u64).map_err(io)?;
-            let was_cut = (1..HEADER_BYTES as u64).contains(&reader.length);
-            if was_cut || is_foreign || !Header::is_torn(&header) {
+            let has_frames = !reader.is_blank_from(HEADER_BYTES as u64).map_err(io)?;
+            let is_truncated = (1..HEADER_BYTES as u64).contains(&reader.length);
+            if is_truncated || has_frames || !Header::is_torn(&header) {
                 return Err(corrupted(folder, id, "its header is unreadable"));
             }
             Ok(None)

@@ -8,16 +8,16 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Weak;
 
 use super::WalClient;
-use super::replay::Marks;
-use crate::ids::Stream;
+use super::replay::LastRecords;
+use crate::ids::StreamId;
 
 /// The number of full segments that a database may retain before the WAL requests a checkpoint.
 const SEGMENTS_MAX: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Retention {
-    segments: BTreeMap<u64, Marks>,
-    streams: HashMap<Stream, StreamState>,
+    segments: BTreeMap<u64, LastRecords>,
+    streams: HashMap<StreamId, StreamState>,
     /// Whether all databases with recovered records were opened.
     all_known: bool,
 }
@@ -25,20 +25,20 @@ pub(super) struct Retention {
 /// The previous mark of a stream in a segment.
 pub(super) struct PreviousMark {
     segment: u64,
-    stream: Stream,
+    stream: StreamId,
     before: Option<u64>,
 }
 
 struct StreamState {
     name: String,
     /// The last checkpointed record.
-    applied: u64,
+    checkpointed: u64,
     /// `None` for a deleted database.
     database: Option<Weak<dyn WalClient>>,
 }
 
 impl Retention {
-    pub(super) fn new(segments: BTreeMap<u64, Marks>) -> Self {
+    pub(super) fn new(segments: BTreeMap<u64, LastRecords>) -> Self {
         Self {
             segments,
             ..Self::default()
@@ -48,54 +48,54 @@ impl Retention {
     /// Registers an open database.
     pub(super) fn register(
         &mut self,
-        stream: Stream,
+        stream: StreamId,
         name: &str,
-        applied: u64,
+        checkpointed: u64,
         database: Option<Weak<dyn WalClient>>,
     ) {
-        let progress = StreamState {
+        let state = StreamState {
             name: name.to_owned(),
-            applied,
+            checkpointed,
             database,
         };
-        self.streams.insert(stream, progress);
+        self.streams.insert(stream, state);
     }
 
     /// Returns the name of an open database.
-    pub(super) fn name(&self, stream: Stream) -> Option<String> {
-        let progress = self.streams.get(&stream)?;
-        (!progress.name.is_empty()).then(|| progress.name.clone())
+    pub(super) fn name(&self, stream: StreamId) -> Option<String> {
+        let state = self.streams.get(&stream)?;
+        (!state.name.is_empty()).then(|| state.name.clone())
     }
 
     /// Returns the number of the last record of a stream that is in the WAL, 0 if there is none.
-    pub(super) fn last_record(&self, stream: Stream) -> u64 {
+    pub(super) fn last_record(&self, stream: StreamId) -> u64 {
         let marks = self.segments.values();
         let found = marks.filter_map(|marks| marks.get(&stream));
         found.copied().max().unwrap_or(0)
     }
 
     /// Returns the streams with records that are not checkpointed.
-    pub(super) fn pending(&self) -> Vec<Stream> {
-        let is_pending = |(stream, progress): &(&Stream, &StreamState)| {
-            progress.applied < self.last_record(**stream)
+    pub(super) fn pending(&self) -> Vec<StreamId> {
+        let is_pending = |(stream, state): &(&StreamId, &StreamState)| {
+            state.checkpointed < self.last_record(**stream)
         };
         let pending = self.streams.iter().filter(is_pending);
         pending.map(|(stream, _)| *stream).collect()
     }
 
     /// Returns the database of a stream, as long as it is open.
-    pub(super) fn database(&self, stream: Stream) -> Option<Weak<dyn WalClient>> {
+    pub(super) fn database(&self, stream: StreamId) -> Option<Weak<dyn WalClient>> {
         self.streams.get(&stream)?.database.clone()
     }
 
-    pub(super) fn advance(&mut self, stream: Stream, applied: u64) {
-        if let Some(progress) = self.streams.get_mut(&stream) {
-            progress.applied = progress.applied.max(applied);
+    pub(super) fn advance(&mut self, stream: StreamId, checkpointed: u64) {
+        if let Some(state) = self.streams.get_mut(&stream) {
+            state.checkpointed = state.checkpointed.max(checkpointed);
         }
     }
 
     /// Marks all records of a stream as obsolete.
-    pub(super) fn forget(&mut self, stream: Stream) {
+    pub(super) fn forget(&mut self, stream: StreamId) {
         self.register(stream, "", u64::MAX, None);
     }
 
@@ -104,12 +104,12 @@ impl Retention {
         self.all_known = true;
     }
 
-    pub(super) fn begin(&mut self, id: u64) {
+    pub(super) fn add_segment(&mut self, id: u64) {
         self.segments.entry(id).or_default();
     }
 
     /// Forgets a segment that a failed write created and removed.
-    pub(super) fn end(&mut self, id: u64) {
+    pub(super) fn remove_segment(&mut self, id: u64) {
         self.segments.remove(&id);
     }
 
@@ -117,7 +117,7 @@ impl Retention {
     pub(super) fn mark(
         &mut self,
         id: u64,
-        marks: impl Iterator<Item = (Stream, u64)>,
+        marks: impl Iterator<Item = (StreamId, u64)>,
         replaced: &mut Vec<PreviousMark>,
     ) {
         let segment = self.segments.entry(id).or_default();
@@ -158,11 +158,11 @@ impl Retention {
         self.segments.last_key_value().map_or(0, |(id, _)| *id)
     }
 
-    fn is_needed(&self, marks: &Marks) -> bool {
+    fn is_needed(&self, marks: &LastRecords) -> bool {
         marks
             .iter()
             .any(|(stream, index)| match self.streams.get(stream) {
-                Some(progress) => progress.applied < *index,
+                Some(state) => state.checkpointed < *index,
                 None => !self.all_known,
             })
     }
@@ -190,7 +190,7 @@ impl Retention {
     }
 
     /// Returns the stream's last record in segments that are overdue for removal, or 0.
-    pub(super) fn overdue(&self, stream: Stream) -> u64 {
+    pub(super) fn overdue(&self, stream: StreamId) -> u64 {
         let old = self.segments.values().rev().skip(SEGMENTS_MAX);
         let found = old.filter_map(|marks| marks.get(&stream));
         found.copied().max().unwrap_or(0)
@@ -200,7 +200,7 @@ impl Retention {
     pub(super) fn lagging_clients(&self) -> Vec<Weak<dyn WalClient>> {
         // Empty segments other than the last are left over from a full disk.
         let last = self.last();
-        let is_used = |(id, marks): &(&u64, &Marks)| **id == last || !marks.is_empty();
+        let is_used = |(id, marks): &(&u64, &LastRecords)| **id == last || !marks.is_empty();
         let mut used = self.segments.iter().filter(is_used);
         let Some((_, marks)) = used.next() else {
             return Vec::new();
@@ -211,9 +211,9 @@ impl Retention {
         marks
             .iter()
             .filter_map(|(stream, index)| {
-                let progress = self.streams.get(stream)?;
-                let database = progress.database.clone()?;
-                (progress.applied < *index).then_some(database)
+                let state = self.streams.get(stream)?;
+                let database = state.database.clone()?;
+                (state.checkpointed < *index).then_some(database)
             })
             .collect()
     }
@@ -237,7 +237,7 @@ mod tests {
     #[test]
     fn checkpointed_segments_are_purged_in_order() {
         let mut retention = Retention::default();
-        let (a, b) = (Stream(1), Stream(2));
+        let (a, b) = (StreamId(1), StreamId(2));
         let database: Weak<dyn WalClient> = Weak::<Deaf>::new();
         retention.register(a, "a", 0, Some(database.clone()));
         retention.register(b, "b", 0, Some(database));
@@ -267,8 +267,8 @@ mod tests {
 
     #[test]
     fn records_of_unknown_streams_are_kept_until_all_databases_are_known() {
-        let marks = Marks::from([(Stream(7), 1)]);
-        let mut retention = Retention::new(BTreeMap::from([(1, marks), (2, Marks::new())]));
+        let marks = LastRecords::from([(StreamId(7), 1)]);
+        let mut retention = Retention::new(BTreeMap::from([(1, marks), (2, LastRecords::new())]));
         assert!(retention.purge().is_empty());
         assert!(retention.is_any_needed());
         retention.mark_all_known();

@@ -132,7 +132,7 @@ impl Header {
     /// Reads a header, which must be that of segment `id`.
     pub(super) fn decode(id: u64, bytes: &[u8; HEADER_BYTES]) -> DecodedHeader {
         let mut bytes = *bytes;
-        let noted = bytes[NEXT].to_vec();
+        let link = bytes[NEXT].to_vec();
         bytes[NEXT].fill(0);
         let number = |at: usize| u64::from_le_bytes(std::array::from_fn(|i| bytes[at + i]));
         let short = |at: usize| u32::from_le_bytes(std::array::from_fn(|i| bytes[at + i]));
@@ -156,10 +156,10 @@ impl Header {
                 chain: short(64),
             },
             length: number(68),
-            next: noted
+            next: link
                 .first_chunk()
                 .map(|next| u64::from_le_bytes(*next))
-                .filter(|next| noted == Self::encode_next(*next)),
+                .filter(|next| link == Self::encode_next(*next)),
         })
     }
 }

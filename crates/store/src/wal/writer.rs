@@ -24,7 +24,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use super::Failure;
+use super::WalError;
 use super::frame::{FRAGMENT_BYTES, Frame, OVERHEAD_BYTES};
 use super::queue::QueuedRecord;
 use super::record;
@@ -33,7 +33,7 @@ use super::segment::{HEADER_BYTES, Header, NEXT, Position, STEP_BYTES, path_of};
 use crate::error::SYNC;
 use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER};
 use crate::histogram::Histogram;
-use crate::ids::{Stream, WalTime};
+use crate::ids::{StreamId, WalTime};
 use crate::sync::lock;
 
 /// The minimum space for a frame, so that no segment ends in many tiny ones.
@@ -62,7 +62,7 @@ pub(super) struct Writer {
     /// Pairs of a segment and its successor, whose forward link is not written yet.
     unlinked: Vec<(u64, u64)>,
     /// The streams announced in the current segment.
-    announced: BTreeSet<Stream>,
+    announced: BTreeSet<StreamId>,
     /// Whether a full disk left a partial, unsynced write.
     is_torn: bool,
     is_closed: bool,
@@ -111,9 +111,9 @@ impl Writer {
     }
 
     /// Starts an empty segment.
-    pub(super) fn begin(&mut self) -> Result<(), Failure> {
+    pub(super) fn begin(&mut self) -> Result<(), WalError> {
         if self.is_closed {
-            return Err(Failure::closed());
+            return Err(WalError::closed());
         }
         self.begin_segment(&mut WriteAttempt::default())
     }
@@ -121,10 +121,10 @@ impl Writer {
     /// Writes one group and syncs it. Returns whether it rotated the segment.
     ///
     /// On a full disk it restores the previous state.
-    pub(super) fn write_group(&mut self, group: &[QueuedRecord]) -> Result<bool, Failure> {
+    pub(super) fn write_group(&mut self, group: &[QueuedRecord]) -> Result<bool, WalError> {
         if self.is_closed {
             // Another process may have opened the folder since.
-            return Err(Failure::closed());
+            return Err(WalError::closed());
         }
         let (start, mut attempt) = (self.end, WriteAttempt::default());
         let written = self.try_group(group, &mut attempt);
@@ -164,7 +164,7 @@ impl Writer {
         &mut self,
         group: &[QueuedRecord],
         attempt: &mut WriteAttempt,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), WalError> {
         if self.is_full() {
             self.begin_segment(attempt)?;
         }
@@ -184,7 +184,7 @@ impl Writer {
     }
 
     /// Links each new segment from its predecessor's header, durably.
-    fn link_segments(&mut self) -> Result<(), Failure> {
+    fn link_segments(&mut self) -> Result<(), WalError> {
         for (before, id) in std::mem::take(&mut self.unlinked) {
             let path = path_of(before);
             let file = match self.folder.open(&path, OpenMode::Write) {
@@ -232,7 +232,7 @@ impl Writer {
         &mut self,
         content: &mut Content<'_>,
         fragment: &mut u32,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), WalError> {
         let frames = content.length.div_ceil(FRAGMENT_BYTES) as u64;
         let end = self.end.offset + content.length as u64 + frames * (OVERHEAD_BYTES as u64);
         self.extend(end.min(self.segment_bytes))?;
@@ -243,7 +243,7 @@ impl Writer {
                 self.push_frame(content, *fragment);
                 *fragment += 1;
             }
-            self.fill()?;
+            self.prefill()?;
             let written = self.current().file.write(offset, &self.buffer);
             written.map_err(|source| self.failed("write", source))?;
         }
@@ -279,7 +279,7 @@ impl Writer {
     }
 
     /// Extends the current segment durably to cover `end`, so that a crash leaves only a valid length.
-    fn extend(&mut self, end: u64) -> Result<(), Failure> {
+    fn extend(&mut self, end: u64) -> Result<(), WalError> {
         let current = self.current();
         if end <= current.extent {
             return Ok(());
@@ -301,7 +301,7 @@ impl Writer {
     }
 
     /// Pre-fills zeros for the next groups, unless this one is large. They need no sync, because a hole reads the same.
-    fn fill(&mut self) -> Result<(), Failure> {
+    fn prefill(&mut self) -> Result<(), WalError> {
         let end = self.end.offset;
         let is_large = self.buffer.len() >= LARGE_GROUP_BYTES;
         let Some(current) = self.current.as_mut().filter(|current| end > current.filled) else {
@@ -325,7 +325,7 @@ impl Writer {
     }
 
     /// Creates the next segment durably.
-    fn begin_segment(&mut self, attempt: &mut WriteAttempt) -> Result<(), Failure> {
+    fn begin_segment(&mut self, attempt: &mut WriteAttempt) -> Result<(), WalError> {
         let id = self.last_id + 1;
         let path = path_of(id);
         let created = self.folder.create_folder(WAL_FOLDER);
@@ -335,18 +335,18 @@ impl Writer {
         let file = file.map_err(|source| self.failed_at(&path, "create", source))?;
         let extent = self.segment_bytes.min(STEP_BYTES);
         let resized = file.resize(extent).map_err(|source| ("extend", source));
-        let made = resized.and_then(|()| {
+        let initialized = resized.and_then(|()| {
             let written = file.write(0, &header.encode());
             written.map_err(|source| ("write", source))
         });
-        if let Err((action, source)) = made {
+        if let Err((action, source)) = initialized {
             // Recovery ignores a file without a header.
             let _ = self.folder.remove(&path);
             return Err(self.failed_at(&path, action, source));
         }
         let synced = file.sync().and_then(|()| self.folder.sync(WAL_FOLDER));
         synced.map_err(|source| self.failed_at(&path, SYNC, source))?;
-        lock(&self.retention).begin(id);
+        lock(&self.retention).add_segment(id);
         attempt.begun.push(self.end);
         if self.end.segment > 0 {
             self.unlinked.push((self.end.segment, id));
@@ -366,17 +366,17 @@ impl Writer {
 
     /// Rewinds to the start of a failed group. Its partial frames are harmless, because they form no complete group.
     fn roll_back(&mut self, start: Position, attempt: WriteAttempt) {
-        let kept = self.current.take();
+        let segment = self.current.take();
         self.is_torn = true;
         self.announced.clear();
         self.end = start;
         let mut retention = lock(&self.retention);
         retention.unmark(attempt.marks);
         match attempt.begun.as_slice() {
-            [] => self.current = kept,
+            [] => self.current = segment,
             // The only new segment starts with this group, so it can be reused.
-            [began_at] if *began_at == start && kept.is_some() => {
-                self.current = kept;
+            [began_at] if *began_at == start && segment.is_some() => {
+                self.current = segment;
                 self.end.segment = self.last_id;
                 self.end.offset = HEADER_BYTES as u64;
             }
@@ -388,7 +388,7 @@ impl Writer {
                         break;
                     }
                     self.unlinked.retain(|(_, begun)| *begun != id);
-                    retention.end(id);
+                    retention.remove_segment(id);
                 }
             }
         }
@@ -396,13 +396,13 @@ impl Writer {
     }
 
     /// Wraps an I/O error of the current segment.
-    fn failed(&self, action: &'static str, source: io::Error) -> Failure {
+    fn failed(&self, action: &'static str, source: io::Error) -> WalError {
         self.failed_at(&path_of(self.end.segment), action, source)
     }
 
-    fn failed_at(&self, path: &str, action: &'static str, source: io::Error) -> Failure {
+    fn failed_at(&self, path: &str, action: &'static str, source: io::Error) -> WalError {
         let error = self.folder.error(action, path, source);
-        Failure {
+        WalError {
             // Every failed sync is fatal: its effect on earlier writes is unknown.
             is_fatal: !error.is_disk_full(),
             was_attempted: true,
@@ -479,7 +479,7 @@ fn write_zeros(file: &dyn Backing, start: u64, end: u64) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::record::Encoded;
+    use super::super::record::EncodedRecord;
     use super::*;
     use crate::fs::MemoryFolder;
 
@@ -489,9 +489,9 @@ mod tests {
         let mut writer = Writer::new(&folder, 4_096, Position::default(), &Arc::default());
         let group = [QueuedRecord {
             lsn: 1,
-            stream: Stream(1),
+            stream: StreamId(1),
             record: 1,
-            content: Encoded::from(b"content".to_vec()),
+            content: EncodedRecord::from(b"content".to_vec()),
             is_awaited: true,
         }];
         assert!(writer.write_group(&group).is_ok());

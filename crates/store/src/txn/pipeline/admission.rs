@@ -5,19 +5,19 @@
 
 use std::sync::Arc;
 
-use super::{Head, Pipeline};
+use super::{Pipeline, ReadView};
 use crate::error::{Error, Result};
 use crate::ids::{Scope, TableId};
-use crate::mvcc::missing;
+use crate::mvcc::table_missing;
 use crate::sync::lock;
-use crate::txn::{CommitQueueEntry, Draft, Kind};
+use crate::txn::{CommitQueueEntry, Draft, WriteKind};
 
 /// The outcome of admission.
 pub(crate) enum Admission {
     /// The draft is queued. The caller must call [`Pipeline::wait_for`].
     Admitted(Arc<CommitQueueEntry>),
     /// The draft changes nothing, and was valid as of this entry.
-    Nothing(Arc<CommitQueueEntry>),
+    Unchanged(Arc<CommitQueueEntry>),
     /// It must be planned again.
     Conflict,
     /// The draft is invalid as of this entry.
@@ -26,7 +26,7 @@ pub(crate) enum Admission {
 
 impl Pipeline {
     /// Admits a draft, and inserts its writes into the memtable.
-    pub(crate) fn admit(&self, mut draft: Draft, head: &Head) -> Result<Admission> {
+    pub(crate) fn admit(&self, mut draft: Draft, head: &ReadView) -> Result<Admission> {
         // Most of the validation happens here, outside the lock.
         let Some(seen) = draft.validate_after(&head.tail) else {
             return Ok(Admission::Conflict);
@@ -50,7 +50,7 @@ impl Pipeline {
         }
         draft.resolve_max_merges();
         if draft.is_empty() {
-            return Ok(Admission::Nothing(tail));
+            return Ok(Admission::Unchanged(tail));
         }
         let is_replicated = draft.is_replicated();
         if let Err(error) = self.check_draft(&draft, &tail, is_replicated) {
@@ -68,13 +68,13 @@ impl Pipeline {
         #[cfg(debug_assertions)]
         draft.writes.check();
         let quorum = self.quorum();
-        let is_proposed = is_replicated && draft.kind == Kind::Transaction;
+        let is_proposed = is_replicated && draft.kind == WriteKind::Transaction;
         let proposed = quorum.filter(|_| is_proposed);
         let proposed =
             proposed.map(|quorum| (quorum, crate::wal::encode_replicated(&draft.writes)));
         // A replicated database logs the Raft entry first, and the node-local part after the commit.
         let wal = self.wal.as_ref().filter(|_| quorum.is_none());
-        let is_local = draft.kind == Kind::Internal;
+        let is_local = draft.kind == WriteKind::Internal;
         let record = wal.map(|(_, stream)| {
             let mut record = crate::wal::encode(*stream, progress, &draft.writes, is_local);
             record.encrypt(self.keys.get());
@@ -88,7 +88,7 @@ impl Pipeline {
         // Only an empty entry can have been appended since validation.
         let mut commit_point = state.tail.commit_point;
         if let (Some((wal, stream)), Some(record)) = (wal, record) {
-            let is_synced = draft.kind == Kind::Transaction;
+            let is_synced = draft.kind == WriteKind::Transaction;
             match wal.enqueue(*stream, progress.records, record, is_synced) {
                 Ok(Some(number)) => commit_point = number,
                 Ok(None) => {}
@@ -113,7 +113,7 @@ impl Pipeline {
             commit_point,
             catalog,
             draft.writes,
-            &state.filling,
+            &state.writable,
         );
         state.tail = Arc::clone(&entry);
         state.check();
@@ -126,12 +126,12 @@ impl Pipeline {
         tail: &CommitQueueEntry,
         is_replicated: bool,
     ) -> Result<()> {
-        if draft.kind == Kind::Internal {
+        if draft.kind == WriteKind::Internal {
             return Ok(());
         }
         let bytes = draft.bytes();
         let limit = self.limits.transaction;
-        let is_foreign = matches!(draft.kind, Kind::Foreign(_));
+        let is_foreign = matches!(draft.kind, WriteKind::Foreign(_));
         if bytes > limit && !is_foreign {
             return Err(Error::TransactionTooLarge { bytes, limit });
         }
@@ -144,9 +144,9 @@ impl Pipeline {
         {
             if !catalog.contains(table) {
                 let state = lock(&self.state);
-                return Err(missing(state.published.info(), table));
+                return Err(table_missing(state.published.info(), table));
             }
-            if draft.kind == Kind::Derived && table.scope() == Scope::Replicated {
+            if draft.kind == WriteKind::Derived && table.scope() == Scope::Replicated {
                 return Err(Error::ReplicatedInDerived { table });
             }
         }

@@ -7,7 +7,7 @@ use super::{Pipeline, State};
 use crate::error::{Error, Result};
 use crate::sync::lock;
 use crate::txn::{CommitQueueEntry, commit_queue};
-use crate::wal::Failure;
+use crate::wal::WalError;
 
 impl Pipeline {
     /// Returns whether [`wait_for`](Self::wait_for) would return without waiting or I/O. Once true, it stays true.
@@ -72,7 +72,7 @@ impl Pipeline {
                     (None, Some((wal, _))) => wal.durable(),
                     (None, None) => u64::MAX,
                 };
-                let (last, uninserted) = state.due(durable);
+                let (last, uninserted) = state.publishable(durable);
                 if let (Some(_), Some(last)) = (self.quorum(), &last) {
                     self.enqueue_local_writes(&mut state, last);
                 }
@@ -126,22 +126,22 @@ impl Pipeline {
         loop {
             self.publish();
             let mut state = lock(&self.state);
-            if let (Some(_), _) | (_, Some(_)) = state.due(durable) {
+            if let (Some(_), _) | (_, Some(_)) = state.publishable(durable) {
                 continue;
             }
-            let memtables = [&*state.published.active, &*state.filling];
+            let memtables = [&*state.published.active, &*state.writable];
             for entry in commit_queue::between(&state.committed, &state.tail) {
-                entry.withdraw(memtables);
+                entry.undo(memtables);
             }
             self.rollbacks.fetch_add(1, Ordering::AcqRel);
             let origin = commit_queue::roll_back(&state.committed, &state.tail, cause);
             state.tail = Arc::clone(&origin);
             state.committed = Arc::clone(&origin);
-            if state.cut.is_some() {
-                state.cut = Some(origin);
+            if state.freeze_point.is_some() {
+                state.freeze_point = Some(origin);
                 state.rotate();
             }
-            self.send_checkpoint(&mut state);
+            self.signal_checkpoint(&mut state);
             if let Some(quorum) = self.quorum() {
                 quorum.record_rollback();
             } else if let Some((wal, stream)) = &self.wal {
@@ -156,7 +156,7 @@ impl Pipeline {
     }
 
     /// Converts a WAL failure into an error, and poisons the pipeline if it is fatal.
-    pub(super) fn failed(&self, failure: &Failure) -> Error {
+    pub(super) fn failed(&self, failure: &WalError) -> Error {
         if failure.is_fatal {
             let mut state = lock(&self.state);
             let cause = &failure.cause;

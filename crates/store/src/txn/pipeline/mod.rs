@@ -11,7 +11,7 @@
 //! Invariants:
 //! 1. The published state is that after `committed`, and `tail` is reached from there.
 //! 2. Every published write set is in the memtables, or in the file.
-//! 3. `filling` is the active memtable unless a cut is pending. Then nothing is frozen, the cut is after `committed`,
+//! 3. `writable` is the active memtable unless a cut is pending. Then nothing is frozen, the cut is after `committed`,
 //!    and earlier write sets go to the active memtable.
 //! 4. A failed commit or checkpoint poisons the pipeline, unless the disk was full. Then the commit and all later ones
 //!    are rolled back, and the checkpoint is retried.
@@ -25,11 +25,11 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, Weak};
 
 pub(crate) use self::admission::Admission;
 use self::state::State;
-pub(crate) use self::state::Stop;
+pub(crate) use self::state::StopReason;
 use crate::catalog::Catalog;
 use crate::encryption::MasterKeys;
 use crate::error::{Error, Result};
-use crate::ids::{LogIndex, Stream};
+use crate::ids::{LogIndex, StreamId};
 use crate::mvcc::{FileVersion, Version};
 use crate::sync::lock;
 use crate::txn::{CommitQueueEntry, Quorum, commit_queue};
@@ -53,7 +53,7 @@ pub(crate) struct Pipeline {
     database: String,
     pub(crate) limits: Limits,
     /// The WAL and this database's stream. `None` for a store in memory.
-    wal: Option<(Arc<Wal>, Stream)>,
+    wal: Option<(Arc<Wal>, StreamId)>,
     /// The quorum that decides commits in a replicated database. Set under both locks below.
     quorum: OnceLock<Quorum>,
     /// The keys, if WAL records are encrypted.
@@ -77,7 +77,7 @@ pub(crate) struct Pipeline {
 }
 
 /// The state that a plan reads: the published version and all queued write sets.
-pub(crate) struct Head {
+pub(crate) struct ReadView {
     pub(crate) published: Arc<Version>,
     /// The admitted write sets that `published` does not show, newest first.
     pub(crate) queued: Vec<Arc<CommitQueueEntry>>,
@@ -85,7 +85,7 @@ pub(crate) struct Head {
     pub(crate) tail: Arc<CommitQueueEntry>,
 }
 
-impl Head {
+impl ReadView {
     pub(crate) fn catalog(&self) -> &Catalog {
         &self.tail.catalog
     }
@@ -96,7 +96,7 @@ impl Pipeline {
     pub(crate) fn new(
         published: Arc<Version>,
         limits: Limits,
-        wal: Option<(Arc<Wal>, Stream)>,
+        wal: Option<(Arc<Wal>, StreamId)>,
         quorum: Option<Quorum>,
     ) -> Self {
         let catalog = Arc::clone(&published.catalog);
@@ -119,12 +119,12 @@ impl Pipeline {
             rollbacks: AtomicU64::new(0),
             admission_lock: Mutex::new(()),
             state: Mutex::new(State {
-                filling: Arc::clone(&published.active),
+                writable: Arc::clone(&published.active),
                 published,
                 committed: Arc::clone(&origin),
                 tail: origin,
                 inserted: Weak::new(),
-                cut: None,
+                freeze_point: None,
                 has_rotated: false,
                 poison: None,
                 stop: None,
@@ -135,7 +135,7 @@ impl Pipeline {
     }
 
     /// Returns the WAL and this database's stream.
-    pub(crate) fn wal(&self) -> Option<&(Arc<Wal>, Stream)> {
+    pub(crate) fn wal(&self) -> Option<&(Arc<Wal>, StreamId)> {
         self.wal.as_ref()
     }
 
@@ -158,7 +158,7 @@ impl Pipeline {
         let mut state = lock(&self.state);
         self.check(&state)?;
         begin(&state.published)?;
-        let first = state.tail.extend_blank(0);
+        let first = state.tail.extend_empty(0);
         state.tail = Arc::clone(&first);
         self.committed.store(first.position, Ordering::Release);
         state.committed = first;
@@ -206,13 +206,17 @@ impl Pipeline {
     pub(crate) fn memtable_bytes(&self) -> u64 {
         let state = lock(&self.state);
         let published = &state.published;
-        let is_cut = !Arc::ptr_eq(&state.filling, &published.active);
-        let filling = if is_cut { state.filling.bytes() } else { 0 };
-        (published.memtable_bytes() + filling) as u64
+        let is_freezing = !Arc::ptr_eq(&state.writable, &published.active);
+        let writable = if is_freezing {
+            state.writable.bytes()
+        } else {
+            0
+        };
+        (published.memtable_bytes() + writable) as u64
     }
 
     /// Returns the state for a new plan, or `None` while suspended.
-    pub(crate) fn head(&self) -> Result<Option<Head>> {
+    pub(crate) fn head(&self) -> Result<Option<ReadView>> {
         let mut state = lock(&self.state);
         self.check(&state)?;
         state.was_used = true;
@@ -231,7 +235,7 @@ impl Pipeline {
         }
         let mut queued = commit_queue::between(&inserted, &tail);
         queued.reverse();
-        Ok(Some(Head {
+        Ok(Some(ReadView {
             published,
             queued,
             tail,
@@ -263,13 +267,13 @@ impl Pipeline {
     /// Releases the file's tree, unless the database is in use or has a non-empty memtable.
     pub(crate) fn suspend(&self) -> Option<Arc<FileVersion>> {
         let mut state = lock(&self.state);
-        if state.is_in_use() || !state.published.is_all_stored() || state.cut.is_some() {
+        if state.is_in_use() || !state.published.is_checkpointed() || state.freeze_point.is_some() {
             return None;
         }
         state.is_suspended = true;
         state.release_last_writes();
         let stored = &mut Arc::make_mut(&mut state.published).stored;
-        Some(std::mem::replace(stored, Arc::new(stored.without_rows())))
+        Some(std::mem::replace(stored, Arc::new(stored.without_tree())))
     }
 
     /// Resumes a suspended database with its reopened file.
@@ -286,7 +290,7 @@ impl Pipeline {
 
     /// Returns whether the database was deleted.
     pub(crate) fn is_deleted(&self) -> bool {
-        lock(&self.state).stop == Some(Stop::Deleted)
+        lock(&self.state).stop == Some(StopReason::Deleted)
     }
 
     /// Fails if a commit or a checkpoint has failed.
@@ -305,14 +309,14 @@ impl Pipeline {
     /// Freezes the active memtable, unless it is empty or one is frozen, and waits for the queued commits. Returns
     /// whether one is frozen now. Fails if the queued commits were abandoned.
     pub(crate) fn freeze(&self) -> Result<bool> {
-        let cut = {
+        let freeze_point = {
             let mut state = lock(&self.state);
             state.freeze();
-            state.cut.clone()
+            state.freeze_point.clone()
         };
         // Other failures are reported to the thread that commits.
-        if let Some(cut) = cut
-            && let Err(Error::Undecided { database }) = self.wait_for(&cut)
+        if let Some(freeze_point) = freeze_point
+            && let Err(Error::Undecided { database }) = self.wait_for(&freeze_point)
         {
             return Err(Error::NotLeading { database });
         }
@@ -320,21 +324,21 @@ impl Pipeline {
     }
 
     /// Freezes the active memtable once the queued write sets are committed.
-    pub(crate) fn freeze_soon(&self) {
+    pub(crate) fn request_freeze(&self) {
         let mut state = lock(&self.state);
         state.freeze();
-        self.send_checkpoint(&mut state);
+        self.signal_checkpoint(&mut state);
     }
 
     fn freeze_if_large(&self, state: &mut State) {
-        if state.filling.is_large(self.limits.freeze_bytes()) {
+        if state.writable.needs_checkpoint(self.limits.freeze_bytes()) {
             state.freeze();
         }
-        self.send_checkpoint(state);
+        self.signal_checkpoint(state);
     }
 
     /// Marks a checkpoint as due if the memtables have rotated.
-    fn send_checkpoint(&self, state: &mut State) {
+    fn signal_checkpoint(&self, state: &mut State) {
         if std::mem::take(&mut state.has_rotated) {
             self.checkpoint_due.store(true, Ordering::Release);
             self.changed.notify_all();
@@ -348,20 +352,20 @@ impl Pipeline {
 
     /// The frozen memtable does not count, because waiting can only limit the new one.
     fn is_full_state(&self, state: &State) -> bool {
-        let is_writing = state.published.frozen.is_some() || state.cut.is_some();
+        let is_writing = state.published.frozen.is_some() || state.freeze_point.is_some();
         state.poison.is_none()
             && state.stop.is_none()
             && is_writing
-            && state.filling.bytes() > self.limits.freeze_bytes()
+            && state.writable.bytes() > self.limits.freeze_bytes()
     }
 
     /// Returns whether a write needs the file opened or marked dirty first, or back-pressure is near.
     pub(crate) fn would_block(&self) -> bool {
         let state = lock(&self.state);
-        let is_checkpointing = state.published.frozen.is_some() || state.cut.is_some();
+        let is_checkpointing = state.published.frozen.is_some() || state.freeze_point.is_some();
         state.is_suspended || !state.published.stored.btree.is_dirty()
 // The margin covers what other threads write before the caller does.
-|| (is_checkpointing && state.filling.bytes() > self.limits.freeze_bytes() / 8 * 7)
+|| (is_checkpointing && state.writable.bytes() > self.limits.freeze_bytes() / 8 * 7)
     }
 
     /// Returns whether memtables take so much memory that writers must wait.
@@ -391,7 +395,7 @@ impl Pipeline {
     pub(crate) fn wait_for_capacity(&self) {
         let state = lock(&self.state);
         // A cut waits for commits, not for a checkpoint.
-        if self.is_full_state(&state) && state.cut.is_none() && !self.is_stalled() {
+        if self.is_full_state(&state) && state.freeze_point.is_none() && !self.is_stalled() {
             drop(self.changed.wait(state));
         }
     }
@@ -410,7 +414,7 @@ impl Pipeline {
     }
 
     /// Replaces the file version, and keeps the memtables.
-    pub(crate) fn exchange(&self, stored: FileVersion) {
+    pub(crate) fn replace_file_version(&self, stored: FileVersion) {
         self.replace_stored(stored, false);
     }
 
@@ -459,8 +463,8 @@ impl Pipeline {
     fn check_stop(&self, state: &State) -> Result<()> {
         match state.stop {
             None => Ok(()),
-            Some(Stop::Closed) => Err(Error::Closed),
-            Some(Stop::Deleted) => Err(Error::DatabaseDeleted(self.database.clone())),
+            Some(StopReason::Closed) => Err(Error::Closed),
+            Some(StopReason::Deleted) => Err(Error::DatabaseDeleted(self.database.clone())),
         }
     }
 
@@ -472,7 +476,7 @@ impl Pipeline {
     }
 
     /// Refuses new writes, and waits for the admitted ones.
-    pub(crate) fn stop(&self, stop: Stop) -> Result<()> {
+    pub(crate) fn stop(&self, stop: StopReason) -> Result<()> {
         let tail = {
             let _admission = self.admission_lock();
             let mut state = lock(&self.state);

@@ -22,13 +22,13 @@ pub(super) struct State {
     /// The last result of `last_in_active`, where the next search starts.
     pub(super) inserted: Weak<CommitQueueEntry>,
     /// The memtable for the next write set.
-    pub(super) filling: Arc<Memtable>,
+    pub(super) writable: Arc<Memtable>,
     /// The last entry for the active memtable, while a freeze is pending.
-    pub(super) cut: Option<Arc<CommitQueueEntry>>,
+    pub(super) freeze_point: Option<Arc<CommitQueueEntry>>,
     /// Whether a memtable was frozen and `checkpoint_due` is not set yet.
     pub(super) has_rotated: bool,
     pub(super) poison: Option<Arc<Error>>,
-    pub(super) stop: Option<Stop>,
+    pub(super) stop: Option<StopReason>,
     /// Whether the file is closed because the database was not in use.
     pub(super) is_suspended: bool,
     /// The reference bit for the file cache's CLOCK eviction.
@@ -37,14 +37,14 @@ pub(super) struct State {
 
 /// The reason for an orderly stop of the pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stop {
+pub(crate) enum StopReason {
     Closed,
     Deleted,
 }
 
 impl State {
     /// Returns the last publishable entry, and the next one if it only lacks its memtable insert.
-    pub(super) fn due(
+    pub(super) fn publishable(
         &self,
         durable: u64,
     ) -> (Option<Arc<CommitQueueEntry>>, Option<Arc<CommitQueueEntry>>) {
@@ -84,7 +84,7 @@ impl State {
     /// until the next transaction.
     pub(super) fn release_last_writes(&mut self) {
         if self.committed.next().is_none() && !self.committed.writes.is_empty() {
-            let blank = self.tail.extend_blank(self.tail.commit_point);
+            let blank = self.tail.extend_empty(self.tail.commit_point);
             self.tail = Arc::clone(&blank);
             self.committed = blank;
         }
@@ -92,24 +92,30 @@ impl State {
 
     /// Starts to freeze the active memtable, unless it is empty or one is frozen. Later writes go to a new memtable.
     pub(super) fn freeze(&mut self) {
-        if self.published.frozen.is_some() || self.cut.is_some() || self.filling.is_empty() {
+        if self.published.frozen.is_some()
+            || self.freeze_point.is_some()
+            || self.writable.is_empty()
+        {
             return;
         }
-        self.filling = Arc::new(self.filling.successor());
-        self.cut = Some(Arc::clone(&self.tail));
+        self.writable = Arc::new(self.writable.successor());
+        self.freeze_point = Some(Arc::clone(&self.tail));
         self.rotate();
     }
 
     /// Freezes the active memtable when everything that goes into it is committed.
     pub(super) fn rotate(&mut self) {
         let committed = self.committed.position;
-        let Some(cut) = self.cut.take_if(|cut| cut.position <= committed) else {
+        let Some(freeze_point) = self
+            .freeze_point
+            .take_if(|freeze_point| freeze_point.position <= committed)
+        else {
             return;
         };
         let after = Arc::make_mut(&mut self.published);
         after.frozen = Some(FrozenMemtable {
-            memtable: std::mem::replace(&mut after.active, Arc::clone(&self.filling)),
-            progress: cut.progress,
+            memtable: std::mem::replace(&mut after.active, Arc::clone(&self.writable)),
+            progress: freeze_point.progress,
         });
 
         self.has_rotated = true;
@@ -121,7 +127,7 @@ impl State {
             .inserted
             .upgrade()
             .filter(|known| known.position > self.committed.position);
-        let end = self.cut.as_ref().unwrap_or(&self.tail).position;
+        let end = self.freeze_point.as_ref().unwrap_or(&self.tail).position;
         let mut last = known.as_ref().unwrap_or(&self.committed);
         while let Some(next) = last
             .next()
@@ -156,13 +162,13 @@ impl State {
             "1: committed beyond the tail"
         );
         assert!(self.committed.is_inserted(), "2: committed and not entered");
-        match &self.cut {
+        match &self.freeze_point {
             None => assert!(
-                Arc::ptr_eq(&self.filling, &self.published.active),
+                Arc::ptr_eq(&self.writable, &self.published.active),
                 "3: another memtable without a cut"
             ),
-            Some(cut) => assert!(
-                self.published.frozen.is_none() && self.committed.position < cut.position,
+            Some(freeze_point) => assert!(
+                self.published.frozen.is_none() && self.committed.position < freeze_point.position,
                 "3: a cut that is not pending"
             ),
         }
