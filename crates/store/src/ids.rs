@@ -151,7 +151,7 @@ impl Progress {
 pub(crate) struct StreamId(pub(crate) u64);
 
 impl StreamId {
-    /// Picks a number that no other database has or had.
+    /// Returns a random 64-bit id, which is unique with overwhelming probability.
     pub(crate) fn random() -> Self {
         Self(RandomState::new().build_hasher().finish())
     }

@@ -1,4 +1,7 @@
 //! Recovery of a database: reads the metadata in its file, and replays its WAL records into a memtable.
+//!
+//! Unless the store is read-only, recovery also writes: it removes temporary files, syncs the file header, upgrades
+//! the metadata of an older format, and detaches the file from a WAL whose loss the options accept.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -52,6 +52,6 @@ impl Deref for WriteValue {
 
 impl fmt::Debug for WriteValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Written({} bytes)", self.len())
+        write!(f, "WriteValue({} bytes)", self.len())
     }
 }

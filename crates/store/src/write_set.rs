@@ -90,7 +90,7 @@ impl TableWrites {
 
 #[derive(Debug, Default)]
 pub(crate) struct Writes {
-    /// Ascending.
+    /// Sorted by table id.
     tables: Vec<(TableId, TableWrites)>,
     bytes: usize,
 }

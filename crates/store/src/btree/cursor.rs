@@ -25,9 +25,9 @@ pub(crate) struct Cursor<'t> {
     tree: &'t Tree,
     span: KeySpan,
     direction: Direction,
-    /// Until the first step.
+    /// The root page, until the first `advance` takes it.
     root: Option<PageRef>,
-    /// From the root down.
+    /// The open pages, from the root down.
     path: Vec<Level<'t>>,
     /// The current group of a packed leaf.
     group: RowBuffer,

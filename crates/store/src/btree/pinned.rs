@@ -111,7 +111,7 @@ impl Pinned {
             .map_or((self, index), |child| child.descend(key))
     }
 
-    /// Touches nothing of the page yet.
+    /// Returns a view of the branch without reading its page, which could miss the CPU cache.
     #[inline]
     pub fn branch(&self) -> Branch<'_> {
         Branch {

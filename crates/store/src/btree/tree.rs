@@ -164,7 +164,7 @@ impl Tree {
         Ok(offset_of(blocks))
     }
 
-    /// Calls `each` with the blocks and the height of all pages over a range, and reads only the branches. It returns
+    /// Calls `each` with the blocks and the height of all pages over a range, and reads only the branches. `each` returns
     /// false for an invalid page.
     pub(super) fn walk(
         &self,

@@ -48,7 +48,7 @@ impl Edit<'_> {
 pub(super) struct Batch<'b, 'a> {
     /// Ranges whose stored rows are removed, ascending.
     pub cleared: &'b [KeySpan],
-    /// Ascending.
+    /// The edits, in key order.
     pub edits: &'b mut dyn Iterator<Item = Edit<'a>>,
     pub packed: &'b PackedTables,
 }

@@ -173,7 +173,7 @@ impl DatabaseFiles {
     /// Returns the length of the database file.
     pub(crate) fn bytes(&self) -> Result<u64> {
         if !self.exists(DATA_FILE)? {
-            return Ok(0); // The file is still empty.
+            return Ok(0); // The file is not created yet, or was deleted.
         }
         let path = self.path(DATA_FILE);
         let file = self.io("read", &path, self.folder.open(&path, OpenMode::Read))?;

@@ -1,13 +1,13 @@
 //! Online compaction: copies the live rows into a new file while reads and writes continue.
 //!
-//! The copy advances in key order, each piece taken from the rows of the last checkpoint. Between
-//! two pieces a frozen memtable is written to the old file and, for the keys already copied, to
-//! the fresh one. So the old file is never pinned at an old state, writers never wait, and memory
+//! The copy advances in key order, each chunk taken from the rows of the last checkpoint. Between
+//! two chunks a frozen memtable is written to the old file and, for the keys already copied, to
+//! the target one. So the old file is never pinned at an old state, writers never wait, and memory
 //! does not depend on how much is written meanwhile.
 //!
 //! Invariants:
-//! 1. The fresh file holds exactly the rows up to `cursor`, as of the last checkpoint.
-//! 2. The fresh file gets the name of the old one only when it holds all of that, and nothing is
+//! 1. The target file holds exactly the rows up to `cursor`, as of the last checkpoint.
+//! 2. The target file gets the name of the old one only when it holds all of that, and nothing is
 //!    written to the old file after that.
 
 use std::ops::ControlFlow;
@@ -82,7 +82,7 @@ fn copy_and_swap(inner: &Instance, is_encrypted: bool, progress: OnProgress<'_>)
 struct Compaction {
     packed: PackedTables,
     target: Arc<BTreeFile>,
-    /// The last row key copied. `None` before the first piece and after the last.
+    /// The last row key copied. `None` before the first chunk and after the last.
     cursor: Option<Vec<u8>>,
     /// The number of rows copied.
     copied: u64,
@@ -90,7 +90,7 @@ struct Compaction {
 }
 
 impl Compaction {
-    /// Copies the next piece.
+    /// Copies the next chunk.
     fn copy_chunk(&mut self, published: &Version) -> Result<()> {
         let after = self.cursor.as_deref();
         let mut chunk = Import::default();
@@ -116,7 +116,7 @@ impl Compaction {
 
     /// Brings the rows already copied to the state of a checkpoint.
     fn catch_up(&self, stream: StreamId, frozen: &FrozenMemtable) -> Result<()> {
-        // The WAL position sorts first, so the first piece has copied it.
+        // The WAL position sorts first, so the first chunk has copied it.
         let progress = progress_rows(stream, frozen.progress);
         let is_copied = |row_key: &[u8]| Some(row_key) <= self.cursor.as_deref();
         let memtable = &frozen.memtable;

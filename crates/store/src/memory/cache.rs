@@ -16,7 +16,7 @@ const SKIPS_MAX: usize = 16;
 const ENTRY_BYTES: usize = 128;
 /// The cache lines with the offsets and keys of a usual leaf.
 const HEAD_LINES: usize = 3;
-/// With those, about as many as a processor loads at once.
+/// The cache lines around the guessed row. With `HEAD_LINES`, about as many as a CPU loads in parallel.
 const GUESSED_LINES: usize = 9;
 
 /// The number of an open file, and that of a page in it.

@@ -18,7 +18,7 @@ impl RowVersion {
     }
 }
 
-/// At least one, ascending.
+/// The versions of a row, oldest first. Never empty.
 #[derive(Debug)]
 pub(super) enum RowVersions {
     One(RowVersion),
@@ -37,7 +37,7 @@ impl RowVersions {
         newest.or_else(|| all[..all.partition_point(|version| version.number <= number)].last())
     }
 
-    /// Threads add their write sets in any order.
+    /// Inserts a version in order. Threads add their write sets in any order.
     pub fn insert(&mut self, version: RowVersion) {
         if let Self::One(only) = self {
             *self = Self::Many(vec![only.clone()]);

@@ -1,7 +1,7 @@
 //! An MVCC version: one committed state of a database, as memtables over a B+ tree.
 //!
 //! Invariants:
-//! 1. `stored` holds a prefix of the write sets, `frozen` the next ones up to the last cut, and `active` the rest.
+//! 1. `stored` holds a prefix of the write sets, `frozen` the next ones up to the freeze point, and `active` the rest.
 //! 2. `progress`, `catalog` and `position` belong to the last committed write set. A memtable may already hold newer
 //!    rows, which a plan reads through a private copy with a higher `position`.
 //! 3. Every transaction up to `progress` is durable. Derived writes may still be queued.

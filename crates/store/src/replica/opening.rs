@@ -53,7 +53,7 @@ impl Store {
             Ok(())
         })?;
         if let (Some(quorum), Some(_)) = (inner.pipeline.quorum(), initial_members) {
-            // The founder accepts writes after its first election.
+            // The bootstrap node accepts writes after its first election.
             quorum.expect_lead(true);
         }
         Ok(())

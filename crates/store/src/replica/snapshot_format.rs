@@ -2,7 +2,7 @@
 //!
 //! | message | pairs |
 //! |---|---|
-//! | a part | the key before its range and the last key of it; then key and value of each row in the range |
+//! | chunk | its key range (exclusive start, inclusive end), then the key and value of each row in it |
 //! | digests | for each block of rows, its last key and the hash of its pairs |
 
 use std::ops::Bound;

@@ -21,7 +21,7 @@ use crate::txn::StopReason;
 
 /// The bytes of rows per digest. One changed row causes this much to be resent.
 const BLOCK_BYTES: usize = 32 << 10;
-/// The bytes of parts per commit. Each commit also writes the file's free list.
+/// The bytes of chunks per commit. Each commit also writes the file's free list.
 const COMMIT_BYTES: usize = 4 << 20;
 
 /// An incoming Raft snapshot. If it is dropped and not [installed](Store::install), its file stays for the next
@@ -38,7 +38,7 @@ pub struct SnapshotReceiver {
     is_resumable: bool,
     /// The last key that has a digest, until all have one.
     compared: Option<Vec<u8>>,
-    /// Parts that are not committed.
+    /// Chunks that are not committed.
     chunks: Vec<Vec<u8>>,
     pending_bytes: usize,
     is_packed: fn(&str) -> bool,
@@ -86,11 +86,11 @@ impl SnapshotReceiver {
         Ok((self, digests))
     }
 
-    /// Writes the next part, replacing all rows in its key range.
+    /// Writes the next chunk, replacing all rows in its key range.
     ///
     /// # Errors
     ///
-    /// Write errors, and [`Error::Corrupted`] for a malformed part. The partial snapshot is then discarded.
+    /// Write errors, and [`Error::Corrupted`] for a malformed chunk. The partial snapshot is then discarded.
     pub fn write(mut self, chunk: Vec<u8>) -> Result<Self> {
         let is_first = !std::mem::take(&mut self.is_resumable);
         let target = self.target.as_ref().ok_or(Error::Closed)?;
@@ -100,7 +100,7 @@ impl SnapshotReceiver {
         if self.compared.is_none() {
             self.done_bytes += chunk.len() as u64;
         }
-        // A short part may remove a whole block.
+        // A short chunk may remove a whole block.
         self.pending_bytes += chunk.len().max(BLOCK_BYTES);
         self.chunks.push(chunk);
         // A file that is kept has at least one commit.
@@ -150,7 +150,7 @@ impl Drop for SnapshotReceiver {
 
 impl Store {
     /// Starts or resumes receiving a Raft snapshot, while the database stays in use. The snapshot of a state without
-    /// entries needs no parts.
+    /// entries needs no chunks.
     ///
     /// # Errors
     ///

@@ -16,7 +16,7 @@ use crate::mvcc::{ScanItem, Version};
 use crate::raft_log::{EntryId, Members, read_members};
 use crate::rows::split_row_key;
 
-/// A part takes no more rows when it has this length.
+/// A chunk takes no more rows when it has this length.
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// The metadata of a Raft snapshot.
@@ -30,7 +30,7 @@ pub struct RaftSnapshotMeta {
     pub is_encrypted: bool,
 }
 
-/// A snapshot of a replicated database as of one entry, read in parts.
+/// A snapshot of a replicated database as of one entry, read in chunks.
 pub struct RaftSnapshot {
     published: Arc<Version>,
     state: RaftSnapshotMeta,
@@ -87,7 +87,7 @@ impl RaftSnapshot {
         read_members(&self.published)
     }
 
-    /// Accepts the receiver's [next digests](super::SnapshotReceiver::next_digests). The next parts cover the blocks that
+    /// Accepts the receiver's [next digests](super::SnapshotReceiver::next_digests). The next chunks cover the blocks that
     /// differ, or all remaining rows if `digests` is empty. Returns `None` if they are malformed.
     #[must_use]
     pub fn compare(&mut self, mut digests: &[u8], hash: BlockHash) -> Option<()> {
@@ -107,7 +107,7 @@ impl RaftSnapshot {
         Some(())
     }
 
-    /// Returns the next part, up to 256 KiB and one more row.
+    /// Returns the next chunk, up to 256 KiB and one more row.
     ///
     /// # Errors
     ///
@@ -138,7 +138,7 @@ impl RaftSnapshot {
         Ok(None)
     }
 
-    /// Reads the next rows up to a key. Returns the key of the last one if the others do not fit into the part.
+    /// Reads the next rows up to a key. Returns the key of the last one if the others do not fit into the chunk.
     fn read(&self, through: &[u8], rows: &mut Vec<u8>) -> Result<Option<Vec<u8>>> {
         let published = &*self.published;
         let node_tables = TableId::NODE_FIRST.to_bytes();

@@ -24,6 +24,7 @@ pub(super) struct Frame {
     pub(super) offset: u64,
     pub(super) group: u64,
     pub(super) fragment: u32,
+    /// The checksum of the previous frame.
     pub(super) before: u32,
     pub(super) is_last: bool,
     pub(super) checksum: u32,

@@ -5,14 +5,14 @@
 //! inserts it into the memtable, still invisible to snapshots, and waits for the WAL. Once it and all earlier ones are
 //! durable, the first thread to notice *publishes* it to readers.
 //!
-//! *Freezing* the active memtable cuts the commit queue: later write sets go to a new memtable. Once all before the cut
+//! *Freezing* the active memtable sets a *freeze point*: later write sets go to a new memtable. Once all up to it
 //! are committed, the memtables rotate, and a checkpoint writes the old one to the file. So no write set is ever split.
 //!
 //! Invariants:
 //! 1. The published state is that after `committed`, and `tail` is reached from there.
 //! 2. Every published write set is in the memtables, or in the file.
-//! 3. `writable` is the active memtable unless a cut is pending. Then nothing is frozen, the cut is after `committed`,
-//!    and earlier write sets go to the active memtable.
+//! 3. `writable` is the active memtable unless a freeze is pending. Then nothing is frozen, `freeze_point` is after
+//!    `committed`, and earlier write sets go to the active memtable.
 //! 4. A failed commit or checkpoint poisons the pipeline, unless the disk was full. Then the commit and all later ones
 //!    are rolled back, and the checkpoint is retried.
 
@@ -394,7 +394,7 @@ impl Pipeline {
     /// Waits for a checkpoint or another state change, if the memtables are full.
     pub(crate) fn wait_for_capacity(&self) {
         let state = lock(&self.state);
-        // A cut waits for commits, not for a checkpoint.
+        // A pending freeze waits for commits, not for a checkpoint.
         if self.is_full_state(&state) && state.freeze_point.is_none() && !self.is_stalled() {
             drop(self.changed.wait(state));
         }

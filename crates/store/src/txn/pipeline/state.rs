@@ -161,15 +161,18 @@ impl State {
             self.committed.position <= self.tail.position,
             "1: committed beyond the tail"
         );
-        assert!(self.committed.is_inserted(), "2: committed and not entered");
+        assert!(
+            self.committed.is_inserted(),
+            "2: committed and not inserted"
+        );
         match &self.freeze_point {
             None => assert!(
                 Arc::ptr_eq(&self.writable, &self.published.active),
-                "3: another memtable without a cut"
+                "3: another memtable without a freeze point"
             ),
             Some(freeze_point) => assert!(
                 self.published.frozen.is_none() && self.committed.position < freeze_point.position,
-                "3: a cut that is not pending"
+                "3: a freeze point that is not pending"
             ),
         }
     }
