@@ -179,18 +179,13 @@ impl Link {
 
     /// Connects to the first server that responds, and returns its index.
     fn connect(&self) -> impl Future<Output = Result<(usize, ConnectionGuard)>> + Send + use<> {
-        let Options {
-            connectors,
-            connect_timeout,
-            callbacks,
-            ..
-        } = &self.options;
+        let connectors = &self.options.connectors;
         let first = self.first.load(Ordering::Relaxed);
         let connectors = connectors.iter().cloned().enumerate().collect::<Vec<_>>();
         let (before, from) = connectors.split_at(first.min(connectors.len()));
         let (identity, runtime) = (self.identity, self.runtime.clone());
-        let callbacks = Arc::clone(callbacks);
-        let time = *connect_timeout;
+        let callbacks = Arc::clone(&self.options.callbacks);
+        let time = self.options.connect_timeout;
         let timeout = pause(&self.runtime, time);
         let limits = Limits::new(Side::Client);
         let limits = if connectors.len() > 1 {
@@ -293,10 +288,8 @@ impl Link {
         };
         loop {
             if !self.can_fail_over() && self.has_shut_down() {
-                back_by = Some(deadline_after(RESTART_TIMEOUT))
-                    .into_iter()
-                    .chain(back_by)
-                    .min();
+                let limit = deadline_after(RESTART_TIMEOUT);
+                back_by = Some(back_by.map_or(limit, |earlier| earlier.min(limit)));
             }
             let connection = match self.connection_by(back_by).await {
                 Ok(connection) => connection,
@@ -517,4 +510,4 @@ async fn listen_to_apis(
     Ok(())
 }
 
-bonsaidb_core::debug_fields!(self => Link { ways: self.options.connectors });
+bonsaidb_core::debug_fields!(self => Link { connectors: self.options.connectors });

@@ -18,10 +18,8 @@ arguments! {
 pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let actionable = actionable_path(&Arguments::read(&input.attrs)?.actionable);
     let Data::Enum(data) = &input.data else {
-        return Err(Error::new(
-            Span::call_site(),
-            "`Action` can be derived only for enums",
-        ));
+        let message = "`Action` can be derived only for enums";
+        return Err(Error::new(Span::call_site(), message));
     };
     let arms = data
         .variants

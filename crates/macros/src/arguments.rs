@@ -64,10 +64,8 @@ pub fn read(
                 parser.parse2(list.tokens.clone())?;
             }
             Meta::NameValue(pair) => {
-                return Err(Error::new_spanned(
-                    &pair.value,
-                    format!("expected `#[{attribute}(..)]`"),
-                ));
+                let message = format!("expected `#[{attribute}(..)]`");
+                return Err(Error::new_spanned(&pair.value, message));
             }
         }
     }
@@ -87,10 +85,8 @@ fn read_list(
         });
         let Some((name, slot)) = slot else {
             let accepted: Vec<_> = slots.iter().map(|(name, _)| format!("`{name}`")).collect();
-            return Err(Error::new(
-                start,
-                format!("`#[{attribute}(..)]` accepts {}", accepted.join(", ")),
-            ));
+            let message = format!("`#[{attribute}(..)]` accepts {}", accepted.join(", "));
+            return Err(Error::new(start, message));
         };
         slot.fill(&name, input)?;
         if !input.is_empty() && !input.peek(Token![,]) {
@@ -343,19 +339,10 @@ impl Unit {
             let name = word.ident.unraw().to_string();
             name.len() > 1 && !name.contains(char::is_lowercase)
         };
-        let is_unit = path
-            .path
-            .segments
-            .iter()
-            .filter(|word| is_type(word))
-            .count()
-            == 1
-            && path
-                .path
-                .segments
-                .last()
-                .is_some_and(|word| is_type(word) && !is_constant(word))
-            && path.qself.is_none();
+        let segments = &path.path.segments;
+        let last = segments.last()?;
+        let types = segments.iter().filter(|word| is_type(word)).count();
+        let is_unit = types == 1 && is_type(last) && !is_constant(last) && path.qself.is_none();
         is_unit.then(|| {
             Type::Path(TypePath {
                 attrs: Vec::new(),

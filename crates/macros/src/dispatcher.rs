@@ -46,11 +46,8 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
             .one
             .required("input", "dispatcher(input = Request)")?;
     }
-    let implementations = inputs
-        .one
-        .get()
-        .into_iter()
-        .chain(inputs.many.iter())
+    let requests = inputs.one.get().into_iter().chain(&inputs.many);
+    let implementations = requests
         .map(|request| implementation(input, &actionable, request))
         .collect::<Result<Vec<_>>>()?;
     Ok(quote!(#(#implementations)*))
@@ -65,10 +62,8 @@ fn implementation(
     let last = match dispatcher.segments.last_mut() {
         Some(last) if request.qself.is_none() => last,
         _ => {
-            return Err(Error::new_spanned(
-                request,
-                "expected the name of an enum that derives `Actionable`",
-            ));
+            let message = "expected the name of an enum that derives `Actionable`";
+            return Err(Error::new_spanned(request, message));
         }
     };
     last.ident = format_ident!("{}Dispatcher", last.ident.unraw(), span = last.ident.span());

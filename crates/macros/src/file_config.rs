@@ -72,10 +72,8 @@ fn names(
         (None, Some(_)) => "`blocks_name` needs the argument `files_name` as well",
     };
     let help = "help: #[file_config(files_name = \"photos\", blocks_name = \"photo-blocks\")]";
-    Err(Error::new(
-        proc_macro2::Span::call_site(),
-        format!("{message}\n{help}"),
-    ))
+    let message = format!("{message}\n{help}");
+    Err(Error::new(proc_macro2::Span::call_site(), message))
 }
 
 #[cfg(test)]

@@ -36,10 +36,10 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let serialization = serialization(input, &core, arguments.serialization.get());
     let reduce_values = arguments.reduce.is_set().then(|| reduce_values(&core));
     let ident = &input.ident;
-    let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
+    let (generics, type_generics, bounds) = input.generics.split_for_impl();
     Ok(quote! {
         #[automatically_derived]
-        impl #generics #core::schema::View for #ident #arguments_of_type #bounds {
+        impl #generics #core::schema::View for #ident #type_generics #bounds {
             type Collection = #collection;
             type Key = #key;
             type Value = #value;
@@ -76,16 +76,16 @@ fn serialization(
     format: Option<&TypePath>,
 ) -> Option<TokenStream> {
     let ident = &input.ident;
-    let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
+    let (generics, type_generics, bounds) = input.generics.split_for_impl();
     match format {
         None => Some(quote! {
             #[automatically_derived]
-            impl #generics #core::schema::DefaultViewSerialization for #ident #arguments_of_type #bounds {}
+            impl #generics #core::schema::DefaultViewSerialization for #ident #type_generics #bounds {}
         }),
         Some(word) if word.path.is_ident("None") => None,
         Some(format) => Some(quote! {
             #[automatically_derived]
-            impl #generics #core::schema::SerializedView for #ident #arguments_of_type #bounds {
+            impl #generics #core::schema::SerializedView for #ident #type_generics #bounds {
                 type Format = #format;
 
                 fn format() -> #format {

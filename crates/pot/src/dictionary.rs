@@ -186,16 +186,11 @@ fn strip(value: &[u8], start: usize, lookup: &mut Lookup<'_>) -> Result<Vec<u8>,
         .filter(|pot| pot.starts_with(&MAGIC))
         .and_then(|pot| pot.get(ROOT..));
     let root = root.ok_or(Unstripped::Unsuitable)?;
-    if let Some((
-        Header {
-            kind: atom::MAP,
-            argument: fields @ 1..,
-            ..
-        },
-        atoms,
-    )) = Header::split(root)
+    if let Some((header, atoms)) = Header::split(root)
+        && header.kind == atom::MAP
+        && header.argument > 0
     {
-        match strip_atoms(value, atoms, fields, lookup) {
+        match strip_atoms(value, atoms, header.argument, lookup) {
             Err(Unstripped::Unsuitable) => {}
             stripped => return stripped,
         }
@@ -225,16 +220,10 @@ fn strip_atoms(
     while !rest.is_empty() {
         if open == 0 && fields > 0 {
             // The keys of a map are data, which must not outlive its document.
-            let (
-                Header {
-                    kind: atom::SYMBOL, ..
-                },
-                _,
-                after,
-            ) = split(rest)?
-            else {
+            let (header, _, after) = split(rest)?;
+            if header.kind != atom::SYMBOL {
                 return Err(Unstripped::Unsuitable);
-            };
+            }
             push_part(rest, after, &mut shape);
             (rest, fields) = (after, fields - 1);
         }
@@ -245,11 +234,8 @@ fn strip_atoms(
             name.push(atom::END);
             let number = lookup(&name, BYTES_MAX)?;
             // Names mostly come in the order in which they were learned.
-            Header::new(
-                atom::SYMBOL,
-                if number == next { 0 } else { (number + 1) << 1 },
-            )
-            .push(&mut stripped);
+            let argument = if number == next { 0 } else { (number + 1) << 1 };
+            Header::new(atom::SYMBOL, argument).push(&mut stripped);
             next = number + 1;
         } else {
             stripped.extend_from_slice(&rest[..rest.len() - after.len()]);

@@ -2,10 +2,9 @@
 
 use std::cell::RefCell;
 use std::future::poll_fn;
-use std::io;
 use std::pin::{Pin, pin};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -124,10 +123,8 @@ impl Driver {
                 if received.is_ready() {
                     continue;
                 }
-                match self.poll_timer(context, timer.as_mut(), &sending) {
-                    Poll::Ready(Ok(())) => {}
-                    Poll::Ready(Err(end)) => return Poll::Ready(end),
-                    Poll::Pending => return Poll::Pending,
+                if let Err(end) = ready!(self.poll_timer(context, timer.as_mut(), &sending)) {
+                    return Poll::Ready(end);
                 }
             }
         })
@@ -145,11 +142,7 @@ impl Driver {
     ) -> Poll<Result<(), End>> {
         RECEIVED.with_borrow_mut(|buffer| {
             let mut buffer = ReadBuf::new(buffer);
-            match stream.poll_read(context, &mut buffer) {
-                Poll::Pending => return Poll::Pending,
-                Poll::Ready(Err(error)) => return Poll::Ready(Err(error.to_string())),
-                Poll::Ready(Ok(())) => {}
-            }
+            ready!(stream.poll_read(context, &mut buffer)).map_err(|error| error.to_string())?;
             if buffer.filled().is_empty() {
                 return Poll::Ready(Err("the peer has closed the connection".to_owned()));
             }
@@ -221,9 +214,7 @@ impl Driver {
         if timer.deadline() > due || timer.is_elapsed() {
             timer.as_mut().reset(due);
         }
-        if timer.poll(context).is_pending() {
-            return Poll::Pending;
-        }
+        ready!(timer.poll(context));
         let ticked = self.lock().connection.tick(self.begin.elapsed());
         Poll::Ready(ticked.map_err(describe))
     }
@@ -245,22 +236,19 @@ impl WriteBuffer {
         mut stream: Pin<&mut impl AsyncWrite>,
         is_done: bool,
     ) -> Poll<End> {
-        let describe = |error: io::Error| Poll::Ready(error.to_string());
         if self.needs_flush {
-            match stream.as_mut().poll_flush(context) {
-                Poll::Ready(Ok(())) => self.needs_flush = false,
-                Poll::Ready(Err(error)) => return describe(error),
-                Poll::Pending => return Poll::Pending,
+            match ready!(stream.as_mut().poll_flush(context)) {
+                Ok(()) => self.needs_flush = false,
+                Err(error) => return Poll::Ready(error.to_string()),
             }
         }
         if !is_done {
             return Poll::Pending;
         }
-        match stream.poll_shutdown(context) {
-            Poll::Ready(Ok(())) => Poll::Ready("the connection was closed gracefully".to_owned()),
-            Poll::Ready(Err(error)) => describe(error),
-            Poll::Pending => Poll::Pending,
-        }
+        stream.poll_shutdown(context).map(|result| match result {
+            Ok(()) => "the connection was closed gracefully".to_owned(),
+            Err(error) => error.to_string(),
+        })
     }
 }
 

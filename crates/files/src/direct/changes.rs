@@ -124,8 +124,7 @@ impl<D: AsyncConnection, Config: FileLayout> StoredFile<'_, AsyncMode<D>, Config
                 break;
             }
             let cut = if removed.contains(&nearest) {
-                let block = self.block(nearest).await?;
-                block.start
+                self.block(nearest).await?.start
             } else {
                 cut
             };
@@ -182,12 +181,8 @@ impl<D: AsyncConnection, Config: FileLayout> StoredFile<'_, AsyncMode<D>, Config
 
     async fn block(&self, number: u32) -> Result<Block> {
         let (id, blocks) = (id(self.file, number), Config::blocks_name());
-        match self
-            .database
-            .0
-            .get_from_collection(id.clone(), &blocks)
-            .await?
-        {
+        let document = self.database.0.get_from_collection(id.clone(), &blocks);
+        match document.await? {
             Some(document) => Block::from_document(document),
             None => Err(Error::DocumentNotFound(blocks, Box::new(id))),
         }

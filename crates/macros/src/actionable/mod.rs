@@ -39,10 +39,8 @@ struct Requests<'a> {
 pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let actionable = actionable_path(&Arguments::read(&input.attrs)?.actionable);
     let Data::Enum(data) = &input.data else {
-        return Err(Error::new(
-            Span::call_site(),
-            "`Actionable` can be derived only for enums",
-        ));
+        let message = "`Actionable` can be derived only for enums";
+        return Err(Error::new(Span::call_site(), message));
     };
     let handlers = all(data.variants.iter().map(Handler::of))?;
     let dispatcher = format_ident!("{}Dispatcher", input.ident.unraw());

@@ -70,7 +70,7 @@ fn collection(
     versions: Option<&Versions<'_>>,
 ) -> Result<TokenStream> {
     let ident = &input.ident;
-    let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
+    let (generics, type_generics, bounds) = input.generics.split_for_impl();
     let name = arguments
         .name
         .required("name", "collection(name = \"my-collection\")")?;
@@ -92,7 +92,7 @@ fn collection(
     let view_markers = view_markers(input, arguments, core, indexes);
     Ok(quote! {
         #[automatically_derived]
-        impl #generics #core::schema::Collection for #ident #arguments_of_type #bounds {
+        impl #generics #core::schema::Collection for #ident #type_generics #bounds {
             type PrimaryKey = #primary_key;
 
             fn collection_name() -> #core::schema::CollectionName {
@@ -139,7 +139,7 @@ fn view_markers(
     indexes: &[Index<'_>],
 ) -> Option<TokenStream> {
     let ident = &input.ident;
-    let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
+    let (generics, type_generics, bounds) = input.generics.split_for_impl();
     let mut views = Vec::new();
     for view in &arguments.views {
         let view = view.as_type()?.to_token_stream();
@@ -151,10 +151,10 @@ fn view_markers(
     views.extend(indexes.iter().map(|index| index.view.to_token_stream()));
     Some(quote! {
         #[automatically_derived]
-        impl #generics #core::__derive_lints::Lists for #ident #arguments_of_type #bounds {}
+        impl #generics #core::__derive_lints::Lists for #ident #type_generics #bounds {}
         #(
             #[automatically_derived]
-            impl #generics #core::__derive_lints::ListsView<#views> for #ident #arguments_of_type #bounds {}
+            impl #generics #core::__derive_lints::ListsView<#views> for #ident #type_generics #bounds {}
         )*
     })
 }
@@ -208,7 +208,7 @@ fn serialization(
     versions: Option<&Versions<'_>>,
 ) -> Result<Option<TokenStream>> {
     let ident = &input.ident;
-    let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
+    let (generics, type_generics, bounds) = input.generics.split_for_impl();
     if let Some(versions) = versions {
         let format = arguments.serialization.get();
         return Ok(Some(
@@ -221,7 +221,7 @@ fn serialization(
             let retired = derive_lints::serde(input, core);
             return Ok(Some(quote! {
                 #[automatically_derived]
-                impl #generics #core::schema::DefaultSerialization for #ident #arguments_of_type #bounds {
+                impl #generics #core::schema::DefaultSerialization for #ident #type_generics #bounds {
                     #natural_id
                 }
 
@@ -243,7 +243,7 @@ fn serialization(
     let natural_id = natural_id.map(|id| id.function(input, core));
     Ok(Some(quote! {
         #[automatically_derived]
-        impl #generics #core::schema::SerializedCollection for #ident #arguments_of_type #bounds {
+        impl #generics #core::schema::SerializedCollection for #ident #type_generics #bounds {
             type Contents = Self;
             type Format = #format;
 

@@ -61,10 +61,8 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     match &input.data {
         Data::Struct(data) => {
             if let Some(repr) = arguments.enum_repr.get() {
-                return Err(Error::new_spanned(
-                    repr,
-                    "`enum_repr` is only usable on enums",
-                ));
+                let message = "`enum_repr` is only usable on enums";
+                return Err(Error::new_spanned(repr, message));
             }
             Ok(structs::expand(&key, &data.fields, arguments.name.get()))
         }

@@ -76,10 +76,8 @@ fn pair_items(
 fn pair_methods(item: TokenStream, options: &Options) -> syn::Result<TokenStream> {
     let mut tokens: Vec<TokenTree> = item.into_iter().collect();
     let Some(TokenTree::Group(body)) = tokens.pop() else {
-        return Err(Error::new(
-            Span::call_site(),
-            "#[twin]: `methods` is for a trait or an impl",
-        ));
+        let message = "#[twin]: `methods` is for a trait or an impl";
+        return Err(Error::new(Span::call_site(), message));
     };
     let mut paired = TokenStream::new();
     let mut found_pair = false;

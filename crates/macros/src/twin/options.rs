@@ -28,10 +28,8 @@ impl Options {
                     arguments.next();
                 }
                 _ => {
-                    return Err(Error::new(
-                        token.span(),
-                        "#[twin]: expected `methods`, `optional` or `strip(..)`",
-                    ));
+                    let message = "#[twin]: expected `methods`, `optional` or `strip(..)`";
+                    return Err(Error::new(token.span(), message));
                 }
             }
         }

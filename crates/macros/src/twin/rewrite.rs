@@ -111,13 +111,8 @@ impl Rewriter {
                 }
             }
             [TokenTree::Ident(name), TokenTree::Group(bounds)] if name == "strip" => {
-                AttributeAction::Strip(
-                    bounds
-                        .stream()
-                        .into_iter()
-                        .map(|bound| bound.to_string())
-                        .collect(),
-                )
+                let bounds = bounds.stream().into_iter();
+                AttributeAction::Strip(bounds.map(|bound| bound.to_string()).collect())
             }
             [TokenTree::Ident(name), equals, TokenTree::Literal(text)] if name == "doc" => {
                 let Lit::Str(text) = Lit::new(text.clone()) else {

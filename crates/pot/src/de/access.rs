@@ -218,17 +218,10 @@ impl<'a, 'de> Variant<'a, 'de> {
     pub fn read(reader: &'a mut Reader<'de>, type_name: &'static str) -> Result<Self> {
         let (name, form) = match reader.token()? {
             Token::Text(name) => (name, Form::Unit),
-            Token::Variant if reader.is_version_0() => {
-                let name = reader.name()?;
-                (
-                    name,
-                    if reader.may_have_fields() {
-                        Form::Either
-                    } else {
-                        Form::Unit
-                    },
-                )
-            }
+            Token::Variant if reader.is_version_0() => match reader.name()? {
+                name if reader.may_have_fields() => (name, Form::Either),
+                name => (name, Form::Unit),
+            },
             Token::Variant | Token::Map(Some(1)) => (reader.name()?, Form::Fields(Some(0))),
             Token::Map(None) => (reader.name()?, Form::Fields(None)),
             other => return Err(other.unexpected(&format!("the enum `{type_name}`"))),

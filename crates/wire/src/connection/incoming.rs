@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use super::{
-    Connection, Event, Identity, Limits, OpenRequest, SHORT_FRAME, Side, VERSION, Violation,
-};
+use super::{Connection, Event, Limits, OpenRequest, SHORT_FRAME, Side, VERSION, Violation};
 use crate::frame::{self, FRAME_BYTES_MAX, Frame, Kind};
 
 /// With more bytes of requests in flight, the client gets no credit.
@@ -131,8 +129,7 @@ impl Connection {
             self.request_credit = peer.request_credit as usize;
         }
         self.keep_alive.ready();
-        let identity: Identity = *identity;
-        self.events.push_back(Event::Ready(identity));
+        self.events.push_back(Event::Ready(*identity));
         Ok(())
     }
 

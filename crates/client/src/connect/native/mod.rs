@@ -49,12 +49,8 @@ where
     let unknown =
         |error: &dyn std::fmt::Display| Error::transport("host", format!("{host}: {error}"));
     let addresses = addresses.map_err(|error| unknown(&error))?;
-    race::first(
-        addresses.map(connect),
-        unknown(&"it has no address"),
-        race::FALLBACK_TIMEOUT,
-    )
-    .await
+    let no_address = unknown(&"it has no address");
+    race::first(addresses.map(connect), no_address, race::FALLBACK_TIMEOUT).await
 }
 
 /// Returns the host of a URL, or fails if it has none.
