@@ -20,10 +20,10 @@ pub(crate) fn call<A: Api>(request: &A) -> Result<Control> {
     Ok(Control::CallApi(A::name(), request.into()))
 }
 
-type Done = Pin<Box<dyn Future<Output = ()> + Send>>;
+type CallbackFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// A callback for the responses that a custom API pushes without a request. They are handled one at a time, in order.
-pub struct ApiCallback<A: Api>(Arc<dyn Fn(A::Response) -> Done + Send + Sync>);
+pub struct ApiCallback<A: Api>(Arc<dyn Fn(A::Response) -> CallbackFuture + Send + Sync>);
 
 impl<A: Api> ApiCallback<A> {
     /// Calls `callback` with each response.
@@ -58,7 +58,7 @@ impl<A: Api> Debug for ApiCallback<A> {
     }
 }
 
-type AnyCallback = Box<dyn Fn(&[u8]) -> Result<Done, serialization::Error> + Send + Sync>;
+type AnyCallback = Box<dyn Fn(&[u8]) -> Result<CallbackFuture, serialization::Error> + Send + Sync>;
 
 /// The callbacks of a client, by the name of their API.
 #[derive(Default)]
@@ -75,7 +75,7 @@ impl Callbacks {
     }
 
     /// Passes a message to the callback of its API.
-    pub async fn take(&self, ApiMessage { name, response }: ApiMessage) {
+    pub async fn dispatch(&self, ApiMessage { name, response }: ApiMessage) {
         let Some(callback) = self.0.get(&name) else {
             tracing::debug!(%name, "no callback is registered for this API's pushed responses");
             return;

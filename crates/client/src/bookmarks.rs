@@ -28,7 +28,7 @@ impl Bookmarks {
         }
     }
 
-    pub fn note(&self, database: Option<&str>, Bookmark { epoch, index }: Bookmark) {
+    pub fn record(&self, database: Option<&str>, Bookmark { epoch, index }: Bookmark) {
         let mut known = self.lock();
         if epoch > known.epoch {
             // Indexes of different epochs are not comparable.

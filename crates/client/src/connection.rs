@@ -64,7 +64,7 @@ struct InFlight {
     waiting: HashMap<u32, Waiter>,
     listening: HashMap<u32, OnMessage>,
     /// The server's reason for rejecting this client.
-    refused: Option<Error>,
+    rejection: Option<Error>,
     is_closed: bool,
     /// Whether the server has announced its shutdown.
     has_shut_down: bool,
@@ -73,7 +73,7 @@ struct InFlight {
 /// The receiver of a response.
 enum Waiter {
     /// It collects all pages.
-    Whole {
+    Buffered {
         response: oneshot::Sender<Result<EncodedResponse, Failure>>,
         pages: Vec<Vec<u8>>,
         /// The total length of the pages.
@@ -151,8 +151,8 @@ impl Connection {
         let driven = Arc::clone(&connection);
         runtime.spawn(async move {
             let TaskGuard(driven) = &TaskGuard(driven);
-            let take = |event| driven.take(event);
-            let end = driven.driver.run(stream, take).await;
+            let on_event = |event| driven.handle_event(event);
+            let end = driven.driver.run(stream, on_event).await;
             tracing::debug!(number = driven.number, end, "a connection has ended");
         });
         ConnectionGuard(connection)
@@ -200,8 +200,8 @@ impl Connection {
     }
 
     fn close_reason(&self) -> Error {
-        let refused = self.lock().refused.clone();
-        refused.unwrap_or_else(disconnected)
+        let rejection = self.lock().rejection.clone();
+        rejection.unwrap_or_else(disconnected)
     }
 
     fn lock(&self) -> MutexGuard<'_, InFlight> {
@@ -223,23 +223,23 @@ impl Connection {
         in_flight.is_closed = true;
         let waiting = std::mem::take(&mut in_flight.waiting);
         let listening = std::mem::take(&mut in_flight.listening);
-        let refused = in_flight.refused.clone();
+        let rejection = in_flight.rejection.clone();
         drop(in_flight);
         for (_, waiting) in waiting {
-            waiting.fail(refused.clone().map_or(Failure::Lost, Failure::Final));
+            waiting.fail(rejection.clone().map_or(Failure::Lost, Failure::Final));
         }
         drop(listening); // This disconnects the subscribers.
         self.server.send_modify(|_| ());
         self.capacity.notify_waiters();
     }
 
-    fn take(&self, event: Event) {
+    fn handle_event(&self, event: Event) {
         match event {
             Event::Ready(server) => _ = self.server.send_replace(Some(server)),
             Event::Response(id, last) => {
                 let mut in_flight = self.lock();
                 match in_flight.waiting.remove(&id) {
-                    Some(Waiter::Whole {
+                    Some(Waiter::Buffered {
                         response,
                         pages,
                         on_message,
@@ -256,14 +256,14 @@ impl Connection {
             }
             Event::Fault(id, fault) => {
                 if let Some(waiting) = self.lock().waiting.remove(&id) {
-                    waiting.fail(Failure::Final(error_of(&fault)));
+                    waiting.fail(Failure::Final(decode_fault(&fault)));
                 }
             }
             Event::Push(id, message) => return self.handle_push(id, message),
             Event::Bye(code, text) => {
                 let mut in_flight = self.lock();
                 if code == BYE_REJECTED {
-                    in_flight.refused = Some(Error::transport("server", text));
+                    in_flight.rejection = Some(Error::transport("server", text));
                 }
                 in_flight.has_shut_down = code == BYE_SHUTDOWN;
                 // Requests in flight complete; the next one uses a new connection.
@@ -283,7 +283,7 @@ impl Connection {
         let length = message.len();
         let mut in_flight = self.lock();
         match in_flight.waiting.get_mut(&id) {
-            Some(Waiter::Whole { pages, bytes, .. }) => {
+            Some(Waiter::Buffered { pages, bytes, .. }) => {
                 *bytes += length;
                 pages.push(message);
                 if *bytes > RESPONSE_BYTES_MAX
@@ -313,7 +313,7 @@ impl Connection {
     /// Sends a request once the server's limit allows it, and returns its id.
     async fn send(&self, mut request: Vec<u8>, waiting: Waiter) -> Result<u32, Failure> {
         let is_stream =
-            matches!(&waiting, Waiter::Whole { on_message, .. } if on_message.is_some());
+            matches!(&waiting, Waiter::Buffered { on_message, .. } if on_message.is_some());
         loop {
             let capacity = self.capacity.notified();
             tokio::pin!(capacity);
@@ -322,8 +322,8 @@ impl Connection {
                 // Locked until the waiter is registered: the response may arrive at once.
                 let mut in_flight = self.lock();
                 if in_flight.is_closed {
-                    let refused = in_flight.refused.clone();
-                    return Err(refused.map_or(Failure::Unsent, Failure::Final));
+                    let rejection = in_flight.rejection.clone();
+                    return Err(rejection.map_or(Failure::Unsent, Failure::Final));
                 }
                 let send = |connection: &mut Protocol| connection.request(request, is_stream);
                 match self.driver.with(send) {
@@ -352,7 +352,7 @@ impl Connection {
         on_message: Option<OnMessage>,
     ) -> Result<(u32, EncodedResponse), Failure> {
         let (sender, response) = oneshot::channel();
-        let waiting = Waiter::Whole {
+        let waiting = Waiter::Buffered {
             response: sender,
             pages: Vec::new(),
             bytes: 0,
@@ -384,7 +384,7 @@ impl Waiter {
     fn fail(self, failure: Failure) {
         // The caller may have cancelled.
         match self {
-            Self::Whole { response, .. } => _ = response.send(Err(failure)),
+            Self::Buffered { response, .. } => _ = response.send(Err(failure)),
             Self::Streamed(parts) => _ = parts.send(Err(failure)),
         }
     }
@@ -394,7 +394,7 @@ pub(crate) fn disconnected() -> Error {
     core::Error::Networking(networking::Error::Disconnected).into()
 }
 
-fn error_of(fault: &[u8]) -> Error {
+fn decode_fault(fault: &[u8]) -> Error {
     match decode::<Fault>(fault) {
         Ok(fault) => match fault.into_api_error() {
             Ok((name, error)) => Error::Api { name, error },
@@ -407,7 +407,7 @@ fn error_of(fault: &[u8]) -> Error {
 bonsaidb_core::debug_fields!(self => Connection { number: self.number });
 
 /// Encodes an operation that is valid on one connection only.
-pub(crate) fn on_connection(session: u64, control: &Control) -> Result<Vec<u8>> {
+pub(crate) fn encode_control(session: u64, control: &Control) -> Result<Vec<u8>> {
     Ok(encode(&Envelope {
         session,
         ..Envelope::new(None, &encode(control)?)

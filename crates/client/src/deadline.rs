@@ -22,10 +22,10 @@ pub(crate) async fn within<T>(
     time: Duration,
     response: impl Future<Output = Result<T>>,
 ) -> Result<T> {
-    let is_closed = pause(runtime, time);
+    let timeout = pause(runtime, time);
     tokio::select! {
         biased;
         response = response => response,
-        () = is_closed => Err(core::Error::Networking(networking::Error::RequestTimeout).into()),
+        () = timeout => Err(core::Error::Networking(networking::Error::RequestTimeout).into()),
     }
 }

@@ -21,7 +21,7 @@ use crate::bookmarks::Bookmarks;
 use crate::connect::{Connect, race};
 use crate::connection::{
     Connection, ConnectionGuard, EncodedResponse, Failure, ResponseStream, disconnected,
-    on_connection,
+    encode_control,
 };
 use crate::deadline::{pause, within};
 use crate::session::RemoteSession;
@@ -47,7 +47,7 @@ pub(crate) struct Link {
     identity: Identity,
     current: Mutex<State>,
     /// The address that worked last.
-    first: AtomicUsize,
+    preferred: AtomicUsize,
     /// Set from a server's shutdown announcement until the next connection.
     is_down: AtomicBool,
     write_slots: WriteSlots,
@@ -95,7 +95,7 @@ impl Link {
             runtime,
             identity,
             current: Mutex::new(State::None),
-            first: AtomicUsize::new(0),
+            preferred: AtomicUsize::new(0),
             is_down: AtomicBool::new(false),
             write_slots: WriteSlots::default(),
             bookmarks: Bookmarks::default(),
@@ -137,7 +137,7 @@ impl Link {
                         return;
                     };
                     let connected = connected.map(|(connector, connection)| {
-                        link.first.store(connector, Ordering::Relaxed);
+                        link.preferred.store(connector, Ordering::Relaxed);
                         link.is_down.store(false, Ordering::Relaxed);
                         Arc::new(connection)
                     });
@@ -159,7 +159,7 @@ impl Link {
     }
 
     /// Returns or opens the connection, with a deadline: with QUIC, a dead server sends no refusal.
-    async fn connection_by(self: &Arc<Self>, limit: Option<Instant>) -> Connected {
+    async fn connection_until(self: &Arc<Self>, limit: Option<Instant>) -> Connected {
         let Some(limit) = limit else {
             return self.connection().await;
         };
@@ -180,7 +180,7 @@ impl Link {
     /// Connects to the first server that responds, and returns its index.
     fn connect(&self) -> impl Future<Output = Result<(usize, ConnectionGuard)>> + Send + use<> {
         let connectors = &self.options.connectors;
-        let first = self.first.load(Ordering::Relaxed);
+        let first = self.preferred.load(Ordering::Relaxed);
         let connectors = connectors.iter().cloned().enumerate().collect::<Vec<_>>();
         let (before, from) = connectors.split_at(first.min(connectors.len()));
         let (identity, runtime) = (self.identity, self.runtime.clone());
@@ -221,7 +221,7 @@ impl Link {
         let mut response = self.call_with(prepared, call).await?;
         if self.has_cluster_options(prepared) && prepared.effect != Effect::Read {
             let (bookmark, inner) = decode::<(Bookmark, &[u8])>(&response.last)?;
-            self.bookmarks.note(prepared.database, bookmark);
+            self.bookmarks.record(prepared.database, bookmark);
             response.last = inner.to_vec();
         }
         Ok(response)
@@ -279,9 +279,9 @@ impl Link {
         } else {
             Some(self.write_slots.begin().await)
         };
-        let mut lost = None::<RetryState>;
+        let mut retry = None::<RetryState>;
         // The deadline for the only server to return. It is well before the timeout, so that the error names the cause.
-        let mut back_by = None::<Instant>;
+        let mut reconnect_by = None::<Instant>;
         let deadline_after = |time: Duration| {
             let now = Instant::now();
             now + time.min(deadline.saturating_duration_since(now) / 2)
@@ -289,24 +289,25 @@ impl Link {
         loop {
             if !self.can_fail_over() && self.has_shut_down() {
                 let limit = deadline_after(RESTART_TIMEOUT);
-                back_by = Some(back_by.map_or(limit, |earlier| earlier.min(limit)));
+                reconnect_by = Some(reconnect_by.map_or(limit, |earlier| earlier.min(limit)));
             }
-            let connection = match self.connection_by(back_by).await {
+            let connection = match self.connection_until(reconnect_by).await {
                 Ok(connection) => connection,
-                Err(error) => match &mut lost {
-                    Some(lost)
-                        if lost.may_wait()
+                Err(error) => match &mut retry {
+                    Some(retry)
+                        if retry.may_wait()
                             && !self.is_closed()
-                            && back_by.is_none_or(|by| Instant::now() + lost.pause < by) =>
+                            && reconnect_by
+                                .is_none_or(|by| Instant::now() + retry.backoff < by) =>
                     {
-                        pause(&self.runtime, lost.next_pause()).await;
+                        pause(&self.runtime, retry.next_backoff()).await;
                         continue;
                     }
                     _ => return Err(error),
                 },
             };
-            back_by = None;
-            let first_server = lost.as_ref().map(|lost| lost.server);
+            reconnect_by = None;
+            let first_server = retry.as_ref().map(|retry| retry.server);
             let number = write.as_ref().map(WriteSlot::number);
             let failure = match self
                 .request(prepared, &connection, number, first_server, deadline)
@@ -326,7 +327,7 @@ impl Link {
                     } else {
                         RETRY_TIMEOUT
                     };
-                    back_by = (!self.can_fail_over()).then(|| deadline_after(time));
+                    reconnect_by = (!self.can_fail_over()).then(|| deadline_after(time));
                     None
                 }
                 Failure::Final(Error::Core(error))
@@ -337,18 +338,20 @@ impl Link {
                 Failure::Final(error) => return Err(error),
             };
             let server = connection.server().await?;
-            let lost = lost.get_or_insert_with(|| RetryState::new(server));
+            let retry = retry.get_or_insert_with(|| RetryState::new(server));
             let is_safe = prepared.effect.is_retryable_elsewhere(true);
             // Only the same server knows the outcome of other writes, so it is tried first.
             if is_safe || unavailable.is_some() {
                 self.fail_over(&connection);
             }
             match unavailable {
-                Some(_) if is_safe && lost.may_wait() => {
-                    pause(&self.runtime, lost.next_pause()).await;
+                Some(_) if is_safe && retry.may_wait() => {
+                    pause(&self.runtime, retry.next_backoff()).await;
                 }
                 Some(error) => return Err(error.into()),
-                None if lost.times < RETRIES_MAX * self.options.connectors.len() => lost.times += 1,
+                None if retry.attempts < RETRIES_MAX * self.options.connectors.len() => {
+                    retry.attempts += 1
+                }
                 None => return Err(disconnected()), // This request may be what crashes the servers.
             }
         }
@@ -369,8 +372,8 @@ impl Link {
         if self.can_fail_over()
             && matches!(&*current, State::Connected(one) if one.number == connection.number)
         {
-            let next = (self.first.load(Ordering::Relaxed) + 1) % self.options.connectors.len();
-            self.first.store(next, Ordering::Relaxed);
+            let next = (self.preferred.load(Ordering::Relaxed) + 1) % self.options.connectors.len();
+            self.preferred.store(next, Ordering::Relaxed);
             *current = State::None;
             drop(current);
             connection.stop_listening();
@@ -459,8 +462,8 @@ struct RetryState {
     /// The server that got the first attempt.
     server: Identity,
     since: Instant,
-    pause: Duration,
-    times: usize,
+    backoff: Duration,
+    attempts: usize,
 }
 
 impl RetryState {
@@ -468,8 +471,8 @@ impl RetryState {
         Self {
             server,
             since: Instant::now(),
-            pause: BACKOFF.0,
-            times: 0,
+            backoff: BACKOFF.0,
+            attempts: 0,
         }
     }
 
@@ -477,9 +480,9 @@ impl RetryState {
         self.since.elapsed() < RETRY_TIMEOUT
     }
 
-    fn next_pause(&mut self) -> Duration {
-        let pause = self.pause;
-        self.pause = BACKOFF.1.min(pause * 2);
+    fn next_backoff(&mut self) -> Duration {
+        let pause = self.backoff;
+        self.backoff = BACKOFF.1.min(pause * 2);
         pause
     }
 }
@@ -497,7 +500,7 @@ async fn listen_to_apis(
     runtime.spawn(async move {
         while let Some(message) = messages.recv().await {
             match decode::<ApiMessage>(&message) {
-                Ok(message) => callbacks.take(message).await,
+                Ok(message) => callbacks.dispatch(message).await,
                 Err(error) => {
                     tracing::warn!(%error, "failed to decode a response pushed by the server");
                 }
@@ -505,7 +508,7 @@ async fn listen_to_apis(
         }
     });
     let on_message = Box::new(move |message| _ = sender.send(message));
-    let request = on_connection(0, &Control::ListenToApis)?;
+    let request = encode_control(0, &Control::ListenToApis)?;
     connection.listen(request, on_message).await?;
     Ok(())
 }

@@ -9,7 +9,7 @@ use bonsaidb_core::connection::Session;
 use bonsaidb_wire::{Control, Login, NewSession, Secret, decode};
 use tokio::sync::Mutex;
 
-use crate::connection::{Connection, Failure, on_connection};
+use crate::connection::{Connection, Failure, encode_control};
 use crate::{Error, Result};
 
 /// A session of a client. It ends when the last handle is dropped.
@@ -74,7 +74,7 @@ impl RemoteSession {
             self.is_lost.store(true, Ordering::Relaxed);
             return Ok(0);
         }
-        let request = on_connection(0, &Control::Login(Login::Resume(self.secret)))?;
+        let request = encode_control(0, &Control::Login(Login::Resume(self.secret)))?;
         let number = match connection.call(request).await {
             Ok(response) => decode::<NewSession>(&response.last)?.number,
             Err(Failure::Final(Error::Core(core::Error::InvalidCredentials))) => {
@@ -99,7 +99,7 @@ impl Drop for RemoteSession {
         let binding = self.binding.get_mut();
         if binding.number > 0
             && let Some(connection) = binding.open_connection()
-            && let Ok(request) = on_connection(binding.number, &Control::EndSession)
+            && let Ok(request) = encode_control(binding.number, &Control::EndSession)
         {
             connection.send_and_forget(request);
         }

@@ -15,7 +15,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::direct::{AsyncHandle, AsyncMode, File, FileBuilder, Handle, Mode};
-use crate::path::{FilePath, below};
+use crate::path::{FilePath, prefix_range};
 use crate::schema::upgrade;
 use crate::schema::{Blocks, ByFile, ByPath, Entry};
 use crate::{BonsaiFiles, Error, Statistics};
@@ -223,7 +223,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         path: &str,
         database: &D,
     ) -> Result<Vec<File<AsyncMode<D>, Self>>, core::Error> {
-        let view = ByPath::<Self>::entries_async(database).with_key_range(below(path));
+        let view = ByPath::<Self>::entries_async(database).with_key_range(prefix_range(path));
         let documents = view.documents().await?;
         let handle = |document| AsyncHandle::new(document, database);
         Ok(documents.into_iter().map(handle).collect())
@@ -250,7 +250,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         path: &str,
         database: &D,
     ) -> Result<Statistics, core::Error> {
-        let view = ByPath::<Self>::entries_async(database).with_key_range(below(path));
+        let view = ByPath::<Self>::entries_async(database).with_key_range(prefix_range(path));
         let mappings = view.query().await?;
         let ids: Vec<_> = mappings.iter().map(|mapping| mapping.source.id).collect();
         let mut statistics = Statistics::default();

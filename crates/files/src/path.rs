@@ -75,7 +75,7 @@ pub(crate) fn folder(path: &str) -> String {
 }
 
 /// Returns the keys of all files whose folder begins with `text`.
-pub(crate) fn below(text: &str) -> Range<(String, String)> {
+pub(crate) fn prefix_range(text: &str) -> Range<(String, String)> {
     let folders = text.to_prefix_range();
     let key = |folder: &str| Ok::<_, std::convert::Infallible>((folder.to_owned(), String::new()));
     let Ok(range) = folders.map_result(key);
@@ -149,7 +149,7 @@ mod tests {
     #[test]
     fn folders_are_found_by_prefix() {
         let key = |folder: &str| (folder.to_owned(), String::new());
-        assert_eq!(below("/so").start, Bound::Included(key("/so")));
-        assert_eq!(below("/so").end, Bound::Excluded(key("/sp")));
+        assert_eq!(prefix_range("/so").start, Bound::Included(key("/so")));
+        assert_eq!(prefix_range("/so").end, Bound::Excluded(key("/sp")));
     }
 }

@@ -12,7 +12,7 @@ use percent_encoding::percent_decode_str;
 use crate::Error;
 use crate::aws_sdk_s3::config::Region;
 use crate::bucket::Bucket;
-use crate::settings::{Credentials, below, settings};
+use crate::settings::{Credentials, object_key, settings};
 
 /// A backup location in a bucket on S3 or a compatible service.
 ///
@@ -63,7 +63,7 @@ impl S3BackupLocation {
     /// Returns the percent-encoded object key of a file or folder.
     fn object(&self, names: &[&str]) -> String {
         let files = names.iter().map(|name| FileName::of(name).file);
-        below(&self.path, files.collect::<Path>().as_ref())
+        object_key(&self.path, files.collect::<Path>().as_ref())
     }
 
     fn folders(&self, names: &[&str]) -> Result<Vec<String>, Error> {
@@ -79,7 +79,7 @@ impl S3BackupLocation {
     /// Returns the names of the objects in a container, each with that of its file.
     fn files(&self, container: &[&str]) -> Result<Vec<(String, String)>, Error> {
         let bucket = self.connection()?;
-        bucket.finish_writing()?;
+        bucket.flush_uploads()?;
         let folder = self.object(container);
         let mut found = Vec::new();
         for file in bucket.files(&folder)? {
@@ -109,11 +109,11 @@ impl BackupLocation for S3BackupLocation {
         let folder = [&schema.encoded(), database_name, container];
         if let Some(sidecar) = FileName::of(name).sidecar {
             let sidecar = format!("{}/{sidecar}", self.object(&folder));
-            bucket.write_later(&sidecar, Bytes::copy_from_slice(name.as_bytes()))?;
+            bucket.start_upload(&sidecar, Bytes::copy_from_slice(name.as_bytes()))?;
         }
         let [schema, database, container] = folder;
         let path = self.object(&[schema, database, container, name]);
-        bucket.write_later(&path, Bytes::copy_from_slice(object))
+        bucket.start_upload(&path, Bytes::copy_from_slice(object))
     }
 
     fn store_durably(
@@ -125,9 +125,9 @@ impl BackupLocation for S3BackupLocation {
         object: &[u8],
     ) -> Result<(), Error> {
         let bucket = self.connection()?;
-        bucket.finish_writing()?;
+        bucket.flush_uploads()?;
         self.store(schema, database_name, container, name, object)?;
-        bucket.finish_writing()
+        bucket.flush_uploads()
     }
 
     fn identity(&self) -> String {
@@ -167,7 +167,7 @@ impl BackupLocation for S3BackupLocation {
         name: &str,
     ) -> Result<Vec<u8>, Error> {
         let bucket = self.connection()?;
-        bucket.wait_for_writing()?;
+        bucket.wait_for_uploads()?;
         bucket.load(&self.object(&[&schema.encoded(), database_name, container, name]))
     }
 
@@ -180,14 +180,14 @@ impl BackupLocation for S3BackupLocation {
     ) -> Result<(), Error> {
         let container = [&schema.encoded(), database_name, container];
         let folder = self.object(&container);
-        let mut gone = Vec::new();
+        let mut obsolete = Vec::new();
         for (name, file) in self.files(&container)? {
             if !is_kept(&name) {
-                gone.push(file);
-                gone.extend(FileName::of(&name).sidecar);
+                obsolete.push(file);
+                obsolete.extend(FileName::of(&name).sidecar);
             }
         }
-        self.connection()?.remove(&folder, gone)
+        self.connection()?.remove(&folder, obsolete)
     }
 }
 

@@ -122,10 +122,10 @@ impl Bucket {
     }
 
     /// Starts an upload, with back-pressure. A later call reports any failure.
-    pub fn write_later(&self, object: &str, content: Bytes) -> Result<(), Error> {
+    pub fn start_upload(&self, object: &str, content: Bytes) -> Result<(), Error> {
         if self.uploads.have_failed() {
             // Drain the other uploads now, so that their failures do not reach the next backup.
-            self.finish_writing()?;
+            self.flush_uploads()?;
         }
         let uploads = self.uploads.clone();
         let (location, bucket) = (self.location(object), self.name.clone());
@@ -142,13 +142,13 @@ impl Bucket {
     }
 
     /// Waits for all uploads, and returns the first failure.
-    pub fn finish_writing(&self) -> Result<(), Error> {
-        self.wait_for_writing()?;
+    pub fn flush_uploads(&self) -> Result<(), Error> {
+        self.wait_for_uploads()?;
         self.uploads.take_failure().map_or(Ok(()), Err)
     }
 
     /// Waits for all uploads. The next write reports any failure.
-    pub fn wait_for_writing(&self) -> Result<(), Error> {
+    pub fn wait_for_uploads(&self) -> Result<(), Error> {
         let uploads = self.uploads.clone();
         let finished = self.thread.wait(async move {
             uploads.finish().await;

@@ -62,7 +62,7 @@ pub(crate) fn connect(
 }
 
 /// Returns the name of an object below a prefix, which may be empty.
-pub(crate) fn below(prefix: &str, name: &str) -> String {
+pub(crate) fn object_key(prefix: &str, name: &str) -> String {
     match prefix.trim_matches('/') {
         "" => name.to_owned(),
         prefix => format!("{prefix}/{name}"),

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tokio::runtime::Handle;
 
 use crate::aws_sdk_s3::config::Region;
-use crate::settings::{Credentials, below, settings};
+use crate::settings::{Credentials, object_key, settings};
 
 /// Far more than a key has.
 const KEY_BYTES_MAX: u64 = 1 << 16;
@@ -51,13 +51,13 @@ impl VaultKeyStorage for S3VaultKeyStorage {
     fn set_vault_key_for(&self, storage: StorageId, key: KeyPair) -> Result<(), anyhow::Error> {
         // Zeroized afterwards, except for copies in network buffers.
         let content = Bytes::from_owner(key.to_bytes()?);
-        let object = below(&self.path, &storage.to_string());
+        let object = object_key(&self.path, &storage.to_string());
         Ok(self.connect()?.write(&object, content)?)
     }
 
     fn vault_key_for(&self, storage: StorageId) -> Result<Option<KeyPair>, anyhow::Error> {
         let bucket = self.connect()?;
-        let object = below(&self.path, &storage.to_string());
+        let object = object_key(&self.path, &storage.to_string());
         let Some(content) = bucket.read(&object, KEY_BYTES_MAX)? else {
             return Ok(None);
         };

@@ -87,7 +87,7 @@ fn arms(variant: &Variant, actionable: &Path) -> Result<(TokenStream, TokenStrea
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{contains, expansion, mistakes};
+    use crate::testing::{contains, errors, expansion};
 
     #[test]
     fn inner_actions_follow_the_variant() {
@@ -133,7 +133,7 @@ mod tests {
 
     #[test]
     fn only_enums_are_actions() {
-        mistakes(
+        errors(
             expand,
             "struct A;",
             &["`Action` can be derived only for enums"],
@@ -143,7 +143,7 @@ mod tests {
     #[test]
     fn each_unsuitable_variant_is_reported() {
         let message = "an action has no field, or one without a name which is an action itself";
-        mistakes(
+        errors(
             expand,
             "enum A { B(C, D), E, F { g: H } }",
             &[message, message],
@@ -152,7 +152,7 @@ mod tests {
 
     #[test]
     fn unknown_words_are_reported() {
-        mistakes(
+        errors(
             expand,
             "#[action(core = x)] enum A {}",
             &["`#[action(..)]` accepts `actionable`"],

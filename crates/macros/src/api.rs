@@ -43,7 +43,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{expansion, mistakes};
+    use crate::testing::{errors, expansion};
 
     #[test]
     fn response_and_error_are_as_given() {
@@ -80,6 +80,6 @@ mod tests {
     #[test]
     fn an_api_needs_a_name() {
         let help = "the argument `name` is missing\nhelp: #[api(name = \"my-api\")]";
-        mistakes(expand, "#[api(response = A)] struct S;", &[help]);
+        errors(expand, "#[api(response = A)] struct S;", &[help]);
     }
 }

@@ -236,9 +236,9 @@ impl<T: Value> Slot for Once<T> {
 /// Returns an error that points at both occurrences of a repeated argument.
 fn repeated(first: &Ident, second: &Ident) -> Error {
     let message = format!("the argument `{first}` is given twice");
-    let mut mistake = Error::new(first.span(), &message);
-    mistake.combine(Error::new(second.span(), &message));
-    mistake
+    let mut error = Error::new(first.span(), &message);
+    error.combine(Error::new(second.span(), &message));
+    error
 }
 
 /// A boolean argument that is true if present.
@@ -362,15 +362,15 @@ impl ToTokens for Unit {
 /// Collects results, and combines all their errors.
 pub fn all<T>(results: impl IntoIterator<Item = Result<T>>) -> Result<Vec<T>> {
     let mut values = Vec::new();
-    let mut mistakes: Option<Error> = None;
+    let mut errors: Option<Error> = None;
     for result in results {
-        match (result, &mut mistakes) {
+        match (result, &mut errors) {
             (Ok(value), _) => values.push(value),
-            (Err(mistake), Some(mistakes)) => mistakes.combine(mistake),
-            (Err(mistake), none) => *none = Some(mistake),
+            (Err(error), Some(errors)) => errors.combine(error),
+            (Err(error), none) => *none = Some(error),
         }
     }
-    mistakes.map_or(Ok(values), Err)
+    errors.map_or(Ok(values), Err)
 }
 
 /// Pairs two results, and combines their errors.
@@ -381,7 +381,7 @@ pub fn both<A, B>(first: Result<A>, second: Result<B>) -> Result<(A, B)> {
             first.combine(second);
             Err(first)
         }
-        (Err(mistake), _) | (_, Err(mistake)) => Err(mistake),
+        (Err(error), _) | (_, Err(error)) => Err(error),
     }
 }
 
@@ -435,10 +435,10 @@ mod tests {
 
     /// The tests in `tests/ui` check the spans.
     #[track_caller]
-    fn mistakes(attributes: &str, expected: &[&str]) {
+    fn errors(attributes: &str, expected: &[&str]) {
         let reported: Vec<_> = match arguments(attributes) {
             Ok(_) => panic!("no mistake in {attributes}"),
-            Err(mistakes) => mistakes
+            Err(errors) => errors
                 .into_iter()
                 .map(|reported| reported.to_string())
                 .collect(),
@@ -504,19 +504,19 @@ mod tests {
     fn an_unknown_argument_lists_the_valid_ones() {
         let accepted =
             "`#[a(..)]` accepts `text`, `expr`, `type`, `int`, `word`, `flag`, `types`, `units`";
-        mistakes("#[a(colour = 1)]", &[accepted]);
-        mistakes("#[a(int = 1, \"b\")]", &[accepted]);
-        mistakes("#[a(b::int = 1)]", &[accepted]);
+        errors("#[a(colour = 1)]", &[accepted]);
+        errors("#[a(int = 1, \"b\")]", &[accepted]);
+        errors("#[a(b::int = 1)]", &[accepted]);
     }
 
     #[test]
     fn a_duplicate_is_reported_at_both_spans() {
         let mut attributes = "#[a(int = 1, text = \"b\", int = 2)]";
         let message = "the argument `int` is given twice";
-        mistakes(attributes, &[message, message]);
+        errors(attributes, &[message, message]);
         attributes = "#[a(flag)] #[a(flag = false)]";
         let message = "the argument `flag` is given twice";
-        mistakes(attributes, &[message, message]);
+        errors(attributes, &[message, message]);
     }
 
     #[test]
@@ -563,11 +563,11 @@ mod tests {
                 "expected `,` after the value of `int`",
             ),
         ] {
-            mistakes(attributes, &[message]);
+            errors(attributes, &[message]);
         }
         let message = "expected a list for `types`: `types = [A, B]` or `types(A, B)`";
         for attributes in ["#[a(types)]", "#[a(types = B)]", "#[a(types[B])]"] {
-            mistakes(attributes, &[message]);
+            errors(attributes, &[message]);
         }
     }
 }

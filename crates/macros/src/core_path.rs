@@ -38,17 +38,17 @@ pub fn actionable_path(given: &Once<Path>) -> Path {
 pub fn files_path(given: &Once<Path>) -> Result<Path> {
     match given.get() {
         Some(path) => Ok(path.clone()),
-        None => choose_files(&compiled(), lookup()),
+        None => choose_files(&current_package(), lookup()),
     }
 }
 
 /// The default path of the core crate.
 fn default_core_path() -> Path {
-    choose(&compiled(), lookup())
+    choose(&current_package(), lookup())
 }
 
 /// The package that is being compiled.
-fn compiled() -> String {
+fn current_package() -> String {
     std::env::var("CARGO_PKG_NAME").unwrap_or_default()
 }
 
@@ -58,14 +58,17 @@ fn lookup() -> impl Fn(&str) -> Option<String> {
     move |package| dependencies.crate_name(package)
 }
 
-fn choose_files(compiled: &str, dependency: impl Fn(&str) -> Option<String>) -> Result<Path> {
+fn choose_files(
+    current_package: &str,
+    dependency: impl Fn(&str) -> Option<String>,
+) -> Result<Path> {
     let known_as = |name: &str| {
-        let own = (name == compiled).then(|| name.replace('-', "_"));
+        let own = (name == current_package).then(|| name.replace('-', "_"));
         let known_as = own.or_else(|| dependency(name))?;
         Some(Ident::new(&known_as, Span::call_site()))
     };
-    if let Some(omnibus) = known_as("bonsaidb").filter(|_| compiled != FILES) {
-        Ok(parse_quote!(::#omnibus::files))
+    if let Some(facade) = known_as("bonsaidb").filter(|_| current_package != FILES) {
+        Ok(parse_quote!(::#facade::files))
     } else if let Some(files) = known_as(FILES) {
         Ok(parse_quote!(::#files))
     } else {
@@ -76,8 +79,8 @@ fn choose_files(compiled: &str, dependency: impl Fn(&str) -> Option<String>) -> 
 }
 
 /// `dependency` returns a package's name in this crate, if it is a dependency.
-fn choose(compiled: &str, dependency: impl Fn(&str) -> Option<String>) -> Path {
-    let known = if let Some(own) = CRATES.into_iter().find(|name| *name == compiled) {
+fn choose(current_package: &str, dependency: impl Fn(&str) -> Option<String>) -> Path {
+    let known = if let Some(own) = CRATES.into_iter().find(|name| *name == current_package) {
         Some((own, own.replace('-', "_")))
     } else {
         CRATES
@@ -99,8 +102,8 @@ mod tests {
 
     use super::{choose, choose_files};
 
-    fn chosen(compiled: &str, dependencies: &[(&str, &str)]) -> String {
-        let path = choose(compiled, |name| {
+    fn chosen(current_package: &str, dependencies: &[(&str, &str)]) -> String {
+        let path = choose(current_package, |name| {
             let found = dependencies.iter().find(|(known, _)| *known == name)?;
             Some(found.1.to_owned())
         });
@@ -151,8 +154,8 @@ mod tests {
 
     #[test]
     fn the_files_crate_is_found_or_missed() {
-        let chosen = |compiled: &str, dependencies: &[(&str, &str)]| {
-            let path = choose_files(compiled, |name| {
+        let chosen = |current_package: &str, dependencies: &[(&str, &str)]| {
+            let path = choose_files(current_package, |name| {
                 let found = dependencies.iter().find(|(known, _)| *known == name)?;
                 Some(found.1.to_owned())
             });

@@ -95,7 +95,7 @@ fn implementation(
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{contains, expansion, mistakes};
+    use crate::testing::{contains, errors, expansion};
 
     #[test]
     fn requests_are_dispatched_to_their_handlers() {
@@ -131,7 +131,7 @@ mod tests {
     #[test]
     fn a_dispatcher_needs_an_input() {
         for input in ["struct A;", "#[dispatcher(input = [])] struct A;"] {
-            mistakes(
+            errors(
                 expand,
                 input,
                 &["the argument `input` is missing\nhelp: #[dispatcher(input = Request)]"],
@@ -141,12 +141,12 @@ mod tests {
 
     #[test]
     fn inputs_are_names() {
-        mistakes(
+        errors(
             expand,
             "#[dispatcher(input = <A as B>::C)] struct D;",
             &["expected the name of an enum that derives `Actionable`"],
         );
-        mistakes(
+        errors(
             expand,
             "#[dispatcher(input = \"A\")] struct D;",
             &["expected a path for `input`"],

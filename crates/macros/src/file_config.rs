@@ -79,7 +79,7 @@ fn names(
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{expansion, mistakes};
+    use crate::testing::{errors, expansion};
 
     #[test]
     fn explicit_arguments_override_defaults() {
@@ -138,7 +138,7 @@ mod tests {
             ),
         ] {
             let input = format!("#[file_config({given}, core = x, files = y)] struct S;");
-            mistakes(expand, &input, &[&format!("{message}\n{help}")]);
+            errors(expand, &input, &[&format!("{message}\n{help}")]);
         }
     }
 }

@@ -40,10 +40,10 @@ pub fn expand(
             (used, emitted) = (tried, Some(tokens));
         }
     }
-    emitted.filter(|_| !used.iter().any(is_open))
+    emitted.filter(|_| !used.iter().any(is_placeholder))
 }
 
-fn is_open(argument: &TokenStream) -> bool {
+fn is_placeholder(argument: &TokenStream) -> bool {
     let last = argument.clone().into_iter().last();
     last.is_some_and(|token| token.to_string() == "_")
 }

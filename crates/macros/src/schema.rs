@@ -50,7 +50,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{expansion, mistakes};
+    use crate::testing::{errors, expansion};
 
     #[test]
     fn collections_come_before_included_schemas() {
@@ -96,7 +96,7 @@ mod tests {
             "#[schema] struct S;",
             "#[schema(collections = [A])] struct S;",
         ] {
-            mistakes(
+            errors(
                 expand,
                 input,
                 &["the argument `name` is missing\nhelp: #[schema(name = \"my-schema\")]"],

@@ -33,14 +33,11 @@ pub fn contains(derive: Derive, input: &str, expected: &str) {
 
 /// Asserts the messages, in order.
 #[track_caller]
-pub fn mistakes(derive: Derive, input: &str, expected: &[&str]) {
+pub fn errors(derive: Derive, input: &str, expected: &[&str]) {
     let input = syn::parse_str(input).expect("an item");
     let reported: Vec<String> = match derive(&input) {
         Ok(emitted) => panic!("no mistake: {emitted}"),
-        Err(mistakes) => mistakes
-            .into_iter()
-            .map(|mistake| mistake.to_string())
-            .collect(),
+        Err(errors) => errors.into_iter().map(|error| error.to_string()).collect(),
     };
     assert_eq!(reported, expected);
 }

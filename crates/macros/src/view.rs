@@ -99,7 +99,7 @@ fn serialization(
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{contains, expansion, mistakes};
+    use crate::testing::{contains, errors, expansion};
 
     #[test]
     fn value_and_name_have_defaults() {
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn a_view_needs_a_collection_and_a_key() {
-        mistakes(
+        errors(
             expand,
             "struct A;",
             &[

@@ -22,7 +22,8 @@ arguments! {
 pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let arguments = Arguments::read(&input.attrs)?;
     let core = core_path(&arguments.core);
-    let forgotten = (arguments.view.get().is_none()).then(|| derive_lints::listing(input, &core));
+    let unlisted_warning =
+        (arguments.view.get().is_none()).then(|| derive_lints::listing(input, &core));
     let view = arguments.view.get().cloned();
     let view = view.unwrap_or_else(|| parse_quote!(Self));
     let mapped_key = arguments.mapped_key.get().cloned();
@@ -60,14 +61,14 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
             #approximate
         }
 
-        #forgotten
+        #unlisted_warning
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::expand;
-    use crate::testing::{contains, expansion, mistakes};
+    use crate::testing::{contains, errors, expansion};
 
     #[test]
     fn everything_has_a_default() {
@@ -109,7 +110,7 @@ mod tests {
             "fn version(&self) -> ::core::primitive::u64 { VERSION }",
         );
         for version in ["-1", "\"1\""] {
-            mistakes(
+            errors(
                 expand,
                 &format!("#[view_schema(version = {version})] struct A;"),
                 &["expected an integer literal or a constant for `version`"],

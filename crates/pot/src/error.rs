@@ -64,9 +64,9 @@ impl Error {
     /// It ends at an internally tagged or untagged enum, and at a struct with flattened fields: serde reads these from a buffer.
     pub fn field(&self) -> Option<String> {
         let mut path = String::new();
-        for (place, step) in self.0.path.iter().rev().take(STEPS_MAX).enumerate() {
+        for (index, step) in self.0.path.iter().rev().take(STEPS_MAX).enumerate() {
             let _ = match step {
-                Step::Name(name) if place == 0 => write!(path, "{name}"),
+                Step::Name(name) if index == 0 => write!(path, "{name}"),
                 Step::Name(name) => write!(path, ".{name}"),
                 Step::Index(index) => write!(path, "[{index}]"),
             };

@@ -64,7 +64,7 @@ pub(crate) struct Reader<'de> {
     symbols: Vec<&'de str>,
     unscanned: &'de [u8],
     /// The remaining budget for text expanded from symbol references, in bytes.
-    repeatable_bytes: usize,
+    expansion_budget: usize,
 }
 
 impl<'de> Reader<'de> {
@@ -86,7 +86,7 @@ impl<'de> Reader<'de> {
             somes: (0, 0),
             symbols: Vec::new(),
             unscanned: rest,
-            repeatable_bytes: (input.len() + 1_024).saturating_mul(REPEATED_NAME_MAX),
+            expansion_budget: (input.len() + 1_024).saturating_mul(REPEATED_NAME_MAX),
         })
     }
 
@@ -133,9 +133,9 @@ impl<'de> Reader<'de> {
 
     /// Returns the next token, and leaves it unread.
     pub fn peek(&mut self) -> Result<Token<'de>> {
-        let (rest, repeatable_bytes) = (self.rest, self.repeatable_bytes);
+        let (rest, expansion_budget) = (self.rest, self.expansion_budget);
         let token = self.token();
-        (self.rest, self.repeatable_bytes) = (rest, repeatable_bytes);
+        (self.rest, self.expansion_budget) = (rest, expansion_budget);
         token
     }
 
@@ -156,8 +156,8 @@ impl<'de> Reader<'de> {
             self.unscanned = rest;
         }
         let name = *self.symbols.get(id).ok_or_else(Error::malformed)?;
-        let left = self.repeatable_bytes.checked_sub(name.len());
-        self.repeatable_bytes = left.ok_or_else(|| Error::new(&"it repeats too much text"))?;
+        let left = self.expansion_budget.checked_sub(name.len());
+        self.expansion_budget = left.ok_or_else(|| Error::new(&"it repeats too much text"))?;
         Ok(name)
     }
 

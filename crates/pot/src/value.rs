@@ -132,7 +132,7 @@ impl Serialize for Value {
 
 impl Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let comma = |place| if place == 0 { "" } else { ", " };
+        let comma = |index| if index == 0 { "" } else { ", " };
         match self {
             Self::None => f.write_str("None"),
             Self::Unit => f.write_str("()"),
@@ -148,15 +148,15 @@ impl Display for Value {
             }
             Self::List(elements) => {
                 f.write_str("[")?;
-                for (place, element) in elements.iter().enumerate() {
-                    write!(f, "{}{element}", comma(place))?;
+                for (index, element) in elements.iter().enumerate() {
+                    write!(f, "{}{element}", comma(index))?;
                 }
                 f.write_str("]")
             }
             Self::Map(entries) => {
                 f.write_str("{")?;
-                for (place, (key, value)) in entries.iter().enumerate() {
-                    write!(f, "{}{key}: {value}", comma(place))?;
+                for (index, (key, value)) in entries.iter().enumerate() {
+                    write!(f, "{}{key}: {value}", comma(index))?;
                 }
                 f.write_str("}")
             }

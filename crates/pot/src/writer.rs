@@ -38,7 +38,7 @@ struct Symbols {
 pub(crate) struct OpenContainer {
     header: Header,
     /// The offset of the header.
-    place: std::ops::Range<usize>,
+    span: std::ops::Range<usize>,
     /// The number of elements so far.
     pub count: usize,
 }
@@ -244,7 +244,7 @@ impl Writer {
         header.push(&mut self.bytes);
         Ok(OpenContainer {
             header,
-            place: start..self.bytes.len(),
+            span: start..self.bytes.len(),
             count: 0,
         })
     }
@@ -255,7 +255,7 @@ impl Writer {
         if header != open.header {
             let mut corrected = Vec::new();
             header.push(&mut corrected);
-            self.bytes.splice(open.place, corrected);
+            self.bytes.splice(open.span, corrected);
             self.somes = (0, 0);
         }
     }
@@ -277,10 +277,10 @@ impl Symbols {
             .unwrap_or_default();
         let bit = 1 << ((name.len() * 31 + usize::from(ends.0) * 7 + usize::from(ends.1)) % 128);
         if self.filter & bit != 0 {
-            let mut places = (self.next..self.names.len()).chain(0..self.next);
-            if let Some(place) = places.find(|place| self.names[*place].0 == name) {
-                self.next = place + 1;
-                return Some(self.names[place].1);
+            let mut indexes = (self.next..self.names.len()).chain(0..self.next);
+            if let Some(index) = indexes.find(|index| self.names[*index].0 == name) {
+                self.next = index + 1;
+                return Some(self.names[index].1);
             }
         }
         if name.len() <= REPEATED_NAME_MAX {

@@ -50,7 +50,7 @@ struct WriteBuffer {
 }
 
 /// The reason why a connection has ended.
-type End = String;
+type CloseReason = String;
 
 impl Driver {
     /// Begins a connection.
@@ -88,13 +88,13 @@ impl Driver {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs the I/O loop until the connection ends, and returns the reason. `take` receives each event, and must not
+    /// Runs the I/O loop until the connection ends, and returns the reason. `on_event` receives each event, and must not
     /// block.
     pub async fn run<S: AsyncRead + AsyncWrite>(
         &self,
         stream: S,
-        mut take: impl FnMut(Event) + Send,
-    ) -> End {
+        mut on_event: impl FnMut(Event) + Send,
+    ) -> CloseReason {
         let mut stream = pin!(stream);
         let mut timer = pin!(sleep_until(self.begin + self.limits.io_timeout));
         let (mut sending, mut has_yielded) = (WriteBuffer::default(), false);
@@ -102,7 +102,7 @@ impl Driver {
             loop {
                 let received = self.poll_read(context, stream.as_mut());
                 let events = std::iter::from_fn(|| self.next_event())
-                    .map(&mut take)
+                    .map(&mut on_event)
                     .count();
                 if let Poll::Ready(Err(end)) = received {
                     return Poll::Ready(end);
@@ -117,7 +117,7 @@ impl Driver {
                     return Poll::Ready(end);
                 }
                 if let Some(event) = self.next_event() {
-                    take(event); // Sending can cause an event.
+                    on_event(event); // Sending can cause an event.
                     continue;
                 }
                 if received.is_ready() {
@@ -139,7 +139,7 @@ impl Driver {
         &self,
         context: &mut Context<'_>,
         stream: Pin<&mut impl AsyncRead>,
-    ) -> Poll<Result<(), End>> {
+    ) -> Poll<Result<(), CloseReason>> {
         RECEIVED.with_borrow_mut(|buffer| {
             let mut buffer = ReadBuf::new(buffer);
             ready!(stream.poll_read(context, &mut buffer)).map_err(|error| error.to_string())?;
@@ -160,7 +160,7 @@ impl Driver {
         context: &mut Context<'_>,
         mut stream: Pin<&mut impl AsyncWrite>,
         sending: &mut WriteBuffer,
-    ) -> Poll<End> {
+    ) -> Poll<CloseReason> {
         loop {
             if sending.sent == sending.bytes.len() {
                 sending.clear();
@@ -187,8 +187,8 @@ impl Driver {
                 Poll::Ready(Err(error)) => return Poll::Ready(error.to_string()),
                 Poll::Pending => {
                     let since = sending.stalled_since.get_or_insert(self.begin.elapsed());
-                    let is_over = self.begin.elapsed() >= *since + self.limits.io_timeout;
-                    return if is_over {
+                    let is_expired = self.begin.elapsed() >= *since + self.limits.io_timeout;
+                    return if is_expired {
                         Poll::Ready("the peer is not reading".to_owned())
                     } else {
                         Poll::Pending
@@ -204,12 +204,12 @@ impl Driver {
         context: &mut Context<'_>,
         mut timer: Pin<&mut Sleep>,
         sending: &WriteBuffer,
-    ) -> Poll<Result<(), End>> {
-        let stuck = sending
+    ) -> Poll<Result<(), CloseReason>> {
+        let write_deadline = sending
             .stalled_since
             .map(|since| since + self.limits.io_timeout);
         let due = self.lock().connection.deadline();
-        let due = self.begin + stuck.map_or(due, |stuck| stuck.min(due));
+        let due = self.begin + write_deadline.map_or(due, |write_deadline| write_deadline.min(due));
         // A timer that fires early is cheaper than one that is reset for each frame.
         if timer.deadline() > due || timer.is_elapsed() {
             timer.as_mut().reset(due);
@@ -235,7 +235,7 @@ impl WriteBuffer {
         context: &mut Context<'_>,
         mut stream: Pin<&mut impl AsyncWrite>,
         is_done: bool,
-    ) -> Poll<End> {
+    ) -> Poll<CloseReason> {
         if self.needs_flush {
             match ready!(stream.as_mut().poll_flush(context)) {
                 Ok(()) => self.needs_flush = false,
@@ -252,6 +252,6 @@ impl WriteBuffer {
     }
 }
 
-fn describe(violation: Violation) -> End {
+fn describe(violation: Violation) -> CloseReason {
     violation.0.to_owned()
 }

@@ -41,7 +41,7 @@ pub(crate) struct Frame<'a> {
 }
 
 /// Unknown kinds from this number on are skipped.
-const SKIPPED: u8 = 128;
+const FIRST_OPTIONAL_KIND: u8 = 128;
 
 const KINDS: [Kind; 11] = [
     Kind::Hello,
@@ -58,13 +58,13 @@ const KINDS: [Kind; 11] = [
 ];
 
 /// Adds a frame to `to`. The body has at most [`FRAME_BYTES_MAX`] bytes, in one piece or two.
-pub(crate) fn write(to: &mut Vec<u8>, kind: Kind, id: u32, begin: &[u8], body: &[u8]) {
-    let length = begin.len() + body.len();
+pub(crate) fn write(to: &mut Vec<u8>, kind: Kind, id: u32, prefix: &[u8], body: &[u8]) {
+    let length = prefix.len() + body.len();
     debug_assert!(length <= FRAME_BYTES_MAX);
     let length = u32::try_from(length).unwrap_or(u32::MAX).to_le_bytes();
     to.extend_from_slice(&[length[0], length[1], length[2], kind as u8]);
     to.extend_from_slice(&id.to_le_bytes());
-    to.extend_from_slice(begin);
+    to.extend_from_slice(prefix);
     to.extend_from_slice(body);
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Option<(Frame<'_>, usize)>, &'static 
         return Err("a frame is too long");
     }
     let known = KINDS.get(usize::from(kind)).copied();
-    if known.is_none() && kind < SKIPPED {
+    if known.is_none() && kind < FIRST_OPTIONAL_KIND {
         return Err("a frame has an unknown kind");
     }
     let id = u32::from_le_bytes([i0, i1, i2, i3]);

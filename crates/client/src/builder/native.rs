@@ -31,8 +31,8 @@ impl<Mode> Builder<Mode> {
 impl Builder<Async> {
     /// Returns the configured runtime, or the default.
     pub(super) fn runtime(&self) -> Result<Handle> {
-        let current_connection = self.runtime.clone().or_else(|| Handle::try_current().ok());
-        current_connection.map_or_else(own_runtime, Ok)
+        let current = self.runtime.clone().or_else(|| Handle::try_current().ok());
+        current.map_or_else(shared_runtime, Ok)
     }
 }
 
@@ -46,15 +46,15 @@ impl Builder<Blocking> {
         // A single-threaded runtime makes no progress while its thread blocks.
         let is_eligible =
             |runtime: &Handle| runtime.runtime_flavor() != RuntimeFlavor::CurrentThread;
-        let current_connection = || Handle::try_current().ok().filter(is_eligible);
-        let runtime = self.runtime.clone().or_else(current_connection);
-        let runtime = runtime.map_or_else(own_runtime, Ok)?;
+        let current = || Handle::try_current().ok().filter(is_eligible);
+        let runtime = self.runtime.clone().or_else(current);
+        let runtime = runtime.map_or_else(shared_runtime, Ok)?;
         Ok(self.finish(runtime)?.into())
     }
 }
 
 /// The single-threaded background runtime of clients without one.
-fn own_runtime() -> Result<Handle> {
+fn shared_runtime() -> Result<Handle> {
     static RUNTIME: OnceLock<Runtime> = OnceLock::new();
     if let Some(runtime) = RUNTIME.get() {
         return Ok(runtime.handle().clone());

@@ -60,7 +60,7 @@ impl Connect for WebSocket {
             match opened {
                 Ok(socket) => {
                     if sender.send(Ok(())).is_ok() {
-                        socket.carry(far).await;
+                        socket.relay(far).await;
                     }
                 }
                 Err(error) => _ = sender.send(Err(error)),
@@ -124,7 +124,7 @@ impl Socket {
     }
 
     /// Copies bytes in both directions until one side closes.
-    async fn carry(mut self, pipe: DuplexStream) {
+    async fn relay(mut self, pipe: DuplexStream) {
         let (mut from_client, mut to_client) = split(pipe);
         let (socket, events) = (&self.socket, &mut self.events);
         let receive = async {

@@ -27,14 +27,14 @@ where
     A: Future<Output = Result<T>>,
 {
     let mut attempts = attempts.into_iter();
-    let (mut begun, mut last) = (Vec::new(), none);
+    let (mut running, mut last_error) = (Vec::new(), none);
     let mut has_failed = false;
     loop {
         let next = attempts.next();
         let may_have_next = next.is_some();
-        begun.extend(next.map(Box::pin));
-        if begun.is_empty() {
-            return Err(last);
+        running.extend(next.map(Box::pin));
+        if running.is_empty() {
+            return Err(last_error);
         }
         let pause = if may_have_next {
             ATTEMPT_DELAY
@@ -42,13 +42,13 @@ where
             timeout
         };
         tokio::select! {
-            ended = any(&mut begun) => match ended {
+            ended = any(&mut running) => match ended {
                 Ok(connected) => return Ok(connected),
-                Err(error) => (last, has_failed) = (error, true),
+                Err(error) => (last_error, has_failed) = (error, true),
             },
             () = sleep(pause), if may_have_next || has_failed => {
                 if !may_have_next {
-                    return Err(last);
+                    return Err(last_error);
                 }
             }
         }
@@ -56,11 +56,11 @@ where
 }
 
 /// Waits for the first attempt to finish, and removes it.
-async fn any<A: Future>(begun: &mut Vec<Pin<Box<A>>>) -> A::Output {
+async fn any<A: Future>(running: &mut Vec<Pin<Box<A>>>) -> A::Output {
     poll_fn(|context| {
-        for at in 0..begun.len() {
-            if let Poll::Ready(output) = begun[at].as_mut().poll(context) {
-                drop(begun.swap_remove(at));
+        for at in 0..running.len() {
+            if let Poll::Ready(output) = running[at].as_mut().poll(context) {
+                drop(running.swap_remove(at));
                 return Poll::Ready(output);
             }
         }

@@ -12,7 +12,7 @@ use bonsaidb_wire::{Control, Delivery, decode};
 use tokio::sync::{Mutex, oneshot};
 
 use super::AsyncClient;
-use crate::connection::{Connection, ConnectionGuard, disconnected, on_connection};
+use crate::connection::{Connection, ConnectionGuard, disconnected, encode_control};
 use crate::deadline::pause;
 use crate::link::Link;
 use crate::session::RemoteSession;
@@ -103,7 +103,7 @@ impl Registration {
         timeout: Duration,
     ) -> Result<(), crate::Error> {
         let connection = self.connection.upgrade().ok_or_else(disconnected)?;
-        let request = on_connection(0, &change(self.id, topic.to_vec()))?;
+        let request = encode_control(0, &change(self.id, topic.to_vec()))?;
         connection.call_within(request, timeout).await.map(drop)
     }
 }
@@ -112,7 +112,7 @@ impl Drop for Registration {
     fn drop(&mut self) {
         // Messages published before are still delivered.
         if let Some(connection) = self.connection.upgrade()
-            && let Ok(request) = on_connection(0, &Control::EndSubscriber(self.id))
+            && let Ok(request) = encode_control(0, &Control::EndSubscriber(self.id))
         {
             connection.send_and_forget(request);
         }
@@ -136,7 +136,7 @@ impl Subscription {
             let (Some(client), Some(queue)) = (self.client(), self.queue.upgrade()) else {
                 break;
             };
-            if let Ok(registration) = self.subscribe_again(&client, &queue).await {
+            if let Ok(registration) = self.resubscribe(&client, &queue).await {
                 queue.add_lost(1);
                 self.registration = registration;
                 return true;
@@ -155,7 +155,7 @@ impl Subscription {
         changed
     }
 
-    async fn subscribe_again(
+    async fn resubscribe(
         &self,
         client: &AsyncClient,
         queue: &Arc<Queue>,
@@ -175,7 +175,7 @@ impl Subscription {
 }
 
 /// Fails over whenever the connection is lost. The queue stays open meanwhile.
-async fn follow(subscription: Weak<Mutex<Subscription>>, _queue: Arc<Queue>) -> Option<()> {
+async fn supervise(subscription: Weak<Mutex<Subscription>>, _queue: Arc<Queue>) -> Option<()> {
     loop {
         let ended = {
             let mut subscription = subscription.upgrade()?.lock_owned().await;
@@ -205,7 +205,7 @@ impl AsyncRemoteSubscriber {
             client
                 .link
                 .runtime
-                .spawn(follow(Arc::downgrade(&subscription), queue));
+                .spawn(supervise(Arc::downgrade(&subscription), queue));
         }
         Ok(Self {
             subscription,

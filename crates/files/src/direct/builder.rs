@@ -65,10 +65,10 @@ impl<Config: FileLayout> FileBuilder<'_, Config> {
         let entry = Entry::<Config>::new(self.path, self.metadata);
         loop {
             let id = random_id()?;
-            let transaction = creation::<Config>(id, &entry, self.contents)?;
+            let transaction = create_transaction::<Config>(id, &entry, self.contents)?;
             match database.apply_transaction(transaction).await {
                 Ok(results) => {
-                    let header = created(results)?.try_into()?;
+                    let header = created_header(results)?.try_into()?;
                     let document = CollectionDocument {
                         header,
                         contents: entry,
@@ -95,7 +95,7 @@ fn random_id() -> Result<u32, core::Error> {
     }
 }
 
-fn creation<Config: FileLayout>(
+fn create_transaction<Config: FileLayout>(
     id: u32,
     entry: &Entry<Config>,
     contents: &[u8],
@@ -115,7 +115,7 @@ fn creation<Config: FileLayout>(
     Ok(transaction)
 }
 
-fn created(results: Vec<OperationResult>) -> Result<Header, core::Error> {
+fn created_header(results: Vec<OperationResult>) -> Result<Header, core::Error> {
     match results.into_iter().next() {
         Some(OperationResult::DocumentUpdated { header, .. }) => Ok(header),
         _ => Err(core::Error::protocol(

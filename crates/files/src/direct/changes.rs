@@ -110,7 +110,7 @@ impl<D: AsyncConnection, Config: FileLayout> StoredFile<'_, AsyncMode<D>, Config
                 }
             };
             let (first, next) = (extent.first.number, extent.next.number);
-            let (nearest, removed) = match from {
+            let (batch_limit, removed) = match from {
                 Truncate::RemovingStart => (
                     first.saturating_add(REMOVALS_PER_TRANSACTION),
                     first..cut.number,
@@ -123,8 +123,8 @@ impl<D: AsyncConnection, Config: FileLayout> StoredFile<'_, AsyncMode<D>, Config
             if removed.is_empty() {
                 break;
             }
-            let cut = if removed.contains(&nearest) {
-                self.block(nearest).await?.start
+            let cut = if removed.contains(&batch_limit) {
+                self.block(batch_limit).await?.start
             } else {
                 cut
             };

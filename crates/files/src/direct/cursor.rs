@@ -71,7 +71,7 @@ impl Cursor {
     }
 
     /// Returns the blocks to fetch next, or `None` if buffered bytes remain or the file has ended.
-    pub fn wanted(&self) -> Result<Option<Range<u32>>> {
+    pub fn to_fetch(&self) -> Result<Option<Range<u32>>> {
         if !self.loaded.is_empty() || self.remaining() == 0 {
             return Ok(None);
         }
@@ -97,11 +97,11 @@ impl Cursor {
         expected.clamp(full, full * SHORT_BLOCKS)
     }
 
-    /// Accepts the fetched blocks that were [wanted](Self::wanted).
-    pub fn accept(&mut self, wanted: Range<u32>, documents: Vec<OwnedDocument>) -> Result<()> {
+    /// Accepts the fetched blocks that were [wanted](Self::to_fetch).
+    pub fn accept(&mut self, to_fetch: Range<u32>, documents: Vec<OwnedDocument>) -> Result<()> {
         let mut documents = documents.into_iter();
         let mut longest = 0;
-        for number in wanted {
+        for number in to_fetch {
             let id = id(self.file, number);
             let document = documents.next().filter(|found| found.header.id == id);
             let block = Block::from_document(document.ok_or_else(changed)?)?;
@@ -267,15 +267,15 @@ mod tests {
         /// Loads the blocks that the cursor requests, and returns their number.
         fn load(&self, cursor: &mut Cursor) -> Result<usize, Error> {
             let mut count = 0;
-            while let Some(wanted) = cursor.wanted()? {
-                let ids = wanted.clone().map(|number| id(FILE, number));
+            while let Some(to_fetch) = cursor.to_fetch()? {
+                let ids = to_fetch.clone().map(|number| id(FILE, number));
                 let documents = ids.filter_map(|id| {
                     let mut documents = self.documents.iter();
                     documents.find(|document| document.header.id == id)
                 });
                 let documents: Vec<_> = documents.cloned().collect();
                 count += documents.len();
-                cursor.accept(wanted, documents)?;
+                cursor.accept(to_fetch, documents)?;
             }
             Ok(count)
         }

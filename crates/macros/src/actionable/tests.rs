@@ -2,7 +2,7 @@
 //! errors.
 
 use super::expand;
-use crate::testing::{contains, mistakes};
+use crate::testing::{contains, errors};
 
 #[test]
 fn each_variant_goes_to_its_handler() {
@@ -117,14 +117,14 @@ fn subactions_are_delegated() {
 
 #[test]
 fn each_variant_must_declare_its_protection() {
-    let forgotten =
+    let unlisted_warning =
         "say how this request is protected\nhelp: #[actionable(protection = \"simple\")]";
-    mistakes(
+    errors(
         expand,
         r#"enum A { B, #[actionable(protection = "none")] C, #[actionable] D }"#,
-        &[forgotten, forgotten],
+        &[unlisted_warning, unlisted_warning],
     );
-    mistakes(
+    errors(
         expand,
         r#"enum A { #[actionable(protection = "simpel")] B }"#,
         &["`protection` is one of \"none\", \"simple\" and \"custom\""],
@@ -135,7 +135,7 @@ fn each_variant_must_declare_its_protection() {
 fn subactions_are_one_request() {
     let message =
         "a subaction has one field without a name: the request that another dispatcher handles";
-    mistakes(
+    errors(
         expand,
         r#"enum A {
             #[actionable(subaction)] B,
@@ -148,7 +148,7 @@ fn subactions_are_one_request() {
 
 #[test]
 fn only_enums_are_actionable() {
-    mistakes(
+    errors(
         expand,
         "struct A;",
         &["`Actionable` can be derived only for enums"],
@@ -157,12 +157,12 @@ fn only_enums_are_actionable() {
 
 #[test]
 fn unknown_words_are_reported() {
-    mistakes(
+    errors(
         expand,
         "#[actionable(protection = \"none\")] enum A {}",
         &["`#[actionable(..)]` accepts `actionable`"],
     );
-    mistakes(
+    errors(
         expand,
         "enum A { #[actionable(actionable = x)] B }",
         &["`#[actionable(..)]` accepts `protection`, `subaction`"],

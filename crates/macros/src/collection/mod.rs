@@ -45,20 +45,20 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
         .cloned()
         .unwrap_or_else(|| parse_quote!(::core::primitive::u64));
     let fields = index::fields(input);
-    let (indexes, mistakes) = index::find(input, &fields);
-    let (versions, unversioned) =
+    let (indexes, errors) = index::find(input, &fields);
+    let (versions, version_error) =
         match Versions::find(&arguments.previous, &arguments.serialization) {
             Ok(versions) => (versions, None),
-            Err(mistake) => (None, Some(mistake)),
+            Err(error) => (None, Some(error)),
         };
     let versions = versions.as_ref();
     let id = (&primary_key, natural_id.is_some());
     let collection = collection(input, &arguments, &core, id, &indexes, versions)?;
     let serialization = serialization(input, &arguments, &core, natural_id.as_ref(), versions)?;
     let indexes = indexes.iter().map(|index| index.expand(&core));
-    let mistakes = mistakes.into_iter().chain(unversioned);
-    let mistakes = mistakes.map(Error::into_compile_error);
-    Ok(quote!(#collection #serialization #(#indexes)* #(#mistakes)*))
+    let errors = errors.into_iter().chain(version_error);
+    let errors = errors.map(Error::into_compile_error);
+    Ok(quote!(#collection #serialization #(#indexes)* #(#errors)*))
 }
 
 fn collection(
@@ -218,20 +218,20 @@ fn serialization(
     let format: TypePath = match arguments.serialization.get() {
         None => {
             let natural_id = natural_id.map(|id| id.method(core));
-            let retired = derive_lints::serde(input, core);
+            let serde_warning = derive_lints::serde(input, core);
             return Ok(Some(quote! {
                 #[automatically_derived]
                 impl #generics #core::schema::DefaultSerialization for #ident #type_generics #bounds {
                     #natural_id
                 }
 
-                #retired
+                #serde_warning
             }));
         }
         Some(word) if word.path.is_ident("None") => {
             return match natural_id {
                 None => Ok(None),
-                Some(id) => Err(id.mistake(
+                Some(id) => Err(id.error(
                     "with `serialization = None`, `natural_id` has to be written by hand, \
                      in the implementation of `SerializedCollection`",
                 )),

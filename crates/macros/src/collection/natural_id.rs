@@ -25,9 +25,9 @@ impl<'a> NaturalId<'a> {
         match (marked, expression) {
             (Some(Self::Field { mark, .. }), Some(expression)) => {
                 let message = "the natural id is given by a field and by an expression; remove one of the two";
-                let mut mistake = Error::new_spanned(mark, message);
-                mistake.combine(Error::new_spanned(expression, message));
-                Err(mistake)
+                let mut error = Error::new_spanned(mark, message);
+                error.combine(Error::new_spanned(expression, message));
+                Err(error)
             }
             (marked, None) => Ok(marked),
             (_, Some(expression)) => Ok(Some(if is_function(expression) {
@@ -39,7 +39,7 @@ impl<'a> NaturalId<'a> {
     }
 
     /// Returns an error at the span of the natural id.
-    pub fn mistake(&self, message: &str) -> Error {
+    pub fn error(&self, message: &str) -> Error {
         match self {
             Self::Field { mark, .. } => Error::new_spanned(mark, message),
             Self::Function(expression) | Self::Expression(expression) => {
@@ -151,9 +151,9 @@ fn marked_field(input: &DeriveInput) -> Result<Option<NaturalId<'_>>> {
         if let Some(first) = &found {
             let message = "only one field may be marked; \
                  for an id made of several, use `#[collection(natural_id = ..)]` on the type";
-            let mut mistake = Error::new_spanned(mark, message);
-            mistake.combine(first.mistake(message));
-            return Err(mistake);
+            let mut error = Error::new_spanned(mark, message);
+            error.combine(first.error(message));
+            return Err(error);
         }
         found = Some(NaturalId::Field {
             mark,

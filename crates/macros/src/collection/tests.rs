@@ -1,7 +1,7 @@
 //! Tests of `#[derive(Collection)]`: generated code and refused input.
 
 use super::expand;
-use crate::testing::{contains, expansion, mistakes};
+use crate::testing::{contains, errors, expansion};
 
 #[test]
 fn a_name_is_enough() {
@@ -205,7 +205,7 @@ fn expressions_use_self() {
 #[test]
 fn a_collection_needs_a_name() {
     for input in ["struct A;", "#[collection(views = [B])] struct A;"] {
-        mistakes(
+        errors(
             expand,
             input,
             &["the argument `name` is missing\nhelp: #[collection(name = \"my-collection\")]"],
@@ -215,7 +215,7 @@ fn a_collection_needs_a_name() {
 
 #[test]
 fn required_encryption_needs_a_key() {
-    mistakes(
+    errors(
         expand,
         r#"#[collection(name = "a", encryption_required)] struct A;"#,
         &[
@@ -227,18 +227,18 @@ fn required_encryption_needs_a_key() {
 #[test]
 fn there_is_one_natural_id() {
     let message = "only one field may be marked; for an id made of several, use `#[collection(natural_id = ..)]` on the type";
-    mistakes(
+    errors(
         expand,
         r#"#[collection(name = "a")] struct A(#[natural_id] u8, #[natural_id] u8);"#,
         &[message, message],
     );
     let message = "the natural id is given by a field and by an expression; remove one of the two";
-    mistakes(
+    errors(
         expand,
         r#"#[collection(name = "a", natural_id = self.0)] struct A(#[natural_id] u8);"#,
         &[message, message],
     );
-    mistakes(
+    errors(
         expand,
         r#"#[collection(name = "a")] enum A { B(u8), C(#[natural_id] u8) }"#,
         &[
@@ -255,7 +255,7 @@ fn no_serialization_means_no_natural_id() {
         r#"#[collection(name = "a", serialization = None, natural_id = self.0)] struct A(u8);"#,
         r#"#[collection(name = "a", serialization = None, natural_id = id_of)] struct A(u8);"#,
     ] {
-        mistakes(expand, input, &[message]);
+        errors(expand, input, &[message]);
     }
 }
 

@@ -43,10 +43,10 @@ impl<'a> Versions<'a> {
     }
 
     fn of(previous: &'a [Type]) -> Result<Self> {
-        let is_forgotten = |version: &&Type| matches!(version, Type::Infer(_));
-        let retired = previous.iter().take_while(is_forgotten).count();
+        let is_retired = |version: &&Type| matches!(version, Type::Infer(_));
+        let retired = previous.iter().take_while(is_retired).count();
         let types = previous.iter().skip(retired).collect::<Vec<_>>();
-        if let Some(gap) = types.iter().find(|version| is_forgotten(version)) {
+        if let Some(gap) = types.iter().find(|version| is_retired(version)) {
             return Err(Error::new_spanned(
                 gap,
                 "`_` stands for the oldest versions alone: those before it need it to be converted",

@@ -1,7 +1,7 @@
 //! Tests of `#[derive(Key)]`: generated code for each shape, and refused input.
 
 use super::expand;
-use crate::testing::{contains, expansion, mistakes};
+use crate::testing::{contains, errors, expansion};
 
 #[test]
 fn one_field_is_transparent() {
@@ -253,17 +253,17 @@ fn descriptions_announce_as_many_as_they_visit() {
 
 #[test]
 fn invalid_keys_are_refused() {
-    mistakes(
+    errors(
         expand,
         "#[key(enum_repr = u8)] struct A;",
         &["`enum_repr` is only usable on enums"],
     );
-    mistakes(
+    errors(
         expand,
         "#[key(null_handling = ignore)] struct A;",
         &["`null_handling` is one of `escape`, `allow` and `deny`"],
     );
-    mistakes(
+    errors(
         expand,
         "union A { b: u8 }",
         &["unions are unsupported: `Key` can be derived for structs and enums"],

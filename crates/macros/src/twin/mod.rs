@@ -52,9 +52,9 @@ pub fn expand(arguments: TokenStream, item: &TokenStream) -> TokenStream {
             pair_items(item.clone(), &options, &async_text)
         }
     });
-    pair.unwrap_or_else(|mistakes| {
-        let (mistakes, async_text) = (mistakes.into_compile_error(), async_text.text);
-        quote!(#mistakes #async_text)
+    pair.unwrap_or_else(|errors| {
+        let (errors, async_text) = (errors.into_compile_error(), async_text.text);
+        quote!(#errors #async_text)
     })
 }
 

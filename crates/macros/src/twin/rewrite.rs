@@ -11,12 +11,12 @@ use super::{Flavor, Tokens, bounds, extent, is, is_brackets, next_is, regroup};
 #[derive(Clone)]
 pub struct Rewritten {
     pub text: TokenStream,
-    mistakes: Option<Error>,
+    errors: Option<Error>,
 }
 
 impl Rewritten {
     pub fn checked(self) -> Result<TokenStream> {
-        self.mistakes.map_or(Ok(self.text), Err)
+        self.errors.map_or(Ok(self.text), Err)
     }
 }
 
@@ -25,18 +25,18 @@ impl Rewritten {
 pub fn rewrite(source: TokenStream, flavor: Flavor, strip: &[String]) -> Rewritten {
     let mut rewriter = Rewriter {
         flavor,
-        mistakes: None,
+        errors: None,
     };
     let text = rewriter.rewrite(source, strip);
     Rewritten {
         text,
-        mistakes: rewriter.mistakes,
+        errors: rewriter.errors,
     }
 }
 
 struct Rewriter {
     flavor: Flavor,
-    mistakes: Option<Error>,
+    errors: Option<Error>,
 }
 
 /// The action for an attribute.
@@ -105,7 +105,7 @@ impl Rewriter {
                     }
                     ("async" | "blocking", _) => AttributeAction::DropItem,
                     _ => {
-                        self.mistake(which.span(), "expected `only(async)` or `only(blocking)`");
+                        self.error(which.span(), "expected `only(async)` or `only(blocking)`");
                         AttributeAction::Drop
                     }
                 }
@@ -155,7 +155,7 @@ impl Rewriter {
                     .iter()
                     .any(|w| next_is(source, w))
                 {
-                    self.mistake(
+                    self.error(
                         word.span(),
                         "an `async` block or closure has no blocking form; use an `async fn`, or `#[only(async)]`",
                     );
@@ -163,7 +163,7 @@ impl Rewriter {
             }
             TokenTree::Ident(bound) if strip.iter().any(|name| bound == name) => {
                 if !bounds::drop_bound(out, source) {
-                    self.mistake(bound.span(), "this is no bound that could be stripped");
+                    self.error(bound.span(), "this is no bound that could be stripped");
                 }
             }
             TokenTree::Ident(name) => out.push(TokenTree::Ident(blocking_ident(name))),
@@ -171,11 +171,11 @@ impl Rewriter {
         }
     }
 
-    fn mistake(&mut self, at: proc_macro2::Span, text: &str) {
+    fn error(&mut self, at: proc_macro2::Span, text: &str) {
         let error = Error::new(at, format!("#[twin]: {text}"));
-        match &mut self.mistakes {
-            Some(mistakes) => mistakes.combine(error),
-            None => self.mistakes = Some(error),
+        match &mut self.errors {
+            Some(errors) => errors.combine(error),
+            None => self.errors = Some(error),
         }
     }
 }

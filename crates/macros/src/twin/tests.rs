@@ -27,7 +27,7 @@ fn twin(item: &str, blocking: &str) {
 }
 
 #[track_caller]
-fn mistake(arguments: &str, item: &str, message: &str, async_text: &str) {
+fn error(arguments: &str, item: &str, message: &str, async_text: &str) {
     let expanded = expand(tokens(arguments), &tokens(item)).to_string();
     assert!(
         expanded.contains("compile_error"),
@@ -369,9 +369,9 @@ fn async_blocks_and_closures_are_errors_that_keep_the_async_item() {
         "async |b| a",
     ] {
         let item = format!("#[async_trait] impl AsyncA {{ fn f() {{ {body} }} }}");
-        mistake("", &item, message, &item);
+        error("", &item, message, &item);
         let item = format!("impl AsyncA {{ fn f_async() {{ {body} }} }}");
-        mistake("methods", &item, message, &item);
+        error("methods", &item, message, &item);
     }
     both(
         "",
@@ -389,8 +389,8 @@ fn each_mistake_is_reported() {
 
 #[test]
 fn identical_flavors_are_an_error() {
-    mistake("", "fn f() {}", "same text", "fn f() {}");
-    mistake(
+    error("", "fn f() {}", "same text", "fn f() {}");
+    error(
         "methods",
         "impl A { fn f() {} }",
         "same text",
@@ -400,31 +400,31 @@ fn identical_flavors_are_an_error() {
 
 #[test]
 fn unknown_arguments_are_errors() {
-    mistake(
+    error(
         "colour",
         "async fn f() {}",
         "expected `methods`",
         "async fn f() {}",
     );
-    mistake(
+    error(
         "strip(?Sized)",
         "async fn f() {}",
         "a bound's name",
         "async fn f() {}",
     );
-    mistake(
+    error(
         "methods",
         "async fn f();",
         "for a trait or an impl",
         "async fn f();",
     );
-    mistake(
+    error(
         "strip(Send)",
         "async fn f() -> Send {}",
         "no bound",
         "async fn f() -> Send {}",
     );
-    mistake(
+    error(
         "",
         "async fn f() { #[only(both)] a; }",
         "expected `only(async)`",

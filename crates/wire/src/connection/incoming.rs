@@ -58,12 +58,12 @@ impl Connection {
         let mut used = 0;
         while let Some((frame, length)) = frame::read(&bytes[used..]).map_err(Violation)? {
             used += length;
-            self.take(frame)?;
+            self.handle_frame(frame)?;
         }
         Ok(used)
     }
 
-    fn take(&mut self, Frame { kind, id, body }: Frame<'_>) -> Result<(), Violation> {
+    fn handle_frame(&mut self, Frame { kind, id, body }: Frame<'_>) -> Result<(), Violation> {
         let Some(kind) = kind else {
             return Ok(());
         };
@@ -78,8 +78,8 @@ impl Connection {
             (Kind::Part, Side::Server) => self.handle_request_part(id, body),
             (Kind::Request, Side::Server) => self.handle_request(id, body),
             (Kind::Cancel, Side::Server) => {
-                let was_begun = self.partial.remove(&id).is_some();
-                if self.close(id) || was_begun {
+                let was_partial = self.partial.remove(&id).is_some();
+                if self.close(id) || was_partial {
                     self.events.push_back(Event::Cancelled(id));
                 }
                 Ok(())
@@ -134,7 +134,7 @@ impl Connection {
     }
 
     fn handle_request_part(&mut self, id: u32, part: &[u8]) -> Result<(), Violation> {
-        self.spend(id, part.len())?;
+        self.charge_credit(id, part.len())?;
         self.renew_credit();
         if let Some(partial) = self.partial.get_mut(&id) {
             return partial.add(part);
@@ -157,7 +157,7 @@ impl Connection {
     }
 
     fn handle_request(&mut self, id: u32, last: &[u8]) -> Result<(), Violation> {
-        self.spend(id, last.len())?;
+        self.charge_credit(id, last.len())?;
         self.check_new(id)?;
         let partial = self.partial.remove(&id);
         let body = partial.map_or_else(|| Ok(last.to_vec()), |one| one.end(last))?;
@@ -174,10 +174,10 @@ impl Connection {
     }
 
     /// Charges a frame of a request to the credit, unless the request was admitted.
-    fn spend(&mut self, id: u32, bytes: usize) -> Result<(), Violation> {
+    fn charge_credit(&mut self, id: u32, bytes: usize) -> Result<(), Violation> {
         match self.partial.get(&id) {
-            Some(begun) if begun.is_admitted => {}
-            Some(begun) if self.limits.is_large(begun.length) => return Err(CREDIT_EXCEEDED),
+            Some(partial) if partial.is_admitted => {}
+            Some(partial) if self.limits.is_large(partial.length) => return Err(CREDIT_EXCEEDED),
             _ => {
                 self.request_credit = self
                     .request_credit
@@ -233,13 +233,13 @@ impl Connection {
     /// Admits the rest of a [large](Event::Large) request, once the server has reserved its memory. Returns false if it
     /// was cancelled.
     pub fn admit(&mut self, id: u32, length: u32) -> bool {
-        let begun = self.partial.get_mut(&id);
-        let Some(begun) = begun.filter(|one| !one.is_admitted && one.length == length as usize)
+        let partial = self.partial.get_mut(&id);
+        let Some(partial) = partial.filter(|one| !one.is_admitted && one.length == length as usize)
         else {
             return false;
         };
-        begun.is_admitted = true;
-        let rest = begun.length - begun.body.len();
+        partial.is_admitted = true;
+        let rest = partial.length - partial.body.len();
         self.grant_credit(id, rest);
         true
     }

@@ -11,7 +11,7 @@ pub(super) struct KeepAlive {
     is_ready: bool,
     received_at: Duration,
     /// The start of the incomplete frame.
-    begun_at: Option<Duration>,
+    frame_started_at: Option<Duration>,
     /// The time of the unanswered ping.
     pinged_at: Option<Duration>,
 }
@@ -22,7 +22,7 @@ impl KeepAlive {
             limits,
             is_ready: false,
             received_at: now,
-            begun_at: None,
+            frame_started_at: None,
             pinged_at: None,
         }
     }
@@ -35,8 +35,8 @@ impl KeepAlive {
     /// Records received bytes: whether they completed a frame, and whether they began another.
     pub fn record_received(&mut self, now: Duration, has_ended: bool, has_begun: bool) {
         (self.received_at, self.pinged_at) = (now, None);
-        let since = self.begun_at.filter(|_| !has_ended).unwrap_or(now);
-        self.begun_at = has_begun.then_some(since);
+        let since = self.frame_started_at.filter(|_| !has_ended).unwrap_or(now);
+        self.frame_started_at = has_begun.then_some(since);
     }
 
     /// Returns the time of the next [`tick`](Self::tick).
@@ -48,7 +48,7 @@ impl KeepAlive {
             None if is_waiting => self.received_at + self.limits.busy_ping_interval,
             None => self.received_at + self.limits.idle_ping_interval,
         };
-        let begun = self.begun_at.map(|begun| begun + io_timeout);
+        let begun = self.frame_started_at.map(|begun| begun + io_timeout);
         begun.map_or(next, |begun| begun.min(next))
     }
 
@@ -57,11 +57,11 @@ impl KeepAlive {
         if now < self.deadline(is_waiting) {
             return Ok(false);
         }
-        let is_over = |begun| now >= begun + self.limits.io_timeout;
+        let is_expired = |begun| now >= begun + self.limits.io_timeout;
         if !self.is_ready {
             return Err(Violation("the handshake timed out"));
         }
-        if self.begun_at.is_some_and(is_over) {
+        if self.frame_started_at.is_some_and(is_expired) {
             return Err(Violation("receiving a frame timed out"));
         }
         if self.pinged_at.is_some() {

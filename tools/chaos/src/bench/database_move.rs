@@ -22,7 +22,7 @@ const DATABASE: &str = "moved";
 /// With its key and header, it nearly fills a page of 64 KiB.
 const DOCUMENT_BYTES: u32 = 65_000;
 /// The concurrency while the database is filled and checked.
-const WIDTH: usize = 64;
+const CONCURRENCY: usize = 64;
 /// The last checkpoints of the filling must not count as the baseline.
 const WARM_UP: Duration = Duration::from_secs(10);
 const BASELINE: Duration = Duration::from_secs(60);
@@ -87,7 +87,7 @@ fn measure(options: &Options, runtime: &Runtime, cluster: &mut Cluster) -> Resul
             }
             Document::insert(connections[0].clone(), DOCUMENT_BYTES as usize)
         });
-    let mut documents = runtime.block_on(concurrently(WIDTH, inserts))?;
+    let mut documents = runtime.block_on(concurrently(CONCURRENCY, inserts))?;
     wait_until_caught_up(cluster)?;
     println!(
         "Filled {} GB in {:.1?}.",
@@ -117,7 +117,7 @@ fn measure(options: &Options, runtime: &Runtime, cluster: &mut Cluster) -> Resul
     let checks = documents
         .iter()
         .map(|document| document.check(connections[replicas].clone()));
-    runtime.block_on(concurrently(WIDTH, checks))?;
+    runtime.block_on(concurrently(CONCURRENCY, checks))?;
     println!(
         "The new leader has all {} acknowledged documents.",
         documents.len()

@@ -17,7 +17,7 @@ use super::{Blob, latencies};
 use crate::cluster::{Cluster, RETRY_TIMEOUT};
 
 /// Databases quiesce within this time.
-const REST: Duration = Duration::from_secs(8);
+const QUIESCE_TIME: Duration = Duration::from_secs(8);
 /// The duration of the idle measurement.
 const IDLE: Duration = Duration::from_secs(5);
 /// The number of databases that are woken one by one.
@@ -63,12 +63,12 @@ fn measure(options: &Options, runtime: &Runtime, cluster: &mut Cluster) -> Resul
         writers,
     ))?;
 
-    sleep(REST);
+    sleep(QUIESCE_TIME);
     measure_idle(cluster)?;
     runtime.block_on(measure_waking(&databases))?;
 
     let leader = wait_until_caught_up(cluster)?;
-    sleep(REST);
+    sleep(QUIESCE_TIME);
     let begin = Instant::now();
     cluster.servers[leader].kill()?;
     runtime.block_on(write_all(

@@ -12,7 +12,7 @@ use super::Blob;
 use crate::cluster::{Cluster, RETRY_TIMEOUT, Server};
 
 /// The timeout for a node to catch up.
-const CATCH_UP: Duration = Duration::from_secs(600);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Forms a cluster and measures it. After a failure the logs stay, but not the data.
 pub fn with_cluster(
@@ -38,7 +38,9 @@ pub fn wait_until_caught_up(cluster: &mut Cluster) -> Result<usize> {
     let begin = Instant::now();
     loop {
         match cluster.wait_until_healthy() {
-            Err(error) if begin.elapsed() < CATCH_UP => eprintln!("still waiting: {error:#}"),
+            Err(error) if begin.elapsed() < CATCH_UP_TIMEOUT => {
+                eprintln!("still waiting: {error:#}")
+            }
             result => return result,
         }
         cluster
@@ -59,24 +61,24 @@ pub fn client(cluster: &Cluster, node: usize) -> Result<AsyncClient> {
     Ok(client.build()?)
 }
 
-/// Runs requests, `width` at a time. The responses are unordered.
+/// Runs requests, `concurrency` at a time. The responses are unordered.
 pub async fn concurrently<T: Send + 'static>(
-    width: usize,
+    concurrency: usize,
     requests: impl Iterator<Item = impl Future<Output = Result<T>> + Send + 'static>,
 ) -> Result<Vec<T>> {
-    let (mut running, mut answers) = (JoinSet::new(), Vec::new());
+    let (mut running, mut responses) = (JoinSet::new(), Vec::new());
     for request in requests {
         running.spawn(request);
-        if running.len() == width
-            && let Some(answer) = running.join_next().await
+        if running.len() == concurrency
+            && let Some(response) = running.join_next().await
         {
-            answers.push(answer??);
+            responses.push(response??);
         }
     }
-    while let Some(answer) = running.join_next().await {
-        answers.push(answer??);
+    while let Some(response) = running.join_next().await {
+        responses.push(response??);
     }
-    Ok(answers)
+    Ok(responses)
 }
 
 /// An acknowledged document of random bytes.

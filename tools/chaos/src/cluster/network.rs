@@ -57,7 +57,7 @@ impl Network {
     }
 
     /// Drops packets in one direction. The receiver drops them, so the sender gets no error.
-    pub fn cut(&self, from: usize, to: usize) -> Result<()> {
+    pub fn partition(&self, from: usize, to: usize) -> Result<()> {
         let from = self.host(from);
         self.nft(to, &format!("add rule ip chaos cuts ip saddr {from} drop"))
     }

@@ -112,11 +112,11 @@ async fn send(client: Client, is_writer: bool, progress: Arc<Progress>, mut rand
         let (writes, kind) = (&progress.writes[kind], Kind::ALL[kind]);
         let client = client.clone();
         if is_writer {
-            let (key, slot) = place(writes.fetch_add(1, Ordering::Relaxed));
+            let (key, slot) = key_and_slot(writes.fetch_add(1, Ordering::Relaxed));
             waiting.spawn(async move { client.write(Object { kind, key }, slot).await });
         } else {
             let age = random.u64(1..=OBJECTS);
-            let (key, _) = place(writes.load(Ordering::Relaxed).saturating_sub(age));
+            let (key, _) = key_and_slot(writes.load(Ordering::Relaxed).saturating_sub(age));
             waiting.spawn(async move { client.read(Object { kind, key }).await });
         }
         sleep(Duration::from_millis(pause_ms)).await;
@@ -125,7 +125,7 @@ async fn send(client: Client, is_writer: bool, progress: Arc<Progress>, mut rand
 }
 
 /// The key that a write goes to, and its number among the writes to that key. Writes come in pairs, so that some conflict.
-fn place(write: u64) -> (u64, u64) {
+fn key_and_slot(write: u64) -> (u64, u64) {
     let pair = write / 2;
     let number = pair / OBJECTS * 2 + write % 2;
     let key = number / WRITES_PER_OBJECT * OBJECTS + pair % OBJECTS;

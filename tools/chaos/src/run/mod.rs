@@ -85,21 +85,21 @@ fn test(options: &Options, runtime: &Runtime, folder: &Path, mut random: Rng) ->
     history.announce("stop the load");
     runtime.block_on(load.stop());
 
-    let mut is_sound = report(injected.map(|()| summarize(&mut timeline)));
-    if is_sound {
-        is_sound &= check_data(&mut cluster, &history, runtime);
+    let mut has_passed = report(injected.map(|()| summarize(&mut timeline)));
+    if has_passed {
+        has_passed &= check_data(&mut cluster, &history, runtime);
     }
-    is_sound &= report(replicas::check_logs(&cluster.servers));
+    has_passed &= report(replicas::check_logs(&cluster.servers));
     drop(cluster);
     history.save(&folder.join("history.txt"))?;
     let events = history.events();
-    is_sound &= report(history_checks::check_coverage(
+    has_passed &= report(history_checks::check_coverage(
         &events,
         options.nodes.into(),
     ));
-    is_sound &= report(history_checks::check_available(&events, &timeline));
-    is_sound &= report(history_checks::check_linearizable(&events, &timeline));
-    ensure!(is_sound, "a check has failed");
+    has_passed &= report(history_checks::check_available(&events, &timeline));
+    has_passed &= report(history_checks::check_linearizable(&events, &timeline));
+    ensure!(has_passed, "a check has failed");
     Ok(())
 }
 
@@ -110,11 +110,11 @@ fn prepare(options: &Options, folder: &Path) -> Result<(Cluster, Vec<Fault>)> {
         faults.extend(Fault::value_variants());
     }
     let (mut network, mut faketime) = (None, None);
-    if faults.iter().any(|fault| fault.is_cut()) {
+    if faults.iter().any(|fault| fault.is_partition()) {
         match Network::create(options.nodes) {
             Err(error) if options.faults.is_empty() => {
                 println!("skipped: cuts, since network namespaces cannot be made: {error:#}");
-                faults.retain(|fault| !fault.is_cut());
+                faults.retain(|fault| !fault.is_partition());
             }
             created => network = Some(created?),
         }
@@ -147,17 +147,17 @@ fn find_faketime() -> Option<PathBuf> {
 /// Checks the data through clients, stops the servers, and checks their files.
 fn check_data(cluster: &mut Cluster, history: &Arc<History>, runtime: &Runtime) -> bool {
     let servers = &cluster.servers;
-    let mut is_sound = report(runtime.block_on(contents::read_all(servers, history)));
-    is_sound &= report(runtime.block_on(contents::check_inserts(servers, history)));
-    is_sound &= report(runtime.block_on(contents::check_views(servers)));
+    let mut has_passed = report(runtime.block_on(contents::read_all(servers, history)));
+    has_passed &= report(runtime.block_on(contents::check_inserts(servers, history)));
+    has_passed &= report(runtime.block_on(contents::check_views(servers)));
     // Followers learn of the last commit with the next heartbeat.
     std::thread::sleep(Duration::from_secs(1));
-    is_sound &= report(
+    has_passed &= report(
         cluster
             .stop()
             .and_then(|()| replicas::compare(&cluster.servers)),
     );
-    is_sound & report(replicas::verify(&cluster.servers))
+    has_passed & report(replicas::verify(&cluster.servers))
 }
 
 fn summarize(timeline: &mut Timeline) -> String {

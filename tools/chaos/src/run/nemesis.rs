@@ -47,7 +47,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub fn is_cut(self) -> bool {
+    pub fn is_partition(self) -> bool {
         matches!(self, Self::Cut | Self::PartialCut | Self::OneWayCut)
     }
 }
@@ -105,10 +105,12 @@ impl Nemesis<'_> {
         );
         let (minority, majority) = nodes.split_at(self.random.usize(1..=(count - 1) / 2));
         match fault {
-            Fault::Cut => self.cut(minority, majority, true),
-            Fault::PartialCut => self.cut(&[leader], &followers[..1], true),
-            Fault::OneWayCut if self.random.bool() => self.cut(&nodes[..1], &nodes[1..], false),
-            Fault::OneWayCut => self.cut(&nodes[1..], &nodes[..1], false),
+            Fault::Cut => self.partition(minority, majority, true),
+            Fault::PartialCut => self.partition(&[leader], &followers[..1], true),
+            Fault::OneWayCut if self.random.bool() => {
+                self.partition(&nodes[..1], &nodes[1..], false)
+            }
+            Fault::OneWayCut => self.partition(&nodes[1..], &nodes[..1], false),
             Fault::Pause => self.pause(minority, 2500..4500),
             Fault::PauseFollowers => self.pause(&followers, 2000..3000),
             Fault::Kill => self.kill(minority, minority.contains(&leader)),
@@ -132,13 +134,13 @@ impl Nemesis<'_> {
         }
     }
 
-    fn cut(&mut self, senders: &[usize], receivers: &[usize], both_ways: bool) -> Result<()> {
+    fn partition(&mut self, senders: &[usize], receivers: &[usize], both_ways: bool) -> Result<()> {
         let network = self.cluster.network.as_ref().context("no namespaces")?;
         for &from in senders {
             for &to in receivers {
-                network.cut(from, to)?;
+                network.partition(from, to)?;
                 if both_ways {
-                    network.cut(to, from)?;
+                    network.partition(to, from)?;
                 }
             }
         }

@@ -41,7 +41,11 @@ pub(crate) fn connector(url: &Url, pinned: Option<&PinnedCertificate>) -> Result
 }
 
 /// Connects to the first address of a host that responds.
-async fn to_host<T, A>(host: &str, port: u16, connect: impl Fn(SocketAddr) -> A) -> Result<T>
+async fn connect_to_host<T, A>(
+    host: &str,
+    port: u16,
+    connect: impl Fn(SocketAddr) -> A,
+) -> Result<T>
 where
     A: Future<Output = Result<T>>,
 {

@@ -11,7 +11,7 @@ use quinn::crypto::rustls::QuicClientConfig;
 use quinn::{ClientConfig, ConnectionError, Endpoint};
 use url::Url;
 
-use super::{Connect, Stream, host, tls, to_host};
+use super::{Connect, Stream, connect_to_host, host, tls};
 use crate::{Error, Result};
 
 /// The default port.
@@ -69,7 +69,7 @@ impl Connect for Quic {
     async fn connect(&self) -> Result<Box<dyn Stream>> {
         let configuration = self.configuration()?;
         let connect = |address| connect_to(address, self.host.clone(), configuration.clone());
-        let stream = to_host(&self.host, self.port, connect).await?;
+        let stream = connect_to_host(&self.host, self.port, connect).await?;
         Ok(Box::new(stream))
     }
 }

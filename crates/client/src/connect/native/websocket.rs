@@ -14,7 +14,7 @@ use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::{self, Message};
 use url::Url;
 
-use super::{Connect, Stream, host, tls, to_host};
+use super::{Connect, Stream, connect_to_host, host, tls};
 use crate::{Error, Result};
 
 #[derive(Debug)]
@@ -53,7 +53,7 @@ impl Connect for WebSocket {
             let stream = TcpStream::connect(address).await;
             Ok(stream.map_err(tungstenite::Error::from)?)
         };
-        let stream: TcpStream = to_host(&self.host, self.port, connect).await?;
+        let stream: TcpStream = connect_to_host(&self.host, self.port, connect).await?;
         stream.set_nodelay(true).map_err(tungstenite::Error::from)?;
         if self.url.scheme() == "ws" {
             return self.upgrade(stream).await;

@@ -124,13 +124,13 @@ where
 {
     fn drop(&mut self) {
         let bytes = std::mem::take(&mut self.buffer.bytes);
-        let begun = self.appending().take();
-        let begun = begun.or_else(|| {
+        let in_flight = self.appending().take();
+        let in_flight = in_flight.or_else(|| {
             let has_rest = !bytes.is_empty();
             has_rest.then(|| append::<Config, D>(self.file, bytes))
         });
-        if let (Some(begun), Ok(runtime)) = (begun, Handle::try_current()) {
-            runtime.spawn(begun);
+        if let (Some(in_flight), Ok(runtime)) = (in_flight, Handle::try_current()) {
+            runtime.spawn(in_flight);
         }
     }
 }

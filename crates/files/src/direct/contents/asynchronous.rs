@@ -39,20 +39,20 @@ where
 {
     /// Like [`load`](Self::load).
     fn poll_load(&mut self, context: &mut Context<'_>) -> Poll<io::Result<bool>> {
-        while let Some(wanted) = self.cursor.wanted().map_err(io::Error::other)? {
+        while let Some(to_fetch) = self.cursor.to_fetch().map_err(io::Error::other)? {
             let fetching = self.fetching.get().get_or_insert_with(|| {
                 let database = self.database.0.clone();
-                let ids = ids(self.cursor.file(), wanted.clone());
+                let ids = ids(self.cursor.file(), to_fetch.clone());
                 Box::pin(async move {
                     let name = Config::blocks_name();
                     let fetched = database.get_multiple_from_collection(&ids, &name).await;
-                    (wanted, fetched)
+                    (to_fetch, fetched)
                 })
             });
-            let (wanted, fetched) = ready!(fetching.as_mut().poll(context));
+            let (to_fetch, fetched) = ready!(fetching.as_mut().poll(context));
             self.fetching.stop();
-            let taken = fetched.and_then(|fetched| self.cursor.accept(wanted, fetched));
-            taken.map_err(io::Error::other)?;
+            let accepted = fetched.and_then(|fetched| self.cursor.accept(to_fetch, fetched));
+            accepted.map_err(io::Error::other)?;
         }
         Poll::Ready(Ok(self.cursor.remaining() > 0))
     }

@@ -153,13 +153,13 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> Contents<AsyncMode<D>, Conf
 
     /// Fetches the next blocks. Returns false at the end of the file.
     async fn load(&mut self) -> io::Result<bool> {
-        while let Some(wanted) = self.cursor.wanted().map_err(io::Error::other)? {
-            let ids = ids(self.cursor.file(), wanted.clone());
+        while let Some(to_fetch) = self.cursor.to_fetch().map_err(io::Error::other)? {
+            let ids = ids(self.cursor.file(), to_fetch.clone());
             let name = Config::blocks_name();
             let fetched = self.database.0.get_multiple_from_collection(&ids, &name);
             let fetched = fetched.await.map_err(io::Error::other)?;
-            let taken = self.cursor.accept(wanted, fetched);
-            taken.map_err(io::Error::other)?;
+            let accepted = self.cursor.accept(to_fetch, fetched);
+            accepted.map_err(io::Error::other)?;
         }
         Ok(self.cursor.remaining() > 0)
     }

@@ -54,8 +54,8 @@ pub fn find<'a>(
         indexes.push(index);
         Ok(())
     });
-    let mistakes = all(results.collect::<Vec<_>>()).err();
-    (indexes, mistakes)
+    let errors = all(results.collect::<Vec<_>>()).err();
+    (indexes, errors)
 }
 
 impl<'a> Index<'a> {

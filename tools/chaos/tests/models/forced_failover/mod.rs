@@ -9,7 +9,7 @@ mod protocol;
 
 use stateright::{Checker, HasDiscoveries, Model};
 
-use self::properties::{FENCED, FOUNDER_LEADS, KEPT, ONE_LEADER, PREFIXES, REPORTED};
+use self::properties::{FENCED, NO_SILENT_LOSS, ONE_LEADER, PREFIXES, PROMOTED_LEADS, REPORTED};
 use self::protocol::{Protocol, Rule};
 
 #[test]
@@ -32,18 +32,18 @@ fn forced_failover_satisfies_its_properties() {
 #[test]
 fn every_rule_is_necessary() {
     for (rule, property) in [
-        (Rule::NodesCompareFounders, KEPT),
-        (Rule::FenceReplication, KEPT),
+        (Rule::NodesCompareNodeIds, NO_SILENT_LOSS),
+        (Rule::FenceReplication, NO_SILENT_LOSS),
         (Rule::FenceForwarding, FENCED),
         (Rule::FenceClients, FENCED),
-        (Rule::ClientsCompareFounders, FENCED),
+        (Rule::ClientsCompareNodeIds, FENCED),
         (Rule::RedoAdoption, REPORTED),
-        (Rule::RedoFounding, FOUNDER_LEADS),
+        (Rule::RedoPromotion, PROMOTED_LEADS),
         (Rule::KeepNeedsParent, PREFIXES),
         (Rule::KeepNeedsTerm, REPORTED),
         (Rule::KeepNeedsIndex, REPORTED),
-        (Rule::SaveLostWrites, KEPT),
-        (Rule::KeepLostFiles, KEPT),
+        (Rule::SaveLostWrites, NO_SILENT_LOSS),
+        (Rule::KeepLostFiles, NO_SILENT_LOSS),
         (Rule::LeadNeedsTerm, ONE_LEADER),
     ] {
         let protocol = Protocol {

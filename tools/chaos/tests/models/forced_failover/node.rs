@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch {
     pub number: u8,
-    pub founder: usize,
+    pub promoted: usize,
 }
 
 impl Epoch {
@@ -46,9 +46,9 @@ pub enum Content {
 
 /// A transition that a node completes before anything else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Work {
-    Found,
-    Adopt { previous: Epoch },
+pub enum Transition {
+    StartEpoch,
+    AdoptEpoch { previous: Epoch },
 }
 
 /// The next durable step of pending work. A crash forgets it.
@@ -56,14 +56,14 @@ pub enum Work {
 pub enum Step {
     #[default]
     Begin,
-    Empty,
+    ClearLog,
     Finish,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Node {
     pub lineage: Lineage,
-    pub pending: Option<Work>,
+    pub pending: Option<Transition>,
     pub step: Step,
     pub log: Vec<Entry>,
     /// The writes in its lost-writes files, one bit each.

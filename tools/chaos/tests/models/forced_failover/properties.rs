@@ -6,9 +6,9 @@ use super::node::Node;
 use super::protocol::{Protocol, State};
 
 pub const ONE_LEADER: &str = "an epoch has at most one leader";
-pub const FOUNDER_LEADS: &str = "the founder leads its epoch";
+pub const PROMOTED_LEADS: &str = "the founder leads its epoch";
 pub const PREFIXES: &str = "the committed logs of an epoch are prefixes of each other";
-pub const KEPT: &str = "every acknowledged write is in a log or a lost-writes file";
+pub const NO_SILENT_LOSS: &str = "every acknowledged write is in a log or a lost-writes file";
 pub const REPORTED: &str = "with all in one epoch, what the leader lacks is in a lost-writes file";
 pub const FENCED: &str = "a client never writes to a lower epoch";
 
@@ -17,8 +17,9 @@ pub fn all() -> Vec<Property<Protocol>> {
         Property::always(ONE_LEADER, |protocol: &Protocol, state| {
             peers(state).all(|(a, b)| !(protocol.leads(state, a) && protocol.leads(state, b)))
         }),
-        Property::always(FOUNDER_LEADS, |protocol: &Protocol, state| {
-            running(state).all(|(id, node)| node.epoch().founder != id || protocol.leads(state, id))
+        Property::always(PROMOTED_LEADS, |protocol: &Protocol, state| {
+            running(state)
+                .all(|(id, node)| node.epoch().promoted != id || protocol.leads(state, id))
         }),
         Property::always(PREFIXES, |_, state: &State| {
             peers(state).all(|(a, b)| {
@@ -26,7 +27,7 @@ pub fn all() -> Vec<Property<Protocol>> {
                 a.starts_with(b) || b.starts_with(a)
             })
         }),
-        Property::always(KEPT, |_, state: &State| {
+        Property::always(NO_SILENT_LOSS, |_, state: &State| {
             is_complete(state, union(state, Node::writes) | lost(state))
         }),
         Property::always(REPORTED, |_, state: &State| {
@@ -66,7 +67,7 @@ fn common_leader(state: &State) -> Option<&Node> {
         .nodes
         .iter()
         .all(agrees)
-        .then(|| &state.nodes[epoch.founder])
+        .then(|| &state.nodes[epoch.promoted])
 }
 
 fn union(state: &State, writes: fn(&Node) -> u8) -> u8 {

@@ -5,14 +5,14 @@
 
 use stateright::{Model, Property};
 
-use super::node::{Content, Entry, Epoch, Lineage, Node, Step, Work};
+use super::node::{Content, Entry, Epoch, Lineage, Node, Step, Transition};
 use super::properties;
 
 /// The rules that a test can switch off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
     /// Epochs with one number differ by their founders.
-    NodesCompareFounders,
+    NodesCompareNodeIds,
     /// Replication needs equal epochs.
     FenceReplication,
     /// Forwarding needs equal epochs.
@@ -20,10 +20,10 @@ pub enum Rule {
     /// A node refuses a client that has written to a higher epoch.
     FenceClients,
     /// A client remembers the founder too, and not only the number.
-    ClientsCompareFounders,
+    ClientsCompareNodeIds,
     /// Pending work begins again after a crash.
     RedoAdoption,
-    RedoFounding,
+    RedoPromotion,
     /// A node keeps its log only if the new epoch is a child of its own,
     KeepNeedsParent,
     /// and its last entry has the term of the fork,
@@ -115,14 +115,14 @@ impl Model for Protocol {
             }
             for to in 0..self.nodes {
                 let (own, other) = (state.nodes[from].epoch(), state.nodes[to].epoch());
-                let order = self.compare(own, other, Rule::NodesCompareFounders);
+                let order = self.compare(own, other, Rule::NodesCompareNodeIds);
                 if order.is_gt() {
                     actions.push(Action::Gossip { from, to });
                 }
                 if leads && from != to && self.allows(Rule::FenceReplication, order.is_eq()) {
                     actions.push(Action::Replicate { from, to });
                 }
-                let client = self.compare(state.client, other, Rule::ClientsCompareFounders);
+                let client = self.compare(state.client, other, Rule::ClientsCompareNodeIds);
                 if takes_writes
                     && self.allows(Rule::FenceClients, client.is_le())
                     && self.allows(Rule::FenceForwarding, order.is_eq())
@@ -139,12 +139,12 @@ impl Model for Protocol {
     fn next_state(&self, before: &State, action: Action) -> Option<State> {
         let mut state = before.clone();
         match action {
-            Action::Promote(founder) => promote(&mut state, founder),
-            Action::Continue(node) => self.continue_work(&mut state.nodes[node]),
+            Action::Promote(promoted) => promote(&mut state, promoted),
+            Action::Continue(node) => self.continue_transition(&mut state.nodes[node]),
             Action::Crash(node) => self.crash(&mut state.nodes[node]),
             Action::Gossip { from, to } => {
                 let previous = before.nodes[to].epoch();
-                state.nodes[to].pending = Some(Work::Adopt { previous });
+                state.nodes[to].pending = Some(Transition::AdoptEpoch { previous });
                 state.nodes[to].lineage = before.nodes[from].lineage;
             }
             Action::Replicate { from, to } => replicate(&before.nodes[from], &mut state.nodes[to])?,
@@ -183,26 +183,28 @@ impl Protocol {
         condition || !self.has(rule)
     }
 
-    fn compare(&self, left: Epoch, right: Epoch, founders: Rule) -> std::cmp::Ordering {
-        if self.has(founders) {
+    fn compare(&self, left: Epoch, right: Epoch, rule: Rule) -> std::cmp::Ordering {
+        if self.has(rule) {
             left.cmp(&right)
         } else {
             left.number.cmp(&right.number)
         }
     }
 
-    fn continue_work(&self, node: &mut Node) {
+    fn continue_transition(&self, node: &mut Node) {
         node.step = match (node.step, node.pending) {
-            (Step::Begin, Some(Work::Found)) => {
+            (Step::Begin, Some(Transition::StartEpoch)) => {
                 if !node.has_entry_of_epoch() {
                     node.log.push(Entry {
                         term: node.epoch().first_term(),
-                        content: Content::Voter(node.epoch().founder),
+                        content: Content::Voter(node.epoch().promoted),
                     });
                 }
                 Step::Finish
             }
-            (Step::Begin, Some(Work::Adopt { previous })) if self.keeps_log(node, previous) => {
+            (Step::Begin, Some(Transition::AdoptEpoch { previous }))
+                if self.keeps_log(node, previous) =>
+            {
                 Step::Finish
             }
             (Step::Begin, _) => {
@@ -212,9 +214,9 @@ impl Protocol {
                 if self.has(Rule::SaveLostWrites) {
                     node.lost |= node.writes();
                 }
-                Step::Empty
+                Step::ClearLog
             }
-            (Step::Empty, _) => {
+            (Step::ClearLog, _) => {
                 node.log.clear();
                 Step::Finish
             }
@@ -235,21 +237,21 @@ impl Protocol {
     fn crash(&self, node: &mut Node) {
         node.step = Step::Begin;
         node.pending = node.pending.filter(|work| match work {
-            Work::Found => self.has(Rule::RedoFounding),
-            Work::Adopt { .. } => self.has(Rule::RedoAdoption),
+            Transition::StartEpoch => self.has(Rule::RedoPromotion),
+            Transition::AdoptEpoch { .. } => self.has(Rule::RedoAdoption),
         });
     }
 }
 
-fn promote(state: &mut State, founder: usize) {
-    let node = &mut state.nodes[founder];
+fn promote(state: &mut State, promoted: usize) {
+    let node = &mut state.nodes[promoted];
     let number = node.epoch().number + 1;
     node.lineage = Lineage {
-        epoch: Epoch { number, founder },
+        epoch: Epoch { number, promoted },
         parent: node.epoch(),
         fork: node.last(),
     };
-    node.pending = Some(Work::Found);
+    node.pending = Some(Transition::StartEpoch);
     state.promotions += 1;
 }
 

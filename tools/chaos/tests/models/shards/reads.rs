@@ -5,7 +5,7 @@ use stateright::{Model, Property};
 
 use super::{SHARDS, check, shard_of};
 
-const EXPLAINED: &str = "the answer is that of one state per shard between call and answer";
+const CONSISTENT: &str = "the answer is that of one state per shard between call and answer";
 
 #[test]
 fn reads_satisfy_their_property_and_need_every_rule() {
@@ -13,12 +13,12 @@ fn reads_satisfy_their_property_and_need_every_rule() {
         Rule::ReadCurrent,
         Rule::MergeInOrder,
         Rule::WholeLimitForEach,
-        Rule::DoubtEmptyValues,
+        Rule::CheckEmptyPartials,
         Rule::TryBothOrders,
     ];
     check(
         |without| Reads { without },
-        &rules.map(|rule| (rule, EXPLAINED)),
+        &rules.map(|rule| (rule, CONSISTENT)),
     );
 }
 
@@ -30,7 +30,7 @@ enum Rule {
     /// Otherwise the limit is divided among the shards.
     WholeLimitForEach,
     /// A partial result that equals the empty reduction must not change the total: its shard may be empty by now.
-    DoubtEmptyValues,
+    CheckEmptyPartials,
     /// Partial reductions are combined only if their order makes no difference.
     TryBothOrders,
 }
@@ -61,7 +61,7 @@ enum Query {
 
 impl Query {
     /// The result on an unsharded database.
-    fn answer(self, values: &[usize]) -> Vec<usize> {
+    fn evaluate(self, values: &[usize]) -> Vec<usize> {
         let mut values = values.iter().copied();
         match self {
             Self::List => values.take(LIMIT).collect(),
@@ -79,7 +79,7 @@ enum Step {
     Reduce(usize),
     /// Reads the mappings of a shard.
     Scan(usize),
-    Answered,
+    Done,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -123,7 +123,7 @@ impl Reads {
             Step::Probe(shard) if of(shard).is_empty() => Step::Probe(shard + 1),
             Step::Probe(shard) => Step::Reduce(shard),
             Step::Reduce(shard) => {
-                state.values.extend(state.query.answer(&of(shard)));
+                state.values.extend(state.query.evaluate(&of(shard)));
                 Step::Probe(shard + 1)
             }
             Step::Scan(shard) => {
@@ -135,7 +135,7 @@ impl Reads {
                 state.values.extend(of(shard).into_iter().take(limit));
                 Step::Scan(shard + 1)
             }
-            Step::Answered => Step::Answered,
+            Step::Done => Step::Done,
         }
     }
 
@@ -150,23 +150,26 @@ impl Reads {
             Step::Probe(SHARDS) | Step::Scan(SHARDS) => {}
             _ => return,
         }
-        (state.values, state.step) = (state.query.answer(&state.values), Step::Answered);
+        (state.values, state.step) = (state.query.evaluate(&state.values), Step::Done);
     }
 
     fn may_combine(&self, query: Query, partials: &[usize]) -> bool {
         let &[one, other] = partials else {
             return true;
         };
-        let both = query.answer(&[one, other]);
+        let both = query.evaluate(&[one, other]);
         let is_sure = (one != EMPTY || both == [other]) && (other != EMPTY || both == [one]);
-        (is_sure || !self.has(Rule::DoubtEmptyValues))
-            && (both == query.answer(&[other, one]) || !self.has(Rule::TryBothOrders))
+        (is_sure || !self.has(Rule::CheckEmptyPartials))
+            && (both == query.evaluate(&[other, one]) || !self.has(Rule::TryBothOrders))
     }
 }
 
 impl State {
-    fn is_answer_of(&self, states: [&Documents; SHARDS]) -> bool {
-        self.values == self.query.answer(&mappings(|id| states[shard_of(id)][id]))
+    fn is_result_of(&self, states: [&Documents; SHARDS]) -> bool {
+        self.values
+            == self
+                .query
+                .evaluate(&mappings(|id| states[shard_of(id)][id]))
     }
 }
 
@@ -194,7 +197,7 @@ impl Model for Reads {
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         let State { query, step, .. } = *state;
-        if step == Step::Answered {
+        if step == Step::Done {
             return;
         }
         if state.history.len() <= WRITES {
@@ -236,20 +239,20 @@ impl Model for Reads {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::<Self>::always(EXPLAINED, |_, state| {
+            Property::<Self>::always(CONSISTENT, |_, state| {
                 let during = &state.history[state.called..];
-                state.step != Step::Answered
+                state.step != Step::Done
                     || during
                         .iter()
-                        .any(|one| during.iter().any(|other| state.is_answer_of([one, other])))
+                        .any(|one| during.iter().any(|other| state.is_result_of([one, other])))
             }),
             // So a snapshot of all shards is not promised.
             Property::<Self>::sometimes("the answer is that of no single moment", |_, state| {
-                state.step == Step::Answered
+                state.step == Step::Done
                     && !state
                         .history
                         .iter()
-                        .any(|one| state.is_answer_of([one, one]))
+                        .any(|one| state.is_result_of([one, one]))
             }),
         ]
     }

@@ -7,7 +7,7 @@ use stateright::{Model, Property};
 
 use super::{SHARDS, check, shard_of};
 
-const AT_HOME: &str = "a document is in the shard that its id hashes to";
+const IN_HASHED_SHARD: &str = "a document is in the shard that its id hashes to";
 const DISTINCT: &str = "no two documents have the same id";
 const ONCE: &str = "a write is applied at most once";
 const ATOMIC: &str = "a transaction is applied as a whole or not at all";
@@ -18,7 +18,7 @@ fn writes_satisfy_their_properties_and_need_every_rule() {
     check(
         |without| Writes { without },
         &[
-            (Rule::SkipForeignIds, AT_HOME),
+            (Rule::SkipForeignIds, IN_HASHED_SHARD),
             (Rule::SkipForeignIds, DISTINCT),
             (Rule::TokenPicksShard, ONCE),
             (Rule::PushesFollowIds, ATOMIC),
@@ -190,7 +190,7 @@ impl Model for Writes {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::<Self>::always(AT_HOME, |_, state| {
+            Property::<Self>::always(IN_HASHED_SHARD, |_, state| {
                 (0..SHARDS).all(|at| {
                     state.shards[at]
                         .documents
