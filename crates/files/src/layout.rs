@@ -1,5 +1,5 @@
 //! `FileLayout`: the settings of a large object store (metadata type, chunk size and the names of its two collections),
-//! and their defaults.
+//! and `BonsaiFiles`, the type of the default store.
 
 use std::fmt::Debug;
 

@@ -10,7 +10,7 @@ use tokio::runtime::Handle;
 use crate::aws_sdk_s3::config::Region;
 use crate::settings::{Credentials, object_key, settings};
 
-/// Far more than a key has.
+/// The size limit for reading a key object, far above any valid one.
 const KEY_BYTES_MAX: u64 = 1 << 16;
 
 /// Vault key storage in a bucket on S3 or a compatible service.

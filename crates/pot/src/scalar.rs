@@ -1,5 +1,5 @@
 //! Decoding of numbers, strings and other scalars in a binary document: a fast path for the expected encoding, and
-//! lossless conversions from others.
+//! conversions from others. These are lossless, except that an `f64` rounds to the `f32` with the same decimal digits.
 
 use std::any::type_name;
 use std::borrow::Cow;

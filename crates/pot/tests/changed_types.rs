@@ -1,4 +1,5 @@
-//! Schema evolution tests: a value read as another type is equal, or fails with the field's name.
+//! Schema evolution tests: a value read as another type converts, or fails with the field's name. Conversions are
+//! exact, except that an `f64` rounds to the `f32` with the same decimal digits, such as 0.1.
 
 use std::collections::BTreeMap;
 

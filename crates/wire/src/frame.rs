@@ -24,7 +24,7 @@ pub(crate) enum Kind {
     Cancel = 5,
     /// Grants credit, 4 bytes: for the pushes of this id, or for requests if it is 0.
     Credit = 6,
-    /// A message for a subscriber.
+    /// A message for a subscriber, or a page before a response.
     Push = 7,
     Ping = 8,
     Pong = 9,

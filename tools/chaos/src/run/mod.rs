@@ -113,7 +113,7 @@ fn prepare(options: &Options, folder: &Path) -> Result<(Cluster, Vec<Fault>)> {
     if faults.iter().any(|fault| fault.is_partition()) {
         match Network::create(options.nodes) {
             Err(error) if options.faults.is_empty() => {
-                println!("skipped: cuts, since network namespaces cannot be made: {error:#}");
+                println!("skipped: partitions, since network namespaces cannot be made: {error:#}");
                 faults.retain(|fault| !fault.is_partition());
             }
             created => network = Some(created?),

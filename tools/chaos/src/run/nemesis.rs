@@ -16,7 +16,7 @@ use crate::schema::DATABASE;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Fault {
-    /// Cut a minority off from the other nodes
+    /// Partition a minority from the other nodes
     Cut,
     /// Cut the link between the leader and one follower
     PartialCut,
@@ -145,7 +145,7 @@ impl Nemesis<'_> {
             }
         }
         let arrow = if both_ways { "<->" } else { "->" };
-        self.note(&format!("cut {senders:?} {arrow} {receivers:?}"));
+        self.note(&format!("partition {senders:?} {arrow} {receivers:?}"));
         sleep(Duration::from_millis(self.random.u64(3000..6000)));
         self.note("heal the network");
         network.heal()

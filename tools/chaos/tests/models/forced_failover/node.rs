@@ -1,6 +1,6 @@
-//! The state of one node in the model. All of it is durable, except for the step of pending work.
+//! The state of one node in the model. All of it is durable, except for the step of a pending transition.
 
-/// Epochs are ordered by number, then by founder.
+/// The period from one forced promotion to the next. Epochs are ordered by number, then by the promoted node's id.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch {
     pub number: u8,
@@ -18,7 +18,7 @@ impl Epoch {
 pub struct Lineage {
     pub epoch: Epoch,
     pub parent: Epoch,
-    /// The last entry that the founder had.
+    /// The last entry that the promoted node had.
     pub fork: EntryId,
 }
 
@@ -51,7 +51,7 @@ pub enum Transition {
     AdoptEpoch { previous: Epoch },
 }
 
-/// The next durable step of pending work. A crash forgets it.
+/// The next durable step of a pending transition. A crash forgets it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Step {
     #[default]

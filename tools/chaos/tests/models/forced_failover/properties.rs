@@ -6,7 +6,7 @@ use super::node::Node;
 use super::protocol::{Protocol, State};
 
 pub const ONE_LEADER: &str = "an epoch has at most one leader";
-pub const PROMOTED_LEADS: &str = "the founder leads its epoch";
+pub const PROMOTED_LEADS: &str = "the promoted node leads its epoch";
 pub const PREFIXES: &str = "the committed logs of an epoch are prefixes of each other";
 pub const NO_SILENT_LOSS: &str = "every acknowledged write is in a log or a lost-writes file";
 pub const REPORTED: &str = "with all in one epoch, what the leader lacks is in a lost-writes file";

@@ -1,7 +1,8 @@
 //! The state transitions of the model of forced failover.
 //!
-//! A message is sent and delivered in one step, at any time or never. That covers every cut. A node with pending work neither sends nor
-//! receives, so its steps commute with those of other nodes, and the model takes them first.
+//! A message is sent and delivered in one step, at any time or never. That covers every network partition. A node
+//! with a pending transition neither sends nor receives, so its steps commute with those of other nodes, and
+//! the model takes them first.
 
 use stateright::{Model, Property};
 
@@ -11,7 +12,7 @@ use super::properties;
 /// The rules that a test can switch off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
-    /// Epochs with one number differ by their founders.
+    /// Epochs with one number differ by their promoted nodes.
     NodesCompareNodeIds,
     /// Replication needs equal epochs.
     FenceReplication,
@@ -19,9 +20,9 @@ pub enum Rule {
     FenceForwarding,
     /// A node refuses a client that has written to a higher epoch.
     FenceClients,
-    /// A client remembers the founder too, and not only the number.
+    /// A client remembers the promoted node too, and not only the number.
     ClientsCompareNodeIds,
-    /// Pending work begins again after a crash.
+    /// A pending transition restarts after a crash.
     RedoAdoption,
     RedoPromotion,
     /// A node keeps its log only if the new epoch is a child of its own,
@@ -30,7 +31,7 @@ pub enum Rule {
     KeepNeedsTerm,
     /// and is not past the fork.
     KeepNeedsIndex,
-    /// A node saves its writes before it becomes empty.
+    /// A node saves its writes before it clears its log.
     SaveLostWrites,
     /// Saving never replaces an earlier file.
     KeepLostFiles,
