@@ -350,7 +350,7 @@ impl Link {
                 }
                 Some(error) => return Err(error.into()),
                 None if retry.attempts < RETRIES_MAX * self.options.connectors.len() => {
-                    retry.attempts += 1
+                    retry.attempts += 1;
                 }
                 None => return Err(disconnected()), // This request may be what crashes the servers.
             }

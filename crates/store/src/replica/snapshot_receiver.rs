@@ -95,7 +95,7 @@ impl SnapshotReceiver {
         let is_first = !std::mem::take(&mut self.is_resumable);
         let target = self.target.as_ref().ok_or(Error::Closed)?;
         let Some(is_last) = Chunk::decode(&chunk).map(|chunk| chunk.is_last()) else {
-            return Err(target.info.corrupted("a snapshot part is malformed"));
+            return Err(target.info.corrupted("a snapshot chunk is malformed"));
         };
         if self.compared.is_none() {
             self.done_bytes += chunk.len() as u64;

@@ -246,13 +246,13 @@ mod tests {
             (2, [(a, 9), (b, 1)]),
             (3, [(a, 10), (b, 2)]),
         ] {
-            retention.begin(id);
+            retention.add_segment(id);
             retention.mark(id, marks.into_iter(), &mut Vec::new());
         }
         retention.advance(a, 9);
         assert!(retention.purge().is_empty());
         assert_eq!(retention.lagging_clients().len(), 0);
-        retention.begin(4);
+        retention.add_segment(4);
         assert_eq!(retention.lagging_clients().len(), 1);
         retention.advance(b, 1);
         assert_eq!(retention.purge(), [1, 2]);

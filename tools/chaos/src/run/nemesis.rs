@@ -17,11 +17,11 @@ use crate::schema::DATABASE;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Fault {
     /// Partition a minority from the other nodes
-    Cut,
-    /// Cut the link between the leader and one follower
-    PartialCut,
+    Partition,
+    /// Break the link between the leader and one follower
+    PartialPartition,
     /// Drop what one node sends to the others, or what it receives from them
-    OneWayCut,
+    OneWayPartition,
     /// Pause a minority with SIGSTOP
     Pause,
     /// Pause all followers, so that the lease of the leader lapses
@@ -48,7 +48,7 @@ pub enum Fault {
 
 impl Fault {
     pub fn is_partition(self) -> bool {
-        matches!(self, Self::Cut | Self::PartialCut | Self::OneWayCut)
+        matches!(self, Self::Partition | Self::PartialPartition | Self::OneWayPartition)
     }
 }
 
@@ -105,12 +105,12 @@ impl Nemesis<'_> {
         );
         let (minority, majority) = nodes.split_at(self.random.usize(1..=(count - 1) / 2));
         match fault {
-            Fault::Cut => self.partition(minority, majority, true),
-            Fault::PartialCut => self.partition(&[leader], &followers[..1], true),
-            Fault::OneWayCut if self.random.bool() => {
+            Fault::Partition => self.partition(minority, majority, true),
+            Fault::PartialPartition => self.partition(&[leader], &followers[..1], true),
+            Fault::OneWayPartition if self.random.bool() => {
                 self.partition(&nodes[..1], &nodes[1..], false)
             }
-            Fault::OneWayCut => self.partition(&nodes[1..], &nodes[..1], false),
+            Fault::OneWayPartition => self.partition(&nodes[1..], &nodes[..1], false),
             Fault::Pause => self.pause(minority, 2500..4500),
             Fault::PauseFollowers => self.pause(&followers, 2000..3000),
             Fault::Kill => self.kill(minority, minority.contains(&leader)),
