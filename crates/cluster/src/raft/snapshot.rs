@@ -113,7 +113,7 @@ impl SnapshotTransfer {
                 .ok_or(io::ErrorKind::InvalidData)?;
             loop {
                 let part;
-                (part, copy) = blocking(move || Ok((copy.next_part()?, copy))).await?;
+                (part, copy) = blocking(move || Ok((copy.next_chunk()?, copy))).await?;
                 let Some(part) = part else { break };
                 stream.write(&part).await?;
             }

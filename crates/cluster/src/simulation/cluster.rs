@@ -174,7 +174,7 @@ impl Cluster {
         }
         let rows = |node: &Node| {
             let mut copy = node.replica().snapshot().unwrap();
-            std::iter::from_fn(|| copy.next_part().unwrap()).collect::<Vec<_>>()
+            std::iter::from_fn(|| copy.next_chunk().unwrap()).collect::<Vec<_>>()
         };
         let expected = rows(&self.nodes[0]);
         for node in &self.nodes {

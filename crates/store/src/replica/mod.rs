@@ -103,9 +103,9 @@ impl Replica {
     }
 
     /// Returns whether a snapshot or a checkpoint is in use, after releasing cached snapshots.
-    pub fn is_read(&self) -> bool {
+    pub fn has_readers(&self) -> bool {
         self.inner.file.release_snapshots();
-        self.inner.pipeline.is_read() || self.inner.files.open_count() > 1
+        self.inner.pipeline.has_readers() || self.inner.files.open_count() > 1
     }
 
     /// Returns whether transactions are admitted.

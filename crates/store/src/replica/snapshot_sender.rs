@@ -112,7 +112,7 @@ impl RaftSnapshot {
     /// # Errors
     ///
     /// Read errors, including any damaged row.
-    pub fn next_part(&mut self) -> Result<Option<Vec<u8>>> {
+    pub fn next_chunk(&mut self) -> Result<Option<Vec<u8>>> {
         while let Some(PendingRange {
             mut through,
             digest,

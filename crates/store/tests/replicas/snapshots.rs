@@ -32,7 +32,7 @@ pub fn transfer(
         (received, digests) = received.next_digests(hash)?;
         send_snapshot.compare(&digests, hash).unwrap();
         while sent < bytes_max
-            && let Some(part) = send_snapshot.next_part()?
+            && let Some(part) = send_snapshot.next_chunk()?
         {
             sent += part.len();
             received = received.write(part)?;
@@ -46,7 +46,7 @@ pub fn transfer(
 pub fn assert_equal(first: &RunningNode, second: &RunningNode) {
     let [first_parts, second_parts] = [first, second].map(|up| {
         let mut send_snapshot = up.replica.snapshot().unwrap();
-        std::iter::from_fn(|| send_snapshot.next_part().unwrap()).collect::<Vec<_>>()
+        std::iter::from_fn(|| send_snapshot.next_chunk().unwrap()).collect::<Vec<_>>()
     });
     assert!(first_parts == second_parts, "the rows differ");
     assert!(second.database.verify().unwrap().is_sound());
@@ -191,9 +191,9 @@ fn an_old_snapshot_counts_as_a_reader_of_the_replica() {
     let up = source(1);
     let snapshot = up.database.snapshot().unwrap();
     set(&up, 1..2, Some(1));
-    assert!(up.replica.is_read());
+    assert!(up.replica.has_readers());
     up.replica.complete_file().unwrap();
-    assert!(up.replica.is_read());
+    assert!(up.replica.has_readers());
     drop(snapshot);
-    assert!(!up.replica.is_read());
+    assert!(!up.replica.has_readers());
 }

@@ -48,7 +48,10 @@ pub enum Fault {
 
 impl Fault {
     pub fn is_partition(self) -> bool {
-        matches!(self, Self::Partition | Self::PartialPartition | Self::OneWayPartition)
+        matches!(
+            self,
+            Self::Partition | Self::PartialPartition | Self::OneWayPartition
+        )
     }
 }
 

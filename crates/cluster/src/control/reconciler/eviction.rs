@@ -29,7 +29,7 @@ impl Reconciler {
             let (replica, name) = (running.group.replica(), running.database.clone());
             let has_readers = self.offload(move |this| {
                 let _ = this.node.storage.wake_readers(&name); // Long polls move to another node.
-                Ok(replica.is_read())
+                Ok(replica.has_readers())
             });
             if self.groups.catalog().is_assigned(id, self.node.id) {
                 return Ok(());

@@ -257,7 +257,7 @@ impl Pipeline {
     }
 
     /// Returns whether the published state is held, or an earlier one of the same file.
-    pub(crate) fn is_read(&self) -> bool {
+    pub(crate) fn has_readers(&self) -> bool {
         let published = &lock(&self.state).published;
         Arc::strong_count(published) > 1
             || Arc::strong_count(&published.stored) > 1
