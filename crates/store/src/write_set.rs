@@ -207,9 +207,9 @@ mod tests {
     fn bytes_follow_replacing_and_removing() {
         let table = TableId::new(20);
         let mut writes = Writes::default();
-        writes.set(table, b"key".to_vec(), Effect::Put(vec![0; 10].into()));
-        writes.set(table, b"key".to_vec(), Effect::Put(vec![0; 4].into()));
-        writes.set(table, b"other".to_vec(), Effect::Delete);
+        writes.set(table, b"key", Effect::Put(vec![0; 10].into()));
+        writes.set(table, b"key", Effect::Put(vec![0; 4].into()));
+        writes.set(table, b"other", Effect::Delete);
         assert_eq!(writes.bytes(), 3 + 4 + 5);
         writes.check();
         writes.remove(table, b"key");

@@ -97,7 +97,7 @@ impl Cursor {
         expected.clamp(full, full * SHORT_BLOCKS)
     }
 
-    /// Accepts the fetched blocks that were [wanted](Self::to_fetch).
+    /// Accepts the fetched blocks that were [requested](Self::to_fetch).
     pub fn accept(&mut self, to_fetch: Range<u32>, documents: Vec<OwnedDocument>) -> Result<()> {
         let mut documents = documents.into_iter();
         let mut longest = 0;

@@ -147,7 +147,7 @@ fn add(memtable: &Memtable, key: &[u8], version: u64, value: Option<&[u8]>) {
     let mut writes = Writes::default();
     writes.set(
         TABLE,
-        key.to_vec(),
+        key,
         value.map_or(Effect::Delete, |value| Effect::Put(value.to_vec().into())),
     );
     memtable.add(&writes, version);

@@ -229,7 +229,7 @@ mod tests {
 
     fn writes(key: &[u8], effect: Effect) -> Writes {
         let mut writes = Writes::default();
-        writes.set(TABLE, key.to_vec(), effect);
+        writes.set(TABLE, key, effect);
         writes
     }
 
@@ -243,7 +243,7 @@ mod tests {
         draft.read_set.add(TABLE, b"k");
         assert!(draft.validate_against(&writes(b"other", Effect::Delete)));
         let mut elsewhere = Writes::default();
-        elsewhere.set(TableId::new(21), b"k".to_vec(), Effect::Delete);
+        elsewhere.set(TableId::new(21), b"k", Effect::Delete);
         assert!(draft.validate_against(&elsewhere));
         assert!(!draft.validate_against(&writes(b"k", Effect::Delete)));
     }

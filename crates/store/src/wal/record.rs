@@ -344,18 +344,10 @@ mod tests {
 
     fn writes() -> Writes {
         let mut writes = Writes::default();
-        writes.set(
-            TableId::new(20),
-            b"key".to_vec(),
-            Effect::Put(vec![1; 300].into()),
-        );
-        writes.set(TableId::new(20), b"".to_vec(), Effect::Delete);
-        writes.set(
-            TableId::new(21),
-            b"key".to_vec(),
-            Effect::Put(Vec::new().into()),
-        );
-        writes.set(TableId::NODE_FIRST, b"own".to_vec(), Effect::Delete);
+        writes.set(TableId::new(20), b"key", Effect::Put(vec![1; 300].into()));
+        writes.set(TableId::new(20), b"", Effect::Delete);
+        writes.set(TableId::new(21), b"key", Effect::Put(Vec::new().into()));
+        writes.set(TableId::NODE_FIRST, b"own", Effect::Delete);
         writes
     }
 

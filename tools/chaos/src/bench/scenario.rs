@@ -39,7 +39,7 @@ pub fn wait_until_caught_up(cluster: &mut Cluster) -> Result<usize> {
     loop {
         match cluster.wait_until_healthy() {
             Err(error) if begin.elapsed() < CATCH_UP_TIMEOUT => {
-                eprintln!("still waiting: {error:#}")
+                eprintln!("still waiting: {error:#}");
             }
             result => return result,
         }
