@@ -4,7 +4,6 @@
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Epoch {
     pub number: u8,
-    /// The promoted node, which the cluster crate calls the founder of the epoch.
     pub promoted: usize,
 }
 
