@@ -9,7 +9,7 @@ use crate::Result;
 /// The future of a builder once it has been polled.
 pub(crate) type Running<'a, T> = Option<Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>>;
 
-/// Implements [`Future`] for a builder with a field `running` by its async method; `take` moves
+/// Implements [`Future`] for a builder with a field `running` by its async method. The closure moves
 /// what the method needs out of the builder.
 macro_rules! awaitable {
     (

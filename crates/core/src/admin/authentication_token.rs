@@ -66,7 +66,7 @@ impl SerializedCollection for AuthenticationToken {
 #[cfg(feature = "token-authentication")]
 mod login {
     use super::{AuthenticationToken, Duration, SensitiveString, TimestampAsNanoseconds, verifier};
-    use crate::auth::challenge::{self, is_equal, request_hash};
+    use crate::auth::challenge::{self, request_hash, verify_hash};
     use crate::connection::{
         AsyncConnection, Connection, IdentityReference, TokenChallengeAlgorithm,
     };
@@ -117,7 +117,7 @@ mod login {
             token: &SensitiveString,
         ) -> Result<()> {
             let TokenChallengeAlgorithm::Blake3 = algorithm;
-            is_equal(request_hash(request_time, token), request_time_check)
+            verify_hash(request_hash(request_time, token), request_time_check)
         }
     }
 
@@ -183,7 +183,7 @@ mod login {
                     .insert_into_async(&random_id()?, database)
                     .await
                 {
-                    Err(error) if is_taken(&error.error) => {}
+                    Err(error) if is_id_conflict(&error.error) => {}
                     inserted => return Ok(inserted?),
                 }
             }
@@ -216,7 +216,7 @@ mod login {
         getrandom::u64().map_err(Error::no_entropy)
     }
 
-    const fn is_taken(error: &Error) -> bool {
+    const fn is_id_conflict(error: &Error) -> bool {
         matches!(error, Error::DocumentConflict(..))
     }
 

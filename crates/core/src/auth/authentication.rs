@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::actionable::Action;
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-pub use proof::*;
+pub use credentials::*;
 
 /// A method of authentication.
 #[derive(Action, Clone, Copy, Debug, Serialize, Deserialize)]
@@ -16,7 +16,7 @@ pub enum AuthenticationMethod {
 }
 
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-mod proof {
+mod credentials {
     use super::{Deserialize, Serialize};
     use crate::auth::SensitiveString;
     #[cfg(feature = "token-authentication")]

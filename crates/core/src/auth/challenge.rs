@@ -24,7 +24,7 @@ pub fn verify(
     let response = <[u8; 32]>::try_from(response).map_err(|_| Error::InvalidCredentials)?;
     let stored_key = verifier::stored_key(token);
     let client_key = masked(response, &stored_key, nonce, timestamp);
-    is_equal(stored_key.into(), &verifier::hash(&client_key))
+    verify_hash(stored_key.into(), &verifier::hash(&client_key))
 }
 
 /// Returns a hash that binds the request time to the token.
@@ -35,7 +35,7 @@ pub fn request_hash(now: TimestampAsNanoseconds, token: &SensitiveString) -> bla
 }
 
 /// Compares in constant time.
-pub fn is_equal(expected: blake3::Hash, hash: &[u8]) -> Result<()> {
+pub fn verify_hash(expected: blake3::Hash, hash: &[u8]) -> Result<()> {
     let hash = <[u8; 32]>::try_from(hash).map_err(|_| Error::InvalidCredentials)?;
     if expected == hash {
         Ok(())

@@ -19,7 +19,7 @@ pub struct Schematic {
     collections: BTreeMap<CollectionName, CollectionDefinition>,
     view_types: BTreeMap<TypeId, ViewName>,
     views: BTreeMap<ViewName, Box<dyn Serialized>>,
-    /// In the order of their definition, also of collections that are not defined yet: a collection
+    /// Each collection's views in definition order. The collection may not be defined yet, since one
     /// may define views of another.
     views_by_collection: BTreeMap<CollectionName, Vec<ViewName>>,
     upgrades: Vec<BeginUpgrade>,

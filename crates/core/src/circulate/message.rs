@@ -12,7 +12,7 @@ pub type SerializationError = serialization::Error;
 #[cfg(feature = "compat")]
 pub type SerializationError = transmog_pot::pot::Error;
 
-fn converted<T>(result: Result<T, serialization::Error>) -> Result<T, SerializationError> {
+fn convert_error<T>(result: Result<T, serialization::Error>) -> Result<T, SerializationError> {
     #[cfg(feature = "compat")]
     let result = result.map_err(|error| SerializationError::Message(error.to_string()));
     result
@@ -21,13 +21,13 @@ fn converted<T>(result: Result<T, serialization::Error>) -> Result<T, Serializat
 pub(super) fn topic_bytes<Topic: Serialize + ?Sized>(
     topic: &Topic,
 ) -> Result<Vec<u8>, SerializationError> {
-    converted(serialization::to_identifier(topic))
+    convert_error(serialization::to_identifier(topic))
 }
 
 pub(super) fn payload_bytes<Payload: Serialize + ?Sized>(
     payload: &Payload,
 ) -> Result<Vec<u8>, SerializationError> {
-    converted(serialization::to_vec(payload))
+    convert_error(serialization::to_vec(payload))
 }
 
 /// A message and its topic. A clone shares the bytes.
@@ -69,7 +69,7 @@ impl Message {
     ///
     /// Fails if the topic is not a `Topic` in the Pot format.
     pub fn topic<'a, Topic: Deserialize<'a>>(&'a self) -> Result<Topic, SerializationError> {
-        converted(serialization::from_slice(&self.topic))
+        convert_error(serialization::from_slice(&self.topic))
     }
 
     /// Deserializes the payload.
@@ -78,7 +78,7 @@ impl Message {
     ///
     /// Fails if the payload is not a `Payload` in the Pot format.
     pub fn payload<'a, Payload: Deserialize<'a>>(&'a self) -> Result<Payload, SerializationError> {
-        converted(serialization::from_slice(&self.payload))
+        convert_error(serialization::from_slice(&self.payload))
     }
 
     /// Returns the approximate memory use in bytes.

@@ -30,11 +30,11 @@ struct Counters {
 impl Queue {
     /// Returns a queue that holds at most `bytes_max` bytes.
     pub fn new(bytes_max: usize) -> Self {
-        Self::counting_in(bytes_max, &Arc::default())
+        Self::with_loss_counter(bytes_max, &Arc::default())
     }
 
     /// Returns a queue that also counts dropped messages in `all_lost`.
-    pub(crate) fn counting_in(bytes_max: usize, all_lost: &Arc<AtomicU64>) -> Self {
+    pub(crate) fn with_loss_counter(bytes_max: usize, all_lost: &Arc<AtomicU64>) -> Self {
         let (sender, receiver) = flume::unbounded();
         let backlog = Backlog(Arc::new(Counters {
             bytes: AtomicUsize::new(0),
@@ -58,14 +58,14 @@ impl Queue {
     pub fn push(&self, message: Message) {
         let counters = &*self.backlog.0;
         let bytes = message.bytes();
-        let mut waiting = counters.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        while waiting > counters.bytes_max
+        let mut queued = counters.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
+        while queued > counters.bytes_max
             && let Ok(oldest) = self.receiver.try_recv()
         {
             counters.lost.fetch_add(1, Ordering::Relaxed);
             counters.all_lost.fetch_add(1, Ordering::Relaxed);
             let bytes = oldest.bytes();
-            waiting = counters.bytes.fetch_sub(bytes, Ordering::Relaxed) - bytes;
+            queued = counters.bytes.fetch_sub(bytes, Ordering::Relaxed) - bytes;
         }
         // Cannot fail: the queue itself holds a receiver.
         let _ = self.sender.send(message);

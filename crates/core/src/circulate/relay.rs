@@ -79,7 +79,7 @@ impl Relay {
     /// Returns a subscriber without topics.
     pub fn create_subscriber(&self) -> Subscriber {
         let bytes_max = self.0.queue_bytes_max.unwrap_or(usize::MAX);
-        let queue = Queue::counting_in(bytes_max, &self.0.lost);
+        let queue = Queue::with_loss_counter(bytes_max, &self.0.lost);
         let (messages, backlog) = (queue.receiver.clone(), queue.backlog.clone());
         let mut subscribers = self.write();
         subscribers.last_id += 1;
@@ -241,16 +241,16 @@ impl Subscriber {
         let Subscribers {
             topics, connected, ..
         } = &mut *subscribers;
-        let Some((queue, own)) = connected.get_mut(&self.0.id) else {
+        let Some((queue, subscribed)) = connected.get_mut(&self.0.id) else {
             return;
         };
         let topic = match topics.get_key_value(topic) {
             Some((topic, _)) => Arc::clone(topic),
             None => Topic::from(topic),
         };
-        own.insert(Arc::clone(&topic));
-        let of_topic = topics.entry(topic).or_default();
-        of_topic.insert(self.0.id, Arc::clone(queue));
+        subscribed.insert(Arc::clone(&topic));
+        let queues = topics.entry(topic).or_default();
+        queues.insert(self.0.id, Arc::clone(queue));
     }
 
     /// Unsubscribes from a topic.
@@ -284,12 +284,12 @@ impl Subscriber {
 
 impl Subscribers {
     fn unsubscribe(&mut self, id: u64, topic: &[u8]) {
-        if let Some((_, own)) = self.connected.get_mut(&id) {
-            own.remove(topic);
+        if let Some((_, subscribed)) = self.connected.get_mut(&id) {
+            subscribed.remove(topic);
         }
-        if let Some(of_topic) = self.topics.get_mut(topic) {
-            of_topic.remove(&id);
-            if of_topic.is_empty() {
+        if let Some(queues) = self.topics.get_mut(topic) {
+            queues.remove(&id);
+            if queues.is_empty() {
                 self.topics.remove(topic);
             }
         }

@@ -53,9 +53,9 @@ pub struct AsyncChanges<'a, Cn> {
     collection: Option<CollectionName>,
     /// The last id that was returned or filtered out.
     last_id: u64,
-    ready: VecDeque<Executed>,
-    /// The last id scanned when `ready` was filled.
-    reached: u64,
+    buffer: VecDeque<Executed>,
+    /// The last id scanned when `buffer` was filled.
+    scanned_to: u64,
 }
 
 #[twin(optional)]
@@ -65,8 +65,8 @@ impl<'a, Cn: AsyncConnection> AsyncChanges<'a, Cn> {
             connection,
             collection: None,
             last_id,
-            ready: VecDeque::new(),
-            reached: last_id,
+            buffer: VecDeque::new(),
+            scanned_to: last_id,
         }
     }
 
@@ -88,19 +88,19 @@ impl<'a, Cn: AsyncConnection> AsyncChanges<'a, Cn> {
     /// [`ChangesError`]. A connection error loses nothing: the next call retries from the same position.
     pub async fn next_change(&mut self) -> Result<Executed, ChangesError> {
         loop {
-            if let Some(executed) = self.ready.pop_front() {
+            if let Some(executed) = self.buffer.pop_front() {
                 self.last_id = executed.id;
                 return Ok(executed);
             }
-            self.last_id = self.reached;
+            self.last_id = self.scanned_to;
             let after = self.last_id;
             let page = self
                 .connection
                 .follow_transactions(after, self.collection.clone(), true)
                 .await?;
             page.check(after)?;
-            self.reached = page.last_id;
-            self.ready = page.executed.into();
+            self.scanned_to = page.last_id;
+            self.buffer = page.executed.into();
         }
     }
 }

@@ -105,7 +105,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         only_if_needed: bool,
     ) -> Result<()> {
         drop((name, schema, shards, only_if_needed));
-        Err(without("shards"))
+        Err(not_built("shards"))
     }
 
     /// Deletes the database `name` and all its data.
@@ -160,7 +160,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         password: SensitiveString,
     ) -> Result<()> {
         drop((user, password));
-        Err(without("passwords"))
+        Err(not_built("passwords"))
     }
 
     /// Logs in, and returns a connection with the new session. This connection keeps its own session. Dropping the new
@@ -173,7 +173,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
     async fn authenticate(&self, authentication: Authentication) -> Result<Self::Authenticated> {
         drop(authentication);
-        Err(without("authentication"))
+        Err(not_built("authentication"))
     }
 
     /// Returns a connection that acts for a user.
@@ -295,6 +295,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
 }
 
 /// Returns the error for an operation that this connection was built without.
-fn without(what: &str) -> Error {
+fn not_built(what: &str) -> Error {
     Error::unsupported(format!("this connection was built without {what}"))
 }

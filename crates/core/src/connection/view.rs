@@ -232,15 +232,15 @@ where
         } else {
             self.read_all(true).await?
         };
-        let mut left = found
+        let mut unused = found
             .documents
             .iter()
             .map(|(id, document)| (id, Some(document)))
             .collect::<Vec<_>>();
-        let mut documents = Vec::with_capacity(left.len());
+        let mut documents = Vec::with_capacity(unused.len());
         for mapping in &found.mappings {
-            if let Ok(place) = left.binary_search_by_key(&&mapping.source.id, |(id, _)| id)
-                && let Some(document) = left[place].1.take()
+            if let Ok(index) = unused.binary_search_by_key(&&mapping.source.id, |(id, _)| id)
+                && let Some(document) = unused[index].1.take()
             {
                 documents.push(document.try_into()?);
             }

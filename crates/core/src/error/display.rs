@@ -60,14 +60,14 @@ pub fn damaged_unwritable(collection: &CollectionName, id: &DocumentId) -> Strin
 }
 
 /// Returns the message for a range of damaged documents, given the ids of its neighbors where known.
-pub fn lost(collection: &CollectionName, beside: [Option<&DocumentId>; 2]) -> String {
-    let place = match beside.map(|id| id.map(Id)) {
+pub fn lost(collection: &CollectionName, neighbors: [Option<&DocumentId>; 2]) -> String {
+    let range = match neighbors.map(|id| id.map(Id)) {
         [Some(after), Some(before)] => format!(" between {after} and {before}"),
         [Some(after), None] => format!(" after {after}"),
         [None, Some(before)] => format!(" before {before}"),
         [None, None] => String::new(),
     };
-    format!("documents of `{collection}`{place} are damaged: {REMEDY}")
+    format!("documents of `{collection}`{range} are damaged: {REMEDY}")
 }
 
 /// Returns the message for a document that cannot be deserialized.

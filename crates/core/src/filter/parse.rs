@@ -190,7 +190,7 @@ impl<'a> Parser<'a> {
     /// `10 < total`, or `"ui" in labels`.
     fn after_literal(&mut self, literal: Literal) -> Parsed<Filter> {
         let test = match self.comparison() {
-            Some((_, exchanged)) => Test::Compare(exchanged, literal),
+            Some((_, mirrored)) => Test::Compare(mirrored, literal),
             None if self.take(&Token::Name("in")) => Test::Contains(literal),
             None => return Err(self.expected("an operator such as `==`")),
         };
@@ -201,7 +201,7 @@ impl<'a> Parser<'a> {
         let found = COMPARISONS
             .into_iter()
             .find(|(symbol, ..)| self.symbol(symbol));
-        found.map(|(_, comparison, exchanged)| (comparison, exchanged))
+        found.map(|(_, comparison, mirrored)| (comparison, mirrored))
     }
 
     fn path(&mut self) -> Parsed<Vec<Segment>> {

@@ -74,9 +74,9 @@ pub struct KeyField {
 impl KeyField {
     /// Returns a field of the type `T`. A numeric name makes it positional, as in a tuple.
     pub fn new<T: KeyEncoding<T>>(name: &str) -> Self {
-        let is_place = name.bytes().all(|byte| byte.is_ascii_digit());
+        let is_positional = name.bytes().all(|byte| byte.is_ascii_digit());
         Self {
-            name: (!is_place).then(|| name.to_owned()),
+            name: (!is_positional).then(|| name.to_owned()),
             length: T::LENGTH,
             layout: T::layout(),
         }
@@ -145,7 +145,7 @@ impl KeyLayout {
             (Self::Result(ok, error), Self::Result(former_ok, former_error)) => {
                 ok.reads(former_ok) && error.reads(former_error)
             }
-            (Self::Composite(fields), Self::Composite(former)) => fields_read(fields, former),
+            (Self::Composite(fields), Self::Composite(former)) => fields_compatible(fields, former),
             (
                 Self::Enum { length, variants },
                 Self::Enum {
@@ -154,8 +154,9 @@ impl KeyLayout {
                 },
             ) => {
                 // A discriminant of variable length ends with `00` where fields may follow.
-                let is_compatible = length.is_some() || is_plain(variants) == is_plain(former);
-                length == former_length && is_compatible && variants_read(variants, former)
+                let is_compatible =
+                    length.is_some() || is_fieldless(variants) == is_fieldless(former);
+                length == former_length && is_compatible && variants_compatible(variants, former)
             }
             _ => self == former,
         }
@@ -163,11 +164,11 @@ impl KeyLayout {
 }
 
 /// Whether keys of an enum are discriminants and nothing else.
-pub(crate) fn is_plain(variants: &[KeyVariant]) -> bool {
+pub(crate) fn is_fieldless(variants: &[KeyVariant]) -> bool {
     variants.iter().all(|variant| variant.fields.is_empty())
 }
 
-fn fields_read(fields: &[KeyField], former: &[KeyField]) -> bool {
+fn fields_compatible(fields: &[KeyField], former: &[KeyField]) -> bool {
     let reads = |(field, former): (&KeyField, &KeyField)| {
         // A moved field is not a renamed one.
         let moved = field.name != former.name
@@ -178,15 +179,15 @@ fn fields_read(fields: &[KeyField], former: &[KeyField]) -> bool {
     fields.len() == former.len() && fields.iter().zip(former).all(reads)
 }
 
-fn variants_read(variants: &[KeyVariant], former: &[KeyVariant]) -> bool {
+fn variants_compatible(variants: &[KeyVariant], former: &[KeyVariant]) -> bool {
     let reads = |former: &KeyVariant| {
         let same = |variant: &&KeyVariant| variant.discriminant == former.discriminant;
         match variants.iter().find(|variant| variant.name == former.name) {
-            Some(variant) => same(&variant) && fields_read(&variant.fields, &former.fields),
+            Some(variant) => same(&variant) && fields_compatible(&variant.fields, &former.fields),
             None => variants
                 .iter()
                 .find(same)
-                .is_none_or(|variant| fields_read(&variant.fields, &former.fields)),
+                .is_none_or(|variant| fields_compatible(&variant.fields, &former.fields)),
         }
     };
     former.iter().all(reads)
@@ -206,8 +207,8 @@ impl Display for KeyLayout {
             Self::Composite(fields) => write_fields(fields, f),
             Self::Enum { variants, .. } => {
                 f.write_str("enum {")?;
-                for (place, variant) in variants.iter().enumerate() {
-                    f.write_str(if place == 0 { " " } else { ", " })?;
+                for (index, variant) in variants.iter().enumerate() {
+                    f.write_str(if index == 0 { " " } else { ", " })?;
                     f.write_str(&variant.name)?;
                     if !variant.fields.is_empty() {
                         write_fields(&variant.fields, f)?;
@@ -237,8 +238,8 @@ impl Display for KeyLayout {
 
 fn write_fields(fields: &[KeyField], f: &mut fmt::Formatter<'_>) -> fmt::Result {
     f.write_str("(")?;
-    for (place, field) in fields.iter().enumerate() {
-        f.write_str(if place == 0 { "" } else { ", " })?;
+    for (index, field) in fields.iter().enumerate() {
+        f.write_str(if index == 0 { "" } else { ", " })?;
         if let Some(name) = &field.name {
             write!(f, "{name}: ")?;
         }

@@ -64,11 +64,11 @@ pub use self::describe::{
 pub use self::enum_key::EnumKey;
 pub use self::format::KeyFormat;
 pub use self::integer::IncorrectByteLength;
-pub(crate) use self::layout::is_plain;
+pub(crate) use self::layout::is_fieldless;
 pub use self::layout::{KeyField, KeyLayout, KeyVariant};
 pub use self::non_zero::NonZeroKeyError;
 pub use self::prefix::IntoPrefixRange;
-pub(crate) use self::prefix::after_bytes;
+pub(crate) use self::prefix::prefix_end;
 pub use self::source::ByteSource;
 pub use self::traits::UnknownEnumVariant;
 pub use self::traits::{Key, KeyEncoding, NextValueError};

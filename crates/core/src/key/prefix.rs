@@ -27,7 +27,7 @@ fn prefix_range<O, B: ?Sized>(prefix: &B, end: Option<O>) -> RangeRef<'_, O, B> 
 }
 
 /// Returns the first bytes after all that start with `prefix`, unless there are none.
-pub(crate) fn after_bytes(prefix: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
     let last = prefix.iter().rposition(|&byte| byte < u8::MAX)?;
     let mut end = prefix[..=last].to_vec();
     end[last] += 1;
@@ -35,7 +35,7 @@ pub(crate) fn after_bytes(prefix: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Returns the first text after all that start with `prefix`, unless there are none.
-fn after_text(prefix: &str) -> Option<String> {
+fn text_prefix_end(prefix: &str) -> Option<String> {
     let (start, next) = prefix.char_indices().rev().find_map(|(start, last)| {
         // A range of `char`s skips the surrogates.
         let next = (last..=char::MAX).nth(1)?;
@@ -48,7 +48,7 @@ macro_rules! impl_bytes_prefix {
     ($($bytes:ty),+ $(,)?) => {$(
         impl<'a> IntoPrefixRange<'a, Self> for $bytes {
             fn to_prefix_range(&'a self) -> RangeRef<'a, Self> {
-                prefix_range(self, after_bytes(self).map(Self::from))
+                prefix_range(self, prefix_end(self).map(Self::from))
             }
         }
     )+};
@@ -58,12 +58,12 @@ impl_bytes_prefix!(Cow<'_, [u8]>, Vec<u8>, ArcBytes<'_>, CowBytes<'_>, Bytes);
 
 impl<'a> IntoPrefixRange<'a, Self> for String {
     fn to_prefix_range(&'a self) -> RangeRef<'a, Self> {
-        prefix_range(self, after_text(self))
+        prefix_range(self, text_prefix_end(self))
     }
 }
 
 impl<'a> IntoPrefixRange<'a, String> for str {
     fn to_prefix_range(&'a self) -> RangeRef<'a, String, Self> {
-        prefix_range(self, after_text(self))
+        prefix_range(self, text_prefix_end(self))
     }
 }

@@ -71,7 +71,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
         transaction: KeyTransaction,
     ) -> Result<Option<Vec<Output>>> {
         let _ = transaction;
-        Err(missing("key-value transactions"))
+        Err(unsupported("key-value transactions"))
     }
 
     /// Applies document and key-value changes atomically. Returns `None` if a condition does not hold.
@@ -89,7 +89,9 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
         keys: KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>> {
         let _ = (transaction, keys);
-        Err(missing("transactions over documents and key-value entries"))
+        Err(unsupported(
+            "transactions over documents and key-value entries",
+        ))
     }
 
     /// Lists keys. [`list_keys`](Self::list_keys) is more convenient.
@@ -99,7 +101,7 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     /// [`Error::PermissionDenied`], unless operations are allowed on all keys of the namespace.
     async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>> {
         let _ = range;
-        Err(missing("key listing"))
+        Err(unsupported("key listing"))
     }
 
     /// Sets `key` to `value`, stored in the Pot format.
@@ -219,6 +221,6 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
 }
 
 /// Returns the error of a connection that implements only [`KeyValue::execute_key_operation`].
-fn missing(what: &str) -> Error {
+fn unsupported(what: &str) -> Error {
     Error::unsupported(format!("this connection has no {what}"))
 }

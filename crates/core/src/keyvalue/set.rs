@@ -34,7 +34,7 @@ pub struct AsyncBuilder<'a, K, V> {
     check: Option<KeyCheck>,
     /// The value that the key must have.
     expected: Option<Result<Value>>,
-    given: PhantomData<&'a V>,
+    value_type: PhantomData<&'a V>,
     #[only(async)]
     running: Running<'a, KeyStatus>,
 }
@@ -50,7 +50,7 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
             keep_existing_expiration: false,
             check: None,
             expected: None,
-            given: PhantomData,
+            value_type: PhantomData,
             #[only(async)]
             running: None,
         }

@@ -32,7 +32,7 @@ pub enum Needs<'a> {
     Topics(PubSubAction, &'a [Vec<u8>]),
     /// The permissions of each operation and condition of a key-value transaction.
     Keys(&'a KeyTransaction),
-    /// Both.
+    /// The permissions of a document transaction and of a key-value transaction.
     TransactionWithKeys(&'a Transaction, &'a KeyTransaction),
     /// One action on a user. The storage resolves the id first, and checks [`Resource::User`]. An unresolved reference
     /// requires the action on all users.

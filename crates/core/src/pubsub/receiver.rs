@@ -94,7 +94,7 @@ impl Receiver {
                 Ok(message) => return Ok(message),
             }
         }
-        self.expect_senders()?;
+        self.check_not_forked()?;
         let message = self.messages.recv();
         message.map_or(Err(Disconnected), |message| Ok(self.received(message)))
     }
@@ -107,14 +107,14 @@ impl Receiver {
     #[cfg(feature = "async")]
     pub async fn receive_async(&self) -> Result<Message, Disconnected> {
         if self.messages.is_empty() {
-            self.expect_senders()?;
+            self.check_not_forked()?;
         }
         let message = self.messages.recv_async().await;
         message.map_or(Err(Disconnected), |message| Ok(self.received(message)))
     }
 
     /// Fails in a child of `fork`, where waiting would never end.
-    fn expect_senders(&self) -> Result<(), Disconnected> {
+    fn check_not_forked(&self) -> Result<(), Disconnected> {
         let is_forked = self.process.is_some() && self.process != process_id();
         if is_forked { Err(Disconnected) } else { Ok(()) }
     }

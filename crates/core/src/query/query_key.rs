@@ -6,7 +6,7 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::key::range::{Bound, MaybeOwned, Range, RangeRef};
-use crate::key::{ByteSource, Key, KeyEncoding, after_bytes};
+use crate::key::{ByteSource, Key, KeyEncoding, prefix_end};
 use crate::{Error, Result};
 
 /// A filter of the entries of a view by their keys.
@@ -69,7 +69,7 @@ where
             Self::Start(start) => {
                 let start = start.clone()?;
                 Ok(SerializedQueryKey::Range(Range {
-                    end: after_bytes(&start)
+                    end: prefix_end(&start)
                         .map_or(Bound::Unbounded, |end| Bound::Excluded(Bytes(end))),
                     start: Bound::Included(start),
                 }))

@@ -172,8 +172,8 @@ impl<PrimaryKey> Migrated<PrimaryKey> {
         self.converted += step.converted;
         self.current += step.current;
         self.unreadable += step.unreadable;
-        let room = ERRORS_MAX.saturating_sub(self.errors.len());
-        self.errors.extend(step.errors.into_iter().take(room));
+        let capacity = ERRORS_MAX.saturating_sub(self.errors.len());
+        self.errors.extend(step.errors.into_iter().take(capacity));
     }
 
     fn add_unreadable(&mut self, id: Option<PrimaryKey>, error: Error) {

@@ -13,13 +13,13 @@ use std::borrow::Cow;
 
 use crate::key::{
     ByteSource, CompositeKeyDecoder, CompositeKeyNullHandler, EscapeNullBytes, KeyField, KeyKind,
-    KeyLayout, KeyVariant, is_plain,
+    KeyLayout, KeyVariant, is_fieldless,
 };
 
 /// The encoding of the input.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Encoding {
-    Ours,
+    Current,
     V05,
 }
 
@@ -35,7 +35,7 @@ impl KeyLayout {
     #[doc(hidden)]
     #[must_use]
     pub fn to_v05(&self, bytes: &[u8]) -> Option<Vec<u8>> {
-        translate(self, self.length(), bytes, Encoding::Ours)
+        translate(self, self.length(), bytes, Encoding::Current)
     }
 }
 
@@ -56,7 +56,7 @@ fn translate(
             flip_sign(bytes)
         }
         KeyLayout::Option(value) => match (bytes.split_first(), from) {
-            (None | Some((0, _)), Encoding::Ours) => vec![0],
+            (None | Some((0, _)), Encoding::Current) => vec![0],
             (None | Some((0, _)), Encoding::V05) => vec![0; length.unwrap_or(1)],
             (Some((_, rest)), _) => {
                 let length = length.map(|length| length.saturating_sub(1));
@@ -82,16 +82,16 @@ fn translate(
                 let is_flipped = length.is_some() && has_sign(variants);
                 let flipped = is_flipped.then(|| flip_sign(discriminant));
                 let other = flipped.unwrap_or_else(|| discriminant.to_vec());
-                let ours = match from {
-                    Encoding::Ours => discriminant,
+                let current = match from {
+                    Encoding::Current => discriminant,
                     Encoding::V05 => &other,
                 };
                 let variant = variants
                     .iter()
-                    .find(|variant| variant.discriminant == ours)?;
+                    .find(|variant| variant.discriminant == current)?;
                 Some((variant, other))
             };
-            if is_plain(variants) {
+            if is_fieldless(variants) {
                 return find(bytes).map(|(_, discriminant)| discriminant);
             }
             let mut composite = Composite::new(bytes, from);
@@ -167,10 +167,10 @@ impl<'a> Composite<'a> {
 
     /// Consumes the next field. `length` is the fixed length of its type, if any.
     fn take(&mut self, length: Option<usize>, is_option: bool) -> Option<Cow<'a, [u8]>> {
-        if self.from == Encoding::Ours {
+        if self.from == Encoding::Current {
             let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(self.rest));
             let field = decoder.field(length).ok()?.into_owned();
-            self.rest = &self.rest[decoder.taken()..];
+            self.rest = &self.rest[decoder.consumed()..];
             return Some(field.into());
         }
         let Some(length) = length else {
@@ -191,10 +191,10 @@ impl<'a> Composite<'a> {
     /// Takes the length of the next field from the end of the key, where it is written backwards.
     fn take_length(&mut self) -> Option<usize> {
         let mut length = 0;
-        for place in 0..3 {
+        for index in 0..3 {
             let (last, rest) = self.rest.split_last()?;
             self.rest = rest;
-            length |= usize::from(last & 0x7f) << (7 * place);
+            length |= usize::from(last & 0x7f) << (7 * index);
             if last & 0x80 == 0 {
                 return Some(length);
             }
@@ -261,13 +261,17 @@ mod tests {
     /// The bytes on the right are those of the published BonsaiDb 0.5.
     fn check<K: for<'k> Key<'k>>(key: &K, published: &[u8]) {
         let layout = K::layout();
-        let ours = key.as_ord_bytes().unwrap_or_else(|_| panic!("{layout}"));
+        let current = key.as_ord_bytes().unwrap_or_else(|_| panic!("{layout}"));
         assert_eq!(
             layout.from_v05(published).as_deref(),
-            Some(&*ours),
+            Some(&*current),
             "{layout}"
         );
-        assert_eq!(layout.to_v05(&ours).as_deref(), Some(published), "{layout}");
+        assert_eq!(
+            layout.to_v05(&current).as_deref(),
+            Some(published),
+            "{layout}"
+        );
     }
 
     #[test]

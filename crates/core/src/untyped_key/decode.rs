@@ -9,7 +9,7 @@ use crate::key::time::text;
 use crate::key::timestamp::Timestamp;
 use crate::key::{
     ByteSource, CompositeKeyDecoder, Key, KeyField, KeyKind, KeyLayout, KeyVariant,
-    UnknownEnumVariant, is_plain,
+    UnknownEnumVariant, is_fieldless,
 };
 use crate::serialization::Value;
 use crate::{Error, Result};
@@ -39,7 +39,7 @@ impl KeyLayout {
                 decoder.finish().map_err(invalid)?;
                 value
             }
-            Self::Enum { variants, .. } if is_plain(variants) => {
+            Self::Enum { variants, .. } if is_fieldless(variants) => {
                 Value::Text(variant(variants, bytes)?.name.clone())
             }
             Self::Enum { length, variants } => {
@@ -57,12 +57,12 @@ impl KeyLayout {
             Self::SystemTime => {
                 // A `Duration` also holds times beyond the range of this platform's `SystemTime`.
                 let since_1970 = read::<std::time::Duration>(bytes)?;
-                Value::Text(text::moment(text::nanos(since_1970)))
+                Value::Text(text::rfc3339(text::nanos(since_1970)))
             }
             Self::Timestamp => {
                 let Timestamp { seconds, nanos } = read(bytes)?;
                 let seconds = i128::from(seconds) * text::NANOS_PER_SECOND;
-                Value::Text(text::moment(seconds + i128::from(nanos)))
+                Value::Text(text::rfc3339(seconds + i128::from(nanos)))
             }
             Self::Units { nanos, epoch } => {
                 let units = i128::from(read::<Signed>(bytes)?);
@@ -70,7 +70,7 @@ impl KeyLayout {
                 let time = time.ok_or_else(|| invalid("the time is out of range"))?;
                 Value::Text(match epoch {
                     // Neither is near the limits: a varint has 123 bits, an epoch 64.
-                    Some(epoch) => text::moment(time.saturating_add(i128::from(*epoch))),
+                    Some(epoch) => text::rfc3339(time.saturating_add(i128::from(*epoch))),
                     None => text::duration(time),
                 })
             }

@@ -14,7 +14,7 @@ use crate::key::time::text;
 use crate::key::timestamp::Timestamp;
 use crate::key::{
     CompositeKeyEncoder, KeyEncoding, KeyField, KeyKind, KeyLayout, KeyVariant, VarInt,
-    after_bytes, is_plain,
+    is_fieldless, prefix_end,
 };
 use crate::serialization::Value;
 use crate::{Error, Result, hex};
@@ -32,7 +32,7 @@ impl KeyLayout {
     /// [`Other`](Self::Other).
     pub fn encode(&self, value: &Value) -> Result<Vec<u8>> {
         let since_1970 = || {
-            let nanos = u128::try_from(moment(text_of(value)?)?);
+            let nanos = u128::try_from(timestamp(text_of(value)?)?);
             from_nanos(nanos.map_err(|_| self.expected(value))?)
         };
         Ok(match self {
@@ -53,8 +53,8 @@ impl KeyLayout {
             }
             Self::Enum { length, variants } => {
                 let (name, value) = variant_of(value)?;
-                let variant = named(variants, name)?;
-                if is_plain(variants) {
+                let variant = find_variant(variants, name)?;
+                if is_fieldless(variants) {
                     return Ok(variant.discriminant.clone());
                 }
                 let mut encoder = CompositeKeyEncoder::default();
@@ -64,17 +64,17 @@ impl KeyLayout {
                 encoder.finish()
             }
             Self::Uuid => uuid(text_of(value)?)?.to_vec(),
-            Self::Duration => bytes_of(&duration(text_of(value)?)?)?,
-            Self::SystemTime => bytes_of(&since_1970()?)?,
-            Self::Timestamp => bytes_of(&(Timestamp::MIN + since_1970()?))?,
+            Self::Duration => encoded(&duration(text_of(value)?)?)?,
+            Self::SystemTime => encoded(&since_1970()?)?,
+            Self::Timestamp => encoded(&(Timestamp::MIN + since_1970()?))?,
             Self::Units { nanos, epoch } => {
                 let text = text_of(value)?;
                 let time = match epoch {
-                    Some(epoch) => moment(text)?.saturating_sub(i128::from(*epoch)),
+                    Some(epoch) => timestamp(text)?.saturating_sub(i128::from(*epoch)),
                     None => text::parse_duration(text).ok_or_else(|| self.expected(value))?,
                 };
                 let units = Signed::from(time.div_euclid(i128::from((*nanos).max(1))));
-                bytes_of(&units)?
+                encoded(&units)?
             }
             Self::Other(name) => {
                 return Err(invalid(format!("unknown key encoding for `{name}`")));
@@ -114,16 +114,16 @@ impl KeyLayout {
             _ => self.parse(text)?,
         };
         Ok(Range {
-            end: after_bytes(&start).map_or(Bound::Unbounded, Bound::Excluded),
+            end: prefix_end(&start).map_or(Bound::Unbounded, Bound::Excluded),
             start: Bound::Included(start),
         })
     }
 
     /// Parses text into an untyped value.
     fn value(&self, text: &str) -> Value {
-        let of_fields = |fields: &[KeyField], parts: &[String]| {
+        let parse_fields = |fields: &[KeyField], parts: &[String]| {
             let parts = parts.iter().enumerate();
-            let values = parts.map(|(place, part)| match fields.get(place) {
+            let values = parts.map(|(index, part)| match fields.get(index) {
                 Some(field) => field.layout.value(part),
                 None => Value::from(part.clone()),
             });
@@ -133,8 +133,8 @@ impl KeyLayout {
             Self::Option(_) if text == NONE_TEXT => Value::None,
             Self::Option(inner) => inner.value(text),
             Self::Basic(KeyKind::Unit) if text.is_empty() => Value::Unit,
-            Self::Composite(fields) => of_fields(fields, &split(text)),
-            Self::Enum { variants, .. } if !is_plain(variants) => {
+            Self::Composite(fields) => parse_fields(fields, &split(text)),
+            Self::Enum { variants, .. } if !is_fieldless(variants) => {
                 let parts = split(text);
                 let (name, parts) = parts.split_first().expect("there is a first part");
                 let variant = variants.iter().find(|variant| variant.name == *name);
@@ -145,7 +145,7 @@ impl KeyLayout {
                     [only] if fields.len() == 1 => {
                         Value::Map(vec![(name, fields[0].layout.value(only))])
                     }
-                    parts => Value::Map(vec![(name, of_fields(fields, parts))]),
+                    parts => Value::Map(vec![(name, parse_fields(fields, parts))]),
                 }
             }
             Self::Result(ok, error) => match text.split_once(',') {
@@ -174,7 +174,7 @@ impl KeyLayout {
             Self::Composite(fields) if fields.iter().all(|field| field.name.is_none()) => {
                 fields.iter().map(|field| field.length).sum()
             }
-            Self::Enum { length, variants } if is_plain(variants) => *length,
+            Self::Enum { length, variants } if is_fieldless(variants) => *length,
             Self::Uuid => Some(16),
             Self::Timestamp => Some(12),
             _ => None,
@@ -200,11 +200,11 @@ fn tagged(tag: u8, mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-fn bytes_of<K: KeyEncoding<K>>(key: &K) -> Result<Vec<u8>> {
+fn encoded<K: KeyEncoding<K>>(key: &K) -> Result<Vec<u8>> {
     Ok(key.as_ord_bytes().map_err(invalid)?.into_owned())
 }
 
-/// Encodes a number or boolean, which may be given as a string.
+/// Reads a number or boolean, which may be given as a string.
 fn parsed<K: DeserializeOwned + FromStr>(kind: KeyKind, value: &Value) -> Result<K> {
     let parsed = match value.as_str() {
         Some(text) => text.parse().ok(),
@@ -220,19 +220,19 @@ fn basic(kind: KeyKind, value: &Value) -> Result<Vec<u8>> {
             Value::Unit | Value::None => Ok(Vec::new()),
             _ => Err(expected()),
         },
-        KeyKind::Bool => bytes_of(&parsed::<bool>(kind, value)?),
-        KeyKind::U8 => bytes_of(&parsed::<u8>(kind, value)?),
-        KeyKind::U16 => bytes_of(&parsed::<u16>(kind, value)?),
-        KeyKind::U32 => bytes_of(&parsed::<u32>(kind, value)?),
-        KeyKind::U64 => bytes_of(&parsed::<u64>(kind, value)?),
-        KeyKind::U128 => bytes_of(&parsed::<u128>(kind, value)?),
-        KeyKind::I8 => bytes_of(&parsed::<i8>(kind, value)?),
-        KeyKind::I16 => bytes_of(&parsed::<i16>(kind, value)?),
-        KeyKind::I32 => bytes_of(&parsed::<i32>(kind, value)?),
-        KeyKind::I64 => bytes_of(&parsed::<i64>(kind, value)?),
-        KeyKind::I128 => bytes_of(&parsed::<i128>(kind, value)?),
-        KeyKind::Usize | KeyKind::Unsigned => bytes_of(&VarInt::<u128>(parsed(kind, value)?)),
-        KeyKind::Isize | KeyKind::Signed => bytes_of(&VarInt::<i128>(parsed(kind, value)?)),
+        KeyKind::Bool => encoded(&parsed::<bool>(kind, value)?),
+        KeyKind::U8 => encoded(&parsed::<u8>(kind, value)?),
+        KeyKind::U16 => encoded(&parsed::<u16>(kind, value)?),
+        KeyKind::U32 => encoded(&parsed::<u32>(kind, value)?),
+        KeyKind::U64 => encoded(&parsed::<u64>(kind, value)?),
+        KeyKind::U128 => encoded(&parsed::<u128>(kind, value)?),
+        KeyKind::I8 => encoded(&parsed::<i8>(kind, value)?),
+        KeyKind::I16 => encoded(&parsed::<i16>(kind, value)?),
+        KeyKind::I32 => encoded(&parsed::<i32>(kind, value)?),
+        KeyKind::I64 => encoded(&parsed::<i64>(kind, value)?),
+        KeyKind::I128 => encoded(&parsed::<i128>(kind, value)?),
+        KeyKind::Usize | KeyKind::Unsigned => encoded(&VarInt::<u128>(parsed(kind, value)?)),
+        KeyKind::Isize | KeyKind::Signed => encoded(&VarInt::<i128>(parsed(kind, value)?)),
         KeyKind::String => Ok(text_of(value)?.as_bytes().to_vec()),
         KeyKind::Bytes => match value {
             Value::Bytes(bytes) => Ok(bytes.clone()),
@@ -260,7 +260,7 @@ fn uuid(text: &str) -> Result<[u8; 16]> {
     bytes.ok_or_else(|| invalid(format!("`{text}` is not a UUID")))
 }
 
-fn moment(text: &str) -> Result<i128> {
+fn timestamp(text: &str) -> Result<i128> {
     let example = "write one like 2031-03-20T04:31:47Z";
     let nanos = text::parse_timestamp(text);
     nanos.ok_or_else(|| invalid(format!("`{text}` is not a timestamp: {example}")))
@@ -287,8 +287,8 @@ fn composite(fields: &[KeyField], value: &Value, encoder: &mut CompositeKeyEncod
             pairs.try_for_each(|(one, value)| field(one, value, encoder))
         }
         Value::Map(entries) if entries.len() == fields.len() => fields.iter().try_for_each(|one| {
-            let is_it = |name: &Value| name.as_str() == one.name.as_deref();
-            let entry = entries.iter().find(|(name, _)| is_it(name));
+            let is_match = |name: &Value| name.as_str() == one.name.as_deref();
+            let entry = entries.iter().find(|(name, _)| is_match(name));
             let (_, value) = entry.ok_or_else(expected)?;
             field(one, value, encoder)
         }),
@@ -317,7 +317,7 @@ fn variant_of(value: &Value) -> Result<(&str, Option<&Value>)> {
     variant.ok_or_else(|| invalid(format!("`{value}` is not a variant of an enum")))
 }
 
-fn named<'v>(variants: &'v [KeyVariant], name: &str) -> Result<&'v KeyVariant> {
+fn find_variant<'v>(variants: &'v [KeyVariant], name: &str) -> Result<&'v KeyVariant> {
     let found = variants.iter().find(|variant| variant.name == name);
     found.ok_or_else(|| {
         let names = variants.iter().map(|variant| format!("`{}`", variant.name));

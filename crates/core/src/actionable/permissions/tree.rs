@@ -45,7 +45,7 @@ impl Tree {
     ) -> bool {
         let allows = |node: &Node| {
             node.allowed.allows_all()
-                || (node.allowed.allows(action) && self.names_segment(node, depth))
+                || (node.allowed.allows(action) && self.has_literal_segment(node, depth))
         };
         self.find(resource, |node| allows(node).then_some(()))
             .is_some()
@@ -70,7 +70,7 @@ impl Tree {
     }
 
     /// Returns whether the resource of a node has a segment at `depth`, and that is no wildcard.
-    fn names_segment(&self, node: &Node, depth: usize) -> bool {
+    fn has_literal_segment(&self, node: &Node, depth: usize) -> bool {
         let ancestors = std::iter::successors(Some(node), |node| {
             (node.parent != ROOT).then(|| &self.nodes[node.parent])
         });

@@ -12,7 +12,7 @@ type Wrapped<T> = (T,);
 
 /// Declares a reduction that chooses one of its values.
 macro_rules! choice {
-    ($(#[$doc:meta])* $name:ident: $bound:path, |$kept:ident, $next:ident| $replaces:expr) => {
+    ($(#[$doc:meta])* $name:ident: $bound:path, |$current:ident, $next:ident| $replaces:expr) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
         pub struct $name<T>(Option<Wrapped<T>>);
@@ -52,8 +52,8 @@ macro_rules! choice {
 
             fn append(&mut self, next: &Self) {
                 let replaces = match (self.get(), next.get()) {
-                    (Some($kept), Some($next)) => $replaces,
-                    (kept, _) => kept.is_none(),
+                    (Some($current), Some($next)) => $replaces,
+                    (current, _) => current.is_none(),
                 };
                 if replaces {
                     self.0.clone_from(&next.0);
@@ -65,19 +65,19 @@ macro_rules! choice {
 
 choice! {
     /// The smallest value. Unordered values, such as NaN, are ignored.
-    Min: PartialOrd, |kept, next| next < kept
+    Min: PartialOrd, |current, next| next < current
 }
 choice! {
     /// The greatest value. Unordered values, such as NaN, are ignored.
-    Max: PartialOrd, |kept, next| next > kept
+    Max: PartialOrd, |current, next| next > current
 }
 choice! {
     /// The value of the first mapping: of the smallest key, and there of the smallest document id.
-    First: Sized, |_kept, _next| false
+    First: Sized, |_current, _next| false
 }
 choice! {
     /// The value of the last mapping: of the greatest key, and there of the greatest document id.
-    Last: Sized, |_kept, _next| true
+    Last: Sized, |_current, _next| true
 }
 
 /// Returns the value, unless it is unordered like NaN.

@@ -107,10 +107,10 @@ impl FloatSum {
     }
 
     fn add(&mut self, other: Self) {
-        let (sum, lost) = two_sum(self.0, other.0);
+        let (sum, error) = two_sum(self.0, other.0);
         *self = if sum.is_finite() {
-            let (sum, lost) = two_sum(sum, lost + self.1 + other.1);
-            Self(sum, lost)
+            let (sum, error) = two_sum(sum, error + self.1 + other.1);
+            Self(sum, error)
         } else {
             Self::of(sum) // An infinite sum has no rounding error.
         };

@@ -85,7 +85,7 @@ where
     }
 
     /// Returns the number of bytes consumed.
-    pub(crate) const fn taken(&self) -> usize {
+    pub(crate) const fn consumed(&self) -> usize {
         self.offset
     }
 

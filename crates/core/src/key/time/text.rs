@@ -20,7 +20,7 @@ pub(crate) fn duration(nanos: i128) -> String {
 }
 
 /// Formats nanoseconds since 1970 as a UTC timestamp, such as `2031-03-20T04:31:47Z`.
-pub(crate) fn moment(nanos: i128) -> String {
+pub(crate) fn rfc3339(nanos: i128) -> String {
     let seconds = nanos.div_euclid(NANOS_PER_SECOND);
     let (year, month, day) = date(seconds.div_euclid(SECONDS_PER_DAY));
     let second = seconds.rem_euclid(SECONDS_PER_DAY);
@@ -64,7 +64,7 @@ pub(crate) fn parse_duration(text: &str) -> Option<i128> {
     }
 }
 
-/// Parses the output of [`moment`], or a date without a time.
+/// Parses the output of [`rfc3339`], or a date without a time.
 pub(crate) fn parse_timestamp(text: &str) -> Option<i128> {
     let (date, time) = text.split_once('T').unwrap_or((text, "00:00:00Z"));
     let (sign, date) = match date.strip_prefix('-') {
@@ -83,9 +83,9 @@ pub(crate) fn parse_timestamp(text: &str) -> Option<i128> {
     Some(seconds * NANOS_PER_SECOND + second)
 }
 
-/// Parses `N` unsigned numbers separated by `between`.
-fn numbers<const N: usize>(text: &str, between: char) -> Option<[i128; N]> {
-    let numbers = text.split(between).map(|number| {
+/// Parses `N` unsigned numbers separated by `separator`.
+fn numbers<const N: usize>(text: &str, separator: char) -> Option<[i128; N]> {
+    let numbers = text.split(separator).map(|number| {
         let is_number = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
         let number = number.parse::<u32>().ok().filter(|_| is_number);
         number.map(i128::from)
@@ -129,14 +129,14 @@ mod tests {
 
     #[test]
     fn timestamps_are_formatted_as_date_and_time() {
-        let at = |seconds: i128| moment(seconds * NANOS_PER_SECOND);
+        let at = |seconds: i128| rfc3339(seconds * NANOS_PER_SECOND);
         assert_eq!(at(0), "1970-01-01T00:00:00Z");
         assert_eq!(at(951_782_400), "2000-02-29T00:00:00Z");
         assert_eq!(at(1_931_747_507), "2031-03-20T04:31:47Z");
         assert_eq!(at(4_107_542_399), "2100-02-28T23:59:59Z");
         assert_eq!(at(4_107_542_400), "2100-03-01T00:00:00Z");
-        assert_eq!(moment(-1), "1969-12-31T23:59:59.999999999Z");
-        assert_eq!(moment(1_500_000_000), "1970-01-01T00:00:01.5Z");
+        assert_eq!(rfc3339(-1), "1969-12-31T23:59:59.999999999Z");
+        assert_eq!(rfc3339(1_500_000_000), "1970-01-01T00:00:01.5Z");
     }
 
     #[test]
@@ -159,7 +159,7 @@ mod tests {
         ] {
             for nanos in [0, 1, 500_000_000] {
                 let nanos = seconds * NANOS_PER_SECOND + nanos;
-                assert_eq!(parse_timestamp(&moment(nanos)), Some(nanos));
+                assert_eq!(parse_timestamp(&rfc3339(nanos)), Some(nanos));
                 assert_eq!(parse_duration(&duration(nanos)), Some(nanos));
             }
         }

@@ -21,13 +21,13 @@ pub fn parse_action_name(text: &str) -> Result<ActionName, String> {
         let pairs = other.0.iter().zip(&name.0);
         pairs.take_while(|(one, other)| one == other).count()
     };
-    let found = known().map(|one| common(&one)).max().unwrap_or(0);
-    if found == name.0.len() || (found == 0 && !text.is_empty() && !resembles_builtin(text)) {
+    let matched = known().map(|one| common(&one)).max().unwrap_or(0);
+    if matched == name.0.len() || (matched == 0 && !text.is_empty() && !resembles_builtin(text)) {
         return Ok(name);
     }
     let mut others = known()
-        .filter(|one| common(one) == found)
-        .map(|one| ActionName(one.0[..=found].to_vec()).to_string())
+        .filter(|one| common(one) == matched)
+        .map(|one| ActionName(one.0[..=matched].to_vec()).to_string())
         .collect::<Vec<_>>();
     others.dedup();
     Err(format!("there are {}", others.join(", ")))
@@ -37,7 +37,7 @@ fn resembles_builtin(text: &str) -> bool {
     let first = text.split('.').next().unwrap_or_default();
     ["Server", "Database", "*", "all"]
         .iter()
-        .any(|ours| ours.eq_ignore_ascii_case(first))
+        .any(|builtin| builtin.eq_ignore_ascii_case(first))
 }
 
 /// Reads the name of a resource, such as `bonsaidb.shop.orders`, or `*` for everything. `\.` is a dot within a name.
@@ -167,19 +167,19 @@ pub fn resource_name_text(name: &ResourceName<'_>) -> Option<String> {
     // The name of a collection has dots of its own, everywhere else they are escaped.
     let with_escapes = |is_escaped: fn(usize) -> bool| {
         let mut text = String::new();
-        for (place, segment) in name.as_ref().iter().enumerate() {
-            let separator = if place == 0 { "" } else { "." };
+        for (index, segment) in name.as_ref().iter().enumerate() {
+            let separator = if index == 0 { "" } else { "." };
             let mut segment = segment.to_string();
-            if is_escaped(place) {
+            if is_escaped(index) {
                 segment = segment.replace('.', r"\.");
             }
             let _ = write!(text, "{separator}{segment}");
         }
         text
     };
-    let texts = [with_escapes(|place| place == 1), with_escapes(|_| true)];
-    let is_read_as = |text: &String| parse_resource_name(text).is_ok_and(|read| read == *name);
-    texts.into_iter().find(is_read_as)
+    let texts = [with_escapes(|index| index == 1), with_escapes(|_| true)];
+    let round_trips = |text: &String| parse_resource_name(text).is_ok_and(|read| read == *name);
+    texts.into_iter().find(round_trips)
 }
 
 #[cfg(test)]

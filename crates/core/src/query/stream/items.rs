@@ -25,7 +25,7 @@ pub(crate) struct PageCursor {
     flat: FlatDocuments,
     damaged: VecDeque<DamagedDocument>,
     /// The number of documents consumed.
-    taken: usize,
+    consumed: usize,
 }
 
 impl PageCursor {
@@ -40,14 +40,14 @@ impl PageCursor {
         if self
             .damaged
             .front()
-            .is_none_or(|damaged| damaged.after > self.taken)
+            .is_none_or(|damaged| damaged.after > self.consumed)
             && let Some((header, contents)) = self
                 .flat
                 .pop()
                 .map(|(header, contents)| (header, Cow::Borrowed(contents)))
                 .or_else(|| self.documents.pop_front().map(owned))
         {
-            self.taken += 1;
+            self.consumed += 1;
             let decoded = decode(&header, contents);
             return Some((Token::Document(header.id), decoded));
         }
@@ -74,27 +74,27 @@ impl PageCursor {
 
 /// The items of consecutive pages.
 pub(crate) struct Items<T> {
-    rest: PageCursor,
+    cursor: PageCursor,
     take: NextItem<T>,
     /// The initial token, valid until the first item is consumed.
-    begin: String,
+    start_token: String,
     last: Option<Token>,
     source: Source,
     epoch: u64,
 }
 
 impl<T> Items<T> {
-    /// For a view, `after` is the decoded position of the token `begin`.
+    /// For a view, `after` is the decoded position of the token `start_token`.
     pub fn new(
         take: NextItem<T>,
-        begin: String,
+        start_token: String,
         after: Option<Position>,
         (source, epoch): (Source, u64),
     ) -> Self {
         Self {
-            rest: PageCursor::default(),
+            cursor: PageCursor::default(),
             take,
-            begin,
+            start_token,
             last: after.map(Token::Mapping),
             source,
             epoch,
@@ -102,17 +102,17 @@ impl<T> Items<T> {
     }
 
     pub fn fill(&mut self, page: Page) {
-        self.rest = PageCursor {
+        self.cursor = PageCursor {
             mappings: page.mappings.into(),
             documents: page.documents.into(),
             flat: page.flat,
             damaged: page.damaged.into(),
-            taken: 0,
+            consumed: 0,
         };
     }
 
     pub fn next(&mut self) -> Option<Result<T>> {
-        let (mut token, item) = (self.take)(&mut self.rest)?;
+        let (mut token, item) = (self.take)(&mut self.cursor)?;
         if let (Token::Mapping(position), Some(Token::Mapping(previous))) = (&mut token, &self.last)
         {
             position.count_after(previous);
@@ -124,14 +124,14 @@ impl<T> Items<T> {
     pub fn token(&self) -> String {
         let last = self.last.as_ref();
         last.map_or_else(
-            || self.begin.clone(),
+            || self.start_token.clone(),
             |last| self.source.write(last, self.epoch),
         )
     }
 }
 
 crate::debug_fields!([T] self => Items<T> {
-    mappings: self.rest.mappings.len(),
-    documents: self.rest.documents.len(),
+    mappings: self.cursor.mappings.len(),
+    documents: self.cursor.documents.len(),
     token: self.token(),
 });

@@ -106,7 +106,7 @@ pub struct AsyncStream<T> {
     items: Items<T>,
     /// `None` after the last page.
     #[only(async)]
-    reading: Option<polling::Reading>,
+    pending: Option<polling::PageFuture>,
     /// `None` after the last page.
     #[only(blocking)]
     pages: Option<Box<dyn Pages>>,
@@ -119,7 +119,7 @@ impl<T> AsyncStream<T> {
         Self {
             items,
             #[only(async)]
-            reading: pages.map(polling::read),
+            pending: pages.map(polling::read),
             #[only(blocking)]
             pages,
         }

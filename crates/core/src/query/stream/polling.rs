@@ -9,10 +9,10 @@ use super::{AsyncPages, AsyncStream, Page};
 use crate::Result;
 
 /// The future of the next page. The stream owns it, which makes `next` cancel safe.
-pub(super) type Reading =
+pub(super) type PageFuture =
     Pin<Box<dyn Future<Output = Result<Option<(Page, Box<dyn AsyncPages>)>>> + Send>>;
 
-pub(super) fn read(mut pages: Box<dyn AsyncPages>) -> Reading {
+pub(super) fn read(mut pages: Box<dyn AsyncPages>) -> PageFuture {
     Box::pin(async move {
         let page = pages.next_page().await?;
         Ok(page.map(|page| (page, pages)))
@@ -30,15 +30,15 @@ impl<T> AsyncStream<T> {
             if let Some(item) = self.items.next() {
                 return Poll::Ready(Some(item));
             }
-            let Some(reading) = &mut self.reading else {
+            let Some(pending) = &mut self.pending else {
                 return Poll::Ready(None);
             };
-            let page = ready!(reading.as_mut().poll(context));
-            self.reading = None;
+            let page = ready!(pending.as_mut().poll(context));
+            self.pending = None;
             match page {
                 Ok(Some((page, pages))) => {
                     self.items.fill(page);
-                    self.reading = Some(read(pages));
+                    self.pending = Some(read(pages));
                 }
                 Ok(None) => return Poll::Ready(None),
                 Err(error) => return Poll::Ready(Some(Err(error))),

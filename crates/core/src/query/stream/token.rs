@@ -138,9 +138,11 @@ pub(crate) fn position(token: &str, source: Source) -> Result<Position> {
 /// Fails if the token was made in another epoch of the database. The empty token fits all.
 pub(crate) fn check_epoch(token: &str, epoch: u64) -> Result<()> {
     match token.rsplit('.').nth(1) {
-        Some(made_in) if u64::from_str_radix(made_in, 16) != Ok(epoch) => Err(Error::expired(
-            "the token belongs to another database, or to this one before it was restored or recreated: begin with the first page",
-        )),
+        Some(token_epoch) if u64::from_str_radix(token_epoch, 16) != Ok(epoch) => {
+            Err(Error::expired(
+                "the token belongs to another database, or to this one before it was restored or recreated: begin with the first page",
+            ))
+        }
         _ => Ok(()),
     }
 }
