@@ -27,7 +27,7 @@ pub fn parse_action_name(text: &str) -> Result<ActionName, String> {
     }
     let mut others = known()
         .filter(|one| common(one) == matched)
-        .map(|one| ActionName(one.0[..=matched].to_vec()).to_string())
+        .map(|one| ActionName(one.0.into_iter().take(matched + 1).collect()).to_string())
         .collect::<Vec<_>>();
     others.dedup();
     Err(format!("there are {}", others.join(", ")))
@@ -191,6 +191,14 @@ mod tests {
         pubsub_topic_resource_name, user_resource_name, view_resource_name,
     };
     use crate::schema::{CollectionName, Qualified, ViewName};
+
+    #[test]
+    fn action_name_with_extra_segment_is_rejected() {
+        assert_eq!(
+            parse_action_name("Database.Compact.X").unwrap_err(),
+            "there are Database.Compact"
+        );
+    }
 
     #[test]
     fn resource_names_parse_as_errors_display_them() {
