@@ -120,7 +120,7 @@ async fn a_stored_http_session_is_valid_until_it_expires() {
         let record = WebSession {
             secret_hash: fingerprint(secret),
             user: user.header.id,
-            password,
+            password_fingerprint: password,
             expires_at,
         };
         record.push_into_async(&store.records).await.unwrap();
