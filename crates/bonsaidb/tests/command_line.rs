@@ -553,3 +553,15 @@ async fn only_a_server_without_a_connection_is_unreachable() {
     let list = ["ws://localhost:1", "admin", "user", "list"];
     assert_eq!(run(folder.path(), &list, "").status.code(), Some(6));
 }
+
+/// Regression: the error advised to delete the database, and that command failed with the same error.
+#[test]
+fn the_servers_own_database_can_be_deleted_once_it_is_lost() {
+    let folder = tempfile::tempdir().unwrap();
+    let delete = |name| error(folder.path(), &["delete-database", name], "");
+    assert!(delete("_hosted").contains("no database"));
+    std::fs::remove_file(folder.path().join("db.bonsaidb/_hosted/data.redb")).unwrap();
+    assert!(delete("other").contains("_hosted is missing"));
+    lines(folder.path(), &["delete-database", "_hosted"], "");
+    assert!(delete("other").contains("no database `other`"));
+}

@@ -9,9 +9,10 @@ use bonsaidb_client::fabruic::Certificate;
 use bonsaidb_client::url::Url;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::boxed;
+use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
-use bonsaidb_server::Server;
+use bonsaidb_server::{HOSTED, Server};
 
 use crate::command::Command;
 use crate::failure::{USAGE, failure, unwrap_backend};
@@ -133,6 +134,13 @@ impl Invocation {
             .downcast_ref()
             .and_then(bonsaidb_local::Error::folder_in_use);
         let Some(folder) = folder else {
+            // A server does not open if its own database is lost or damaged, so the plain storage deletes that.
+            if matches!(&command, Command::Documents(command) if command.deletes(HOSTED)) {
+                let storage =
+                    AsyncStorage::open(application.storage_configuration().await?).await?;
+                let storage = self.login.apply(storage).await?;
+                return Ok(storage.delete_database(HOSTED).await?);
+            }
             return Err(error);
         };
         let address = Address::of_folder(folder).await.ok_or(error)?;

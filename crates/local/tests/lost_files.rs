@@ -169,6 +169,27 @@ fn crashed() -> tempfile::TempDir {
     crashed
 }
 
+/// Regression: blank segments passed for ones whose creation a crash had interrupted, which silently lost the last transactions.
+#[test]
+fn a_crashed_storage_does_not_open_with_an_emptied_wal() {
+    for zeros in [0, 1 << 20] {
+        let folder = crashed();
+        for segment in fs::read_dir(folder.path().join("_log")).unwrap() {
+            fs::write(segment.unwrap().path(), vec![0; zeros]).unwrap();
+        }
+        let error = open(folder.path()).unwrap_err().to_string();
+        assert!(error.contains("_log is missing or incomplete"), "{error}");
+
+        let configuration = StorageConfiguration::new(folder.path()).accept_missing_log(true);
+        let storage = Storage::recover(configuration.with_schema::<Note>().unwrap()).unwrap();
+        let db = storage.create_database::<Note>("notes", true).unwrap();
+        Note.push_into(&db).unwrap();
+        let again = tempfile::tempdir().unwrap();
+        copy_folder(folder.path(), again.path()).unwrap();
+        assert_eq!(count(&open(again.path()).unwrap(), "notes"), 1);
+    }
+}
+
 /// Regression: a start without the file treated the database as deleted, and dropped its WAL records.
 #[test]
 fn a_file_that_is_put_back_after_a_crash_gets_its_last_writes() {

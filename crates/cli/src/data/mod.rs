@@ -180,6 +180,10 @@ impl DataCommand {
         }
     }
 
+    pub(crate) fn deletes(&self, database: &str) -> bool {
+        matches!(&self.action, Action::DeleteDatabase { name } if name == database)
+    }
+
     pub(crate) const fn is_shell(&self) -> bool {
         matches!(self.action, Action::Shell)
     }

@@ -46,6 +46,8 @@ use self::write::Writer;
 use crate::Error;
 use serde::Deserialize;
 
+const LOSSY_FORM: &str = "a field cannot hold its `$number` or `$some`: to store that object literally, write it as a `$map`";
+
 /// A deserialized value, and the input fields that it ignored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Read<T> {
@@ -150,7 +152,9 @@ pub(crate) fn patch_erased(
         patch::escape(patch, &mut literal).map_err(invalid)?;
         applied = apply(Json::parse(&literal)?, Absent::Unchanged, slot).or(applied);
     }
-    let (mut unknown, _) = applied?;
+    let (mut unknown, true) = applied? else {
+        return Err(invalid(LOSSY_FORM));
+    };
     if unknown.is_none() && patch.as_str().contains("null") {
         let probed = apply(patch, Absent::BecomesNull, &mut *slot.scratch());
         unknown = probed.ok().and_then(|(unknown, _)| unknown);
@@ -208,6 +212,7 @@ fn read_in<'de>(json: Json<'de>, slot: &mut dyn Slot) -> Result<Reading<'de>, Er
         if slot.read(&literal, json).is_ok() {
             return Ok(literal);
         }
+        return result.and_then(|()| Err(invalid(LOSSY_FORM)));
     }
     result.map(|()| reading)
 }

@@ -353,3 +353,21 @@ fn syntax_errors_are_those_of_serde_json() {
         );
     }
 }
+
+/// Regression: the form became `null` when another field kept the document from being read literally.
+#[test]
+fn a_form_that_its_field_cannot_hold_is_refused() {
+    #[derive(Debug, Default, Serialize, Deserialize)]
+    struct Mixed {
+        float: f64,
+        free: Value,
+    }
+
+    let json = br#"{"float": {"$number": "inf"}, "free": {"$number": "inf"}}"#;
+    for result in [
+        read(json).map(|read| read.value),
+        patch(&Mixed::default(), json),
+    ] {
+        assert!(result.unwrap_err().to_string().contains("cannot hold"));
+    }
+}

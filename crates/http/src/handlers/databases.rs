@@ -36,7 +36,8 @@ struct NewDatabase {
 pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let new = serde_json::from_slice::<NewDatabase>(&context.request.body);
     let new = new.map_err(Error::invalid_json)?;
-    let schema = new.schema.parse::<SchemaName>().map_err(Error::from)?;
+    let invalid = |_| Problem::invalid("a schema is named like `private.notes`");
+    let schema = new.schema.parse::<SchemaName>().map_err(invalid)?;
     let created = context.storage.create_sharded_database_with_schema(
         &new.name,
         schema,

@@ -95,7 +95,8 @@ impl Wal {
         group_bytes: usize,
     ) -> Result<Self> {
         let recovered = replay::recover(folder)?;
-        let retention = Arc::new(Mutex::new(Retention::new(recovered.segments)));
+        let retention = Retention::new(recovered.segments, recovered.blank);
+        let retention = Arc::new(Mutex::new(retention));
         let segment_bytes = segment_bytes.max(SEGMENT_BYTES_MIN) as u64;
 
         let writer = Writer::new(folder, segment_bytes, recovered.end, &retention);
@@ -113,9 +114,9 @@ impl Wal {
         })
     }
 
-    /// Returns whether any segment exists.
+    /// Returns whether any segment has a header.
     pub(crate) fn exists(&self) -> bool {
-        lock(&self.retention).last() > 0
+        lock(&self.retention).last_with_header().is_some()
     }
 
     /// Removes the segments before this one, durably, unless some database needs them. Returns whether they were

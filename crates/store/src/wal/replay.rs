@@ -29,6 +29,8 @@ pub(super) struct Recovered {
     pub(super) streams: HashMap<StreamId, RecoveredStream>,
     /// All segment files, including empty ones.
     pub(super) segments: BTreeMap<u64, LastRecords>,
+    /// The segments without a header: a crash has interrupted their creation, or they were emptied.
+    pub(super) blank: Vec<u64>,
     /// The position after the last valid group.
     pub(super) end: Position,
     /// Whether there were later segments, which are missing.
@@ -72,6 +74,8 @@ pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered> {
         recovered.segments.insert(id, LastRecords::new());
         if let Some(segment) = open(folder, id)? {
             readable.insert(id, segment);
+        } else {
+            recovered.blank.push(id);
         }
     }
     let mut path = Vec::new();

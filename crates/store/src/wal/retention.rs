@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! 1. A segment is purged only when all its records are checkpointed or belong to deleted databases.
-//! 2. Segments are purged oldest first, and never the current one.
+//! 2. Segments are purged oldest first, and never the last one with a header, which proves that the WAL was not lost.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Weak;
@@ -17,6 +17,8 @@ const SEGMENTS_MAX: usize = 3;
 #[derive(Default)]
 pub(super) struct Retention {
     segments: BTreeMap<u64, LastRecords>,
+    /// The segments that recovery found without a header.
+    blank: Vec<u64>,
     streams: HashMap<StreamId, StreamState>,
     /// Whether all databases with recovered records were opened.
     all_known: bool,
@@ -38,9 +40,10 @@ struct StreamState {
 }
 
 impl Retention {
-    pub(super) fn new(segments: BTreeMap<u64, LastRecords>) -> Self {
+    pub(super) fn new(segments: BTreeMap<u64, LastRecords>, blank: Vec<u64>) -> Self {
         Self {
             segments,
+            blank,
             ..Self::default()
         }
     }
@@ -158,6 +161,11 @@ impl Retention {
         self.segments.last_key_value().map_or(0, |(id, _)| *id)
     }
 
+    pub(super) fn last_with_header(&self) -> Option<u64> {
+        let mut ids = self.segments.keys().copied();
+        ids.rfind(|id| !self.blank.contains(id))
+    }
+
     fn is_needed(&self, marks: &LastRecords) -> bool {
         marks
             .iter()
@@ -175,17 +183,14 @@ impl Retention {
     /// Forgets and returns the obsolete segments, except the current one.
     pub(super) fn purge(&mut self) -> Vec<u64> {
         let mut purged = Vec::new();
-        while self.segments.len() > 1
-            && let Some((&id, marks)) = self.segments.first_key_value()
+        while let Some((&id, marks)) = self.segments.first_key_value()
+            && Some(id) < self.last_with_header()
             && !self.is_needed(marks)
         {
             self.segments.remove(&id);
             purged.push(id);
         }
-        debug_assert!(
-            !self.segments.is_empty() || purged.is_empty(),
-            "2: the current segment was purged"
-        );
+
         purged
     }
 
@@ -268,10 +273,22 @@ mod tests {
     #[test]
     fn records_of_unknown_streams_are_kept_until_all_databases_are_known() {
         let marks = LastRecords::from([(StreamId(7), 1)]);
-        let mut retention = Retention::new(BTreeMap::from([(1, marks), (2, LastRecords::new())]));
+        let mut retention = Retention::new(
+            BTreeMap::from([(1, marks), (2, LastRecords::new())]),
+            Vec::new(),
+        );
         assert!(retention.purge().is_empty());
         assert!(retention.is_any_needed());
         retention.mark_all_known();
         assert_eq!(retention.purge(), [1]);
+    }
+
+    #[test]
+    fn a_blank_segment_does_not_replace_the_last_header() {
+        let segments = [1, 2, 3].map(|id| (id, LastRecords::new()));
+        let mut retention = Retention::new(segments.into(), vec![3]);
+        assert_eq!(retention.purge(), [1]);
+        retention.begin(4);
+        assert_eq!(retention.purge(), [2, 3]);
     }
 }
