@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use bonsaidb_core::Error;
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::connection::{HasSession, ViewQuery};
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::request::{Needs, Request, Response};
 use bonsaidb_core::schema::Collection;
 use bonsaidb_core::transaction::{OperationResult, Transaction};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::DeletionRetries;
 use bonsaidb_engine::write::Restored;
 use bonsaidb_local::node_support::LocalService;
@@ -29,7 +29,7 @@ pub(crate) struct Writer<'a> {
 
 impl Writer<'_> {
     /// Executes a request whose scope is the leader.
-    pub async fn call(&self, request: Request) -> Result<Response, Error> {
+    pub async fn call(&self, request: Request) -> Result<Response> {
         Ok(match request {
             Request::Transaction(documents) => self.apply(documents).await?.into(),
             Request::TransactionWithKeys(documents, keys) => {
@@ -102,7 +102,7 @@ impl Writer<'_> {
         .await
     }
 
-    async fn apply(&self, documents: Transaction) -> Result<Vec<OperationResult>, Error> {
+    async fn apply(&self, documents: Transaction) -> Result<Vec<OperationResult>> {
         if documents.operations.is_empty() {
             return Ok(Vec::new());
         }
@@ -111,7 +111,7 @@ impl Writer<'_> {
     }
 
     /// Finds the documents on a replica, and has the leader delete them unless one has changed since.
-    async fn delete_selected(&self, query: ViewQuery) -> Result<u64, Error> {
+    async fn delete_selected(&self, query: ViewQuery) -> Result<u64> {
         // Each attempt is another transaction, and needs its own token.
         let reader = Reader::new(self.peers, self.local).current();
         let local = &self

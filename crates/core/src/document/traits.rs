@@ -77,16 +77,16 @@ macro_rules! document {
                 AnyHeader::Serialized(self.header.clone())
             }
 
-            fn set_header(&mut self, header: Header) -> Result<(), Error> {
+            fn set_header(&mut self, header: Header) -> Result<()> {
                 self.header = header;
                 Ok(())
             }
 
-            fn bytes(&self) -> Result<Vec<u8>, Error> {
+            fn bytes(&self) -> Result<Vec<u8>> {
                 Ok(self.contents.to_vec())
             }
 
-            fn contents(&self) -> Result<C::Contents, Error>
+            fn contents(&self) -> Result<C::Contents>
             where
                 C: SerializedCollection,
             {
@@ -95,7 +95,7 @@ macro_rules! document {
                 })
             }
 
-            fn set_contents(&mut self, contents: C::Contents) -> Result<(), Error>
+            fn set_contents(&mut self, contents: C::Contents) -> Result<()>
             where
                 C: SerializedCollection,
             {
@@ -105,7 +105,7 @@ macro_rules! document {
         }
 
         impl<$($lifetime)?> HasHeader for $document {
-            fn header(&self) -> Result<Header, Error> {
+            fn header(&self) -> Result<Header> {
                 Ok(self.header.clone())
             }
         }
@@ -139,10 +139,7 @@ impl BorrowedDocument<'_> {
     ///
     /// [`Error::Other`] of origin `key serialization` or `serialization`,
     /// [`Error::DocumentIdTooLong`].
-    pub fn with_contents<C, PrimaryKey>(
-        id: &PrimaryKey,
-        contents: &C::Contents,
-    ) -> Result<Self, Error>
+    pub fn with_contents<C, PrimaryKey>(id: &PrimaryKey, contents: &C::Contents) -> Result<Self>
     where
         C: SerializedCollection,
         PrimaryKey: KeyEncoding<C::PrimaryKey> + ?Sized,
@@ -162,15 +159,11 @@ pub trait OwnedDocuments {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization` or `key serialization`.
-    fn collection_documents<C: SerializedCollection>(
-        &self,
-    ) -> Result<Vec<CollectionDocument<C>>, Error>;
+    fn collection_documents<C: SerializedCollection>(&self) -> Result<Vec<CollectionDocument<C>>>;
 }
 
 impl OwnedDocuments for [OwnedDocument] {
-    fn collection_documents<C: SerializedCollection>(
-        &self,
-    ) -> Result<Vec<CollectionDocument<C>>, Error> {
+    fn collection_documents<C: SerializedCollection>(&self) -> Result<Vec<CollectionDocument<C>>> {
         self.iter().map(CollectionDocument::try_from).collect()
     }
 }

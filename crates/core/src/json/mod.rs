@@ -43,7 +43,7 @@ use self::patch::Absent;
 use self::read::{Mode, Reading};
 pub(crate) use self::slot::{Slot, Writable};
 use self::write::Writer;
-use crate::Error;
+use crate::{Error, Result};
 use serde::Deserialize;
 
 const LOSSY_FORM: &str = "a field cannot hold its `$number` or `$some`: to store that object literally, write it as a `$map`";
@@ -62,7 +62,7 @@ pub struct Read<T> {
 /// # Errors
 ///
 /// [`Error::InvalidJson`] if the value's `Serialize` fails.
-pub fn write<T: Serialize + DeserializeOwned>(value: &T, json: &mut Vec<u8>) -> Result<(), Error> {
+pub fn write<T: Serialize + DeserializeOwned>(value: &T, json: &mut Vec<u8>) -> Result<()> {
     write_erased(value, &mut None::<T>, json)
 }
 
@@ -70,7 +70,7 @@ pub(crate) fn write_erased(
     value: &dyn Writable,
     scratch: &mut dyn Slot,
     json: &mut Vec<u8>,
-) -> Result<(), Error> {
+) -> Result<()> {
     let start = json.len();
     let mut writer = Writer::new(json);
     value.write(&mut writer).map_err(invalid)?;
@@ -93,14 +93,14 @@ pub(crate) fn write_erased(
 /// # Errors
 ///
 /// [`Error::InvalidJson`], which names the field at fault.
-pub fn read<T: Serialize + DeserializeOwned>(json: &[u8]) -> Result<Read<T>, Error> {
+pub fn read<T: Serialize + DeserializeOwned>(json: &[u8]) -> Result<Read<T>> {
     let mut slot = None;
     let ignored = read_erased(json, &mut slot)?;
     let value = slot.expect("a successful read fills the slot");
     Ok(Read { value, ignored })
 }
 
-pub(crate) fn read_erased(json: &[u8], slot: &mut dyn Slot) -> Result<Vec<String>, Error> {
+pub(crate) fn read_erased(json: &[u8], slot: &mut dyn Slot) -> Result<Vec<String>> {
     let json = Json::parse(json)?;
     let reading = read_in(json, slot)?;
     reading.find_dropped(json, slot);
@@ -112,7 +112,7 @@ pub(crate) fn read_erased(json: &[u8], slot: &mut dyn Slot) -> Result<Vec<String
 /// # Errors
 ///
 /// The errors of [`read()`].
-pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
+pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T> {
     let reading = Reading::new(Mode::Literal);
     T::deserialize(reading.root(Json::parse(json)?)).map_err(|error| reading.explain(&error))
 }
@@ -123,17 +123,13 @@ pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
 /// # Errors
 ///
 /// The errors of [`read()`], also if the patch sets a field that the type does not have.
-pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result<T, Error> {
+pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result<T> {
     let mut slot = None;
     patch_erased(value, patch, &mut slot)?;
     Ok(slot.expect("a successful patch fills the slot"))
 }
 
-pub(crate) fn patch_erased(
-    value: &dyn Writable,
-    patch: &[u8],
-    slot: &mut dyn Slot,
-) -> Result<(), Error> {
+pub(crate) fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Slot) -> Result<()> {
     let (patch, mut before, mut literal) = (Json::parse(patch)?, Vec::new(), Vec::new());
     write_erased(value, slot, &mut before)?;
     let apply = |patch, absent, slot: &mut dyn Slot| {
@@ -170,11 +166,11 @@ pub(crate) fn patch_erased(
 /// # Errors
 ///
 /// [`Error::InvalidRequest`], with the field that was probably meant.
-pub fn check_path<T: Serialize + DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
+pub fn check_path<T: Serialize + DeserializeOwned>(path: &[Segment]) -> Result<()> {
     check_path_erased(path, &mut None::<T>)
 }
 
-pub(crate) fn check_path_erased(path: &[Segment], slot: &mut dyn Slot) -> Result<(), Error> {
+pub(crate) fn check_path_erased(path: &[Segment], slot: &mut dyn Slot) -> Result<()> {
     // Deserialize a value that has only this path. The type passes its field names to the deserializer at each level.
     let probe = path
         .iter()
@@ -204,7 +200,7 @@ pub(crate) fn check_path_erased(path: &[Segment], slot: &mut dyn Slot) -> Result
 }
 
 /// Interprets the forms in `json` if the type can hold their values, and otherwise reads them as plain objects.
-fn read_in<'de>(json: Json<'de>, slot: &mut dyn Slot) -> Result<Reading<'de>, Error> {
+fn read_in<'de>(json: Json<'de>, slot: &mut dyn Slot) -> Result<Reading<'de>> {
     let reading = Reading::new(Mode::Forms);
     let result = slot.read(&reading, json);
     if reading.has_forms.get() && !(result.is_ok() && holds_forms(slot, &reading)) {

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use super::node::Json;
 use super::read::{Reader, Reading};
 use super::write::Writer;
-use crate::Error;
+use crate::Result;
 
 /// A value that can be written as JSON.
 pub(crate) trait Writable {
@@ -30,11 +30,7 @@ pub(crate) trait Slot {
 }
 
 impl dyn Slot + '_ {
-    pub(super) fn read<'de>(
-        &mut self,
-        reading: &Reading<'de>,
-        json: Json<'de>,
-    ) -> Result<(), Error> {
+    pub(super) fn read<'de>(&mut self, reading: &Reading<'de>, json: Json<'de>) -> Result<()> {
         self.fill(reading.root(json))
             .map_err(|error| reading.explain(&error))
     }

@@ -443,7 +443,7 @@ where
 }
 
 /// Fails if the contents have a version after `known`.
-fn check_version(data: &[u8], known: u16) -> Result<(), Error> {
+fn check_version(data: &[u8], known: u16) -> Result<()> {
     let (version, _) = versions::split(data);
     if version > known {
         let newer = versions::VersionError::newer(version, known);

@@ -1,7 +1,7 @@
 //! The implementations of the connection traits for `AsyncDatabase`, the embedded async handle.
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncPages, Selection};
 use bonsaidb_core::handle::{AsyncDatabaseHandle, AsyncPubSubHandle, PubSubHandle};
 use bonsaidb_core::request::{AsyncService, Request, Response};
@@ -21,7 +21,7 @@ impl AsyncDatabase {
 
 #[async_trait]
 impl AsyncService for AsyncDatabase {
-    async fn call(&self, request: Request) -> Result<Response, Error> {
+    async fn call(&self, request: Request) -> Result<Response> {
         match self.database.try_inline(request) {
             Inline::Executed(result, None) => result,
             Inline::Executed(result, Some(commit)) => commit.await.map(|()| result)?,
@@ -32,11 +32,7 @@ impl AsyncService for AsyncDatabase {
         }
     }
 
-    async fn scan(
-        &self,
-        selection: Selection,
-        page_bytes: usize,
-    ) -> Result<Box<dyn AsyncPages>, Error> {
+    async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         crate::span::instrument(
             "scan",
             &self.database.state.name,
@@ -59,7 +55,7 @@ impl AsyncDatabaseHandle for AsyncDatabase {
 impl AsyncPubSubHandle for AsyncDatabase {
     type Subscription = Subscriber;
 
-    async fn subscription(&self) -> Result<Subscriber, Error> {
+    async fn subscription(&self) -> Result<Subscriber> {
         self.database.subscription()
     }
 }

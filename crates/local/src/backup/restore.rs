@@ -23,7 +23,7 @@ use crate::config::{BackupProgress, ProgressReporter};
 use crate::database_name::check_database_name;
 use crate::kv::Entry;
 use crate::shards::{self, Part};
-use crate::{Database, Error, Storage};
+use crate::{Database, Error, Result, Storage};
 
 /// The batch size for a new database.
 const BATCH_BYTES: usize = 8 << 20;
@@ -107,8 +107,8 @@ pub fn restore_all<T>(
     storage: &Storage,
     databases: Vec<RestoreSource<T>>,
     options: &RestoreOptions,
-    mut fill: impl FnMut(&T, &mut RestoreWriter<'_>) -> Result<(), Error>,
-) -> Result<(), Error> {
+    mut fill: impl FnMut(&T, &mut RestoreWriter<'_>) -> Result<()>,
+) -> Result<()> {
     // All databases are validated before any is restored.
     for selected in select(storage, databases, options)? {
         let (name, parts) = (&selected.name, &selected.parts);
@@ -206,7 +206,7 @@ impl RestoreWriter<'_> {
         id: DocumentId,
         revision: u32,
         contents: Vec<u8>,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if *collection == admin::Database::collection_name() {
             return Ok(()); // Creating the databases rebuilds the catalog.
         }
@@ -218,7 +218,7 @@ impl RestoreWriter<'_> {
     }
 
     /// Adds an entry of the key-value store, given by the key of its row.
-    pub fn add_key(&mut self, row: &[u8], entry: Entry) -> Result<(), Error> {
+    pub fn add_key(&mut self, row: &[u8], entry: Entry) -> Result<()> {
         let has_expired = entry.has_expired(Timestamp::now());
         let Some((namespace, key)) = split_row_key(row).filter(|_| !has_expired) else {
             return Ok(());
@@ -236,7 +236,7 @@ impl RestoreWriter<'_> {
         self.added(bytes)
     }
 
-    fn added(&mut self, bytes: usize) -> Result<(), Error> {
+    fn added(&mut self, bytes: usize) -> Result<()> {
         self.bytes += bytes + OPERATION_BYTES;
         let batch_bytes = BATCH_BYTES.min(self.database.state.store.memory().bytes() / 16);
         if (self.is_new || self.database.shards() > 1) && self.bytes >= batch_bytes {
@@ -250,7 +250,7 @@ impl RestoreWriter<'_> {
     }
 
     /// Commits the pending batch durably.
-    fn insert(&mut self) -> Result<(), Error> {
+    fn insert(&mut self) -> Result<()> {
         self.reporter.check()?;
         let (mut documents, keys) = (take(&mut self.documents), take(&mut self.keys));
         self.bytes = 0;
@@ -277,7 +277,7 @@ impl RestoreWriter<'_> {
 
 impl Database {
     /// Inserts restored documents into their shards, in one transaction for each.
-    fn restore_to_shards(&self, documents: Transaction, restored: Restored) -> Result<(), Error> {
+    fn restore_to_shards(&self, documents: Transaction, restored: Restored) -> Result<()> {
         let counters = restored
             .counters
             .into_iter()
@@ -312,7 +312,7 @@ impl Database {
         documents: Transaction,
         keys: KeyTransaction,
         restored: Restored,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         if documents.operations.is_empty()
             && keys.operations.is_empty()
             && restored.counters.is_empty()
@@ -331,7 +331,7 @@ impl Database {
         documents: &Transaction,
         keys: &KeyTransaction,
         restored: &Restored,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let write = Write {
             operations: &documents.operations,
             kv: Some(keys),
@@ -346,8 +346,8 @@ impl Database {
 fn create_filled<T>(
     storage: &Storage,
     selected: &Selected<T>,
-    mut fill: impl FnMut(Part, &Database) -> Result<(), Error>,
-) -> Result<bool, Error> {
+    mut fill: impl FnMut(Part, &Database) -> Result<()>,
+) -> Result<bool> {
     let (name, schema, shards) = (&selected.name, &selected.schema, selected.shards);
     check_database_name(storage, name)?;
     let mut staged = StagedDatabase::new(storage.catalog());

@@ -9,9 +9,9 @@ use bonsaidb_engine::update_tables;
 use super::rebuild::holds_documents;
 use super::staging::is_unfinished;
 use super::{Catalog, CatalogEntry};
-use crate::Error;
 use crate::host::{Host, REPLICATION};
 use crate::shards::{self, Part, unsupported};
+use crate::{Error, Result};
 
 /// The result of [`Catalog::create`].
 pub enum Creation {
@@ -25,7 +25,7 @@ pub enum Creation {
 
 impl<H: Host> Catalog<'_, H> {
     /// Fails if `shards` is given, and an existing database has another number.
-    pub fn check_shards(&self, name: &str, shards: Option<u16>) -> Result<(), Error> {
+    pub fn check_shards(&self, name: &str, shards: Option<u16>) -> Result<()> {
         if let Some(shards) = shards
             && let stored = self.shard_count(name)?
             && stored != shards
@@ -36,7 +36,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Creates the files of all parts, and then their entries. In a cluster, it only places them.
-    pub fn create(&self, name: &str, schema: &SchemaName, shards: u16) -> Result<Creation, Error> {
+    pub fn create(&self, name: &str, schema: &SchemaName, shards: u16) -> Result<Creation> {
         let (registry, store) = (self.registry, &self.registry.store);
         let schematic = registry.schema(schema)?;
         let is_encrypted = registry.encryption.applies_to(&schematic);
@@ -79,7 +79,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Deletes the files that an interrupted creation left under `name` and its shards. Fails if they hold documents.
-    pub(super) fn remove_leftovers(&self, name: &str) -> Result<(), Error> {
+    pub(super) fn remove_leftovers(&self, name: &str) -> Result<()> {
         let store = &self.registry.store;
         if store.find_case_variant(name)?.is_some() {
             return Err(name_taken(name));
@@ -103,7 +103,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Deletes a database and its shards, outside of a cluster.
-    pub(crate) fn delete(&self, name: &str) -> Result<(), Error> {
+    pub(crate) fn delete(&self, name: &str) -> Result<()> {
         self.delete_files(name, true, &|| {
             let shards = Part::all(self.shard_count(name)?).skip(1);
             self.delete_shards(name, &shards.collect::<Vec<_>>())
@@ -111,7 +111,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Nests the deletions, so that all files are marked when one transaction removes all entries.
-    fn delete_shards(&self, name: &str, shards: &[Part]) -> Result<(), Error> {
+    fn delete_shards(&self, name: &str, shards: &[Part]) -> Result<()> {
         match shards.split_first() {
             Some((first, rest)) => {
                 self.delete_files(&first.name(name), false, &|| self.delete_shards(name, rest))
@@ -121,7 +121,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Deletes this node's files of a database, whatever the catalog says.
-    pub fn delete_replica(&self, name: &str) -> Result<(), Error> {
+    pub fn delete_replica(&self, name: &str) -> Result<()> {
         self.delete_files(name, false, &|| Ok(()))
     }
 
@@ -130,8 +130,8 @@ impl<H: Host> Catalog<'_, H> {
         &self,
         name: &str,
         must_be_listed: bool,
-        commit: &dyn Fn() -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        commit: &dyn Fn() -> Result<()>,
+    ) -> Result<()> {
         let (store, slot) = (&self.registry.store, self.registry.slots.get(name));
         let mut state = slot.lock();
         if must_be_listed {
@@ -152,7 +152,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 
     /// Completes interrupted deletions, releases the WAL of deleted databases, and replays key-value journals.
-    pub(crate) fn recover_from_crash(&self) -> Result<(), Error> {
+    pub(crate) fn recover_from_crash(&self) -> Result<()> {
         let store = &self.registry.store;
         store.finish_deletions(|name| self.contains(name))?;
         // A node has no files of databases that have moved, and gets lost ones from its peers.

@@ -13,9 +13,9 @@ use bonsaidb_core::circulate::flume::{self, Receiver};
 use bonsaidb_core::connection::SensitiveString;
 
 pub(crate) use self::limiter::{Account, LoginLimiter};
-use crate::Error;
 use crate::config::{ArgonConfiguration, ArgonParams, TimedArgonParams};
 use crate::jobs::Jobs;
+use crate::{Error, Result};
 
 /// The longest password, in bytes.
 pub const PASSWORD_BYTES_MAX: usize = 4_096;
@@ -70,7 +70,7 @@ impl Passwords {
     pub fn hash(
         self: &Arc<Self>,
         password: SensitiveString,
-    ) -> Result<Receiver<Result<SensitiveString, Error>>, Error> {
+    ) -> Result<Receiver<Result<SensitiveString>>> {
         let max = PASSWORD_BYTES_MAX;
         if password.len() > max {
             return Err(failed(format!("a password may have at most {max} bytes")));
@@ -92,7 +92,7 @@ impl Passwords {
         password: SensitiveString,
         stored: Option<SensitiveString>,
         is_real: bool,
-    ) -> Receiver<Result<Verification, Error>> {
+    ) -> Receiver<Result<Verification>> {
         let is_wrong = |checked: &Result<Verification, _>| {
             checked.as_ref().is_ok_and(|checked| !checked.is_correct)
         };
@@ -176,7 +176,7 @@ impl Passwords {
         self.jobs.spawn(move || drop(this.params()));
     }
 
-    fn params(&self) -> Result<Params, Error> {
+    fn params(&self) -> Result<Params> {
         let timed = match &self.configuration.params {
             ArgonParams::Params(params) => return params.build().map_err(failed),
             ArgonParams::Timed(timed) => timed,
@@ -187,7 +187,7 @@ impl Passwords {
         Ok(self.calibrated.get().cloned().unwrap_or_default())
     }
 
-    fn hashed(&self, password: &SensitiveString) -> Result<SensitiveString, Error> {
+    fn hashed(&self, password: &SensitiveString) -> Result<SensitiveString> {
         let params = self.params()?;
         let mut salt = [0; 16];
         getrandom::fill(&mut salt).map_err(failed)?;
@@ -203,7 +203,7 @@ impl Passwords {
     }
 
     /// Finds the number of iterations that take the wanted time.
-    fn calibrate(&self, timed: &TimedArgonParams) -> Result<Params, Error> {
+    fn calibrate(&self, timed: &TimedArgonParams) -> Result<Params> {
         let mut iterations = ITERATIONS_MIN;
         loop {
             let params = Params::new(timed.ram_per_hasher / 1024, iterations, timed.lanes, None);

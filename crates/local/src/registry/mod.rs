@@ -23,11 +23,11 @@ use relays::{OpenRelay, Relays};
 pub use slots::Slot;
 use slots::Slots;
 
-use crate::Error;
 use crate::config::{ProgressListener, StorageConfiguration};
 use crate::encryption_policy::EncryptionPolicy;
 use crate::shards::{self, unsupported};
 use crate::sync::lock;
+use crate::{Error, Result};
 
 /// The open databases of a storage. Dropping it stops their background work, and flushes them.
 pub struct Registry {
@@ -57,7 +57,7 @@ impl Registry {
         options: EngineOptions,
         configuration: &StorageConfiguration,
         on_admin_change: Arc<dyn Fn() + Send + Sync>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self> {
         let (mut schemas, admin) = (configuration.schemas.clone(), Arc::new(Admin::schematic()?));
         schemas.insert(admin.name.clone(), Arc::clone(&admin));
         let registry = Self {
@@ -78,7 +78,7 @@ impl Registry {
         Ok(registry)
     }
 
-    pub fn register_schema(&self, schematic: Schematic) -> Result<(), Error> {
+    pub fn register_schema(&self, schematic: Schematic) -> Result<()> {
         let mut schemas = lock(&self.schemas);
         if schemas.contains_key(&schematic.name) {
             return Err(core::Error::SchemaAlreadyRegistered(schematic.name).into());
@@ -87,7 +87,7 @@ impl Registry {
         Ok(())
     }
 
-    pub fn schema(&self, name: &SchemaName) -> Result<Arc<Schematic>, Error> {
+    pub fn schema(&self, name: &SchemaName) -> Result<Arc<Schematic>> {
         lock(&self.schemas)
             .get(name)
             .cloned()
@@ -95,7 +95,7 @@ impl Registry {
     }
 
     /// Returns the schema of a database. A read-only storage derives an unregistered one from the stored descriptions.
-    pub fn schema_of(&self, database: &str, name: &SchemaName) -> Result<Arc<Schematic>, Error> {
+    pub fn schema_of(&self, database: &str, name: &SchemaName) -> Result<Arc<Schematic>> {
         match self.schema(name) {
             Err(_) if self.options.read_only && self.store.database_exists(database)? => {
                 let snapshot = self.store.database(database)?.snapshot()?;
@@ -159,7 +159,7 @@ impl Registry {
         outdated: Option<&Arc<OpenDatabase>>,
         name: &str,
         schematic: &Arc<Schematic>,
-    ) -> Result<Arc<OpenDatabase>, Error> {
+    ) -> Result<Arc<OpenDatabase>> {
         let mut options = self.options.clone();
         options.id_filter = shards::name::shard(name)
             .map(|part| Arc::new(move |id: &DocumentId| id.shard(part.shards) == part.number) as _);
@@ -225,7 +225,7 @@ impl Registry {
     }
 
     /// Returns the shard layout of a database. Fails if the database is or has a shard, and its schema forbids that.
-    fn layout(&self, name: &str, schematic: &Schematic) -> Result<Option<Arc<Layout>>, Error> {
+    fn layout(&self, name: &str, schematic: &Schematic) -> Result<Option<Arc<Layout>>> {
         if name == ADMIN_DATABASE_NAME {
             return Ok(None);
         }
@@ -238,7 +238,7 @@ impl Registry {
     }
 
     /// Stops background work, flushes all databases and closes the store.
-    pub fn close(&self) -> Result<(), Error> {
+    pub fn close(&self) -> Result<()> {
         let open = self.stop();
         let mut flushed = Ok(());
         for database in &open {

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
-use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Page, Pages, Selection};
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::request::{Needs, Request, Response, Service};
 use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::{Error, Result};
 #[cfg(feature = "async")]
 use bonsaidb_core::{connection::AsyncPages, request::AsyncService, request::Effect};
 use bonsaidb_macros::twin;
@@ -37,7 +37,7 @@ pub(super) struct AsyncAuthorize<'a>(pub &'a super::LocalService, pub &'a dyn As
 #[twin(optional)]
 #[async_trait]
 impl AsyncService for AsyncAuthorize<'_> {
-    async fn call(&self, request: Request) -> Result<Response, Error> {
+    async fn call(&self, request: Request) -> Result<Response> {
         let Self(database, inner) = *self;
         #[only(blocking)]
         check(database, &request)?;
@@ -62,11 +62,7 @@ impl AsyncService for AsyncAuthorize<'_> {
         response.map_err(|error| redact(database, error))
     }
 
-    async fn scan(
-        &self,
-        selection: Selection,
-        page_bytes: usize,
-    ) -> Result<Box<dyn AsyncPages>, Error> {
+    async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         let Self(database, inner) = *self;
         database.check(selection.needs())?;
         let pages = inner.scan(selection.clone(), page_bytes).await;
@@ -89,7 +85,7 @@ struct AuthorizedPages<P> {
 }
 
 impl<P> AuthorizedPages<P> {
-    fn check(&self, page: Option<Page>) -> Result<Option<Page>, Error> {
+    fn check(&self, page: Option<Page>) -> Result<Option<Page>> {
         self.database.check(self.selection.needs())?;
         if Instant::now() > self.deadline {
             return Err(Error::limit_exceeded(
@@ -106,7 +102,7 @@ impl<P> AuthorizedPages<P> {
 #[twin(optional)]
 #[async_trait]
 impl AsyncPages for AuthorizedPages<Box<dyn AsyncPages>> {
-    async fn next_page(&mut self) -> Result<Option<Page>, Error> {
+    async fn next_page(&mut self) -> Result<Option<Page>> {
         let Some(pages) = &mut self.pages else {
             return Ok(None);
         };
@@ -118,7 +114,7 @@ impl AsyncPages for AuthorizedPages<Box<dyn AsyncPages>> {
     }
 }
 
-fn check(database: &Database, request: &Request) -> Result<(), Error> {
+fn check(database: &Database, request: &Request) -> Result<()> {
     database.check(request.needs())?;
     let mut operations = request.operations().iter();
     operations.try_for_each(|operation| validate(&database.state, operation))
@@ -132,21 +128,13 @@ const fn view_collection(selection: &Selection) -> Option<&CollectionName> {
     }
 }
 
-fn check_documents(
-    database: &Database,
-    collection: &CollectionName,
-    page: &Page,
-) -> Result<(), Error> {
+fn check_documents(database: &Database, collection: &CollectionName, page: &Page) -> Result<()> {
     let whole = page.documents.iter().map(|document| &document.header.id);
     let mut ids = whole.chain(page.damaged.iter().map(|document| &document.id));
     ids.try_for_each(|id| check_get(database, collection, id))
 }
 
-fn check_get(
-    database: &Database,
-    collection: &CollectionName,
-    id: &DocumentId,
-) -> Result<(), Error> {
+fn check_get(database: &Database, collection: &CollectionName, id: &DocumentId) -> Result<()> {
     let ids = slice::from_ref(id);
     database.check(Needs::Documents(DocumentAction::Get, collection, ids))
 }

@@ -1,7 +1,7 @@
 //! The last step of a blocking request: after authorization, it calls the local database engine or pub/sub broker
 //! directly, in the caller's thread.
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{Pages, Selection};
 use bonsaidb_core::request::{Request, Response, Service};
 use bonsaidb_core::transaction::OperationResult;
@@ -21,7 +21,7 @@ impl Direct<'_> {
         &self,
         pending: Result<PendingWrite<Vec<OperationResult>>, crate::Error>,
         request: Request,
-    ) -> Result<Response, Error> {
+    ) -> Result<Response> {
         match pending.and_then(PendingWrite::wait) {
             Err(error) if self.0.has_joined_cluster(&error) => self.0.call(request),
             applied => Ok(applied?.into()),
@@ -31,7 +31,7 @@ impl Direct<'_> {
 
 impl Service for Direct<'_> {
     #[inline]
-    fn call(&self, request: Request) -> Result<Response, Error> {
+    fn call(&self, request: Request) -> Result<Response> {
         let database = self.0;
         match request {
             // The most frequent requests skip the engine's dispatch.
@@ -52,7 +52,7 @@ impl Service for Direct<'_> {
         }
     }
 
-    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
         let cursor = Cursor::open(&self.0.state, selection)?;
         Ok(Box::new(ReadAhead::new(self.0, cursor, page_bytes)))
     }

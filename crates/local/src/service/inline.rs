@@ -3,7 +3,7 @@
 
 use std::sync::OnceLock;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{Pages, Selection};
 use bonsaidb_core::request::{Request, Response, Service};
 use bonsaidb_engine::sync::WaitPolicy;
@@ -20,7 +20,7 @@ pub type Commit = PendingWrite<()>;
 /// The outcome of [`Database::try_inline`].
 pub enum Inline {
     /// The request has run. Its result, even an error, is valid only once the commit has succeeded, and must be withheld until then.
-    Executed(Result<Response, Error>, Option<Commit>),
+    Executed(Result<Response>, Option<Commit>),
     /// The request could block, and has not run.
     Declined(Request),
 }
@@ -57,7 +57,7 @@ impl Database {
 struct Deferred<'a>(&'a Database, OnceLock<Result<Commit, Box<Request>>>);
 
 impl Service for Deferred<'_> {
-    fn call(&self, request: Request) -> Result<Response, Error> {
+    fn call(&self, request: Request) -> Result<Response> {
         let Request::Transaction(transaction) = &request else {
             return Direct(self.0).call(request);
         };
@@ -76,7 +76,7 @@ impl Service for Deferred<'_> {
         Ok(result?.into())
     }
 
-    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
         Direct(self.0).scan(selection, page_bytes)
     }
 }

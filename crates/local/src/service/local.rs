@@ -22,7 +22,7 @@ use tokio::runtime::Handle;
 
 use super::direct::Direct;
 use crate::offload::offload;
-use crate::{Database, Error, Storage};
+use crate::{Database, Error, Result, Storage};
 
 /// The most operations, ids or topics in a request that is checked and planned in the calling task.
 const INLINE_ITEMS_MAX: usize = 16;
@@ -40,7 +40,7 @@ pub struct LocalService {
 #[allow(clippy::missing_errors_doc)] // those of the work
 impl LocalService {
     /// Opens this node's replica of a database for a request of another node, on the current runtime.
-    pub async fn open(storage: Storage, name: &str) -> Result<Self, Error> {
+    pub async fn open(storage: Storage, name: &str) -> Result<Self> {
         let (runtime, name) = (Handle::current(), name.to_owned());
         let database = match storage.try_database(&name) {
             Some(database) => database,
@@ -58,7 +58,7 @@ impl LocalService {
     }
 
     /// Returns the service of this node's replica with its current tables.
-    pub async fn current(&self) -> Result<Self, Error> {
+    pub async fn current(&self) -> Result<Self> {
         Ok(self.with(match self.try_current_replica() {
             Some(here) => here,
             None => self.run(Database::here).await?,
@@ -97,8 +97,8 @@ impl LocalService {
     pub async fn commit<T: Unpin + Send + 'static>(
         &self,
         is_quick: bool,
-        submit: impl Fn(Access<'_>) -> Result<PendingWrite<T>, Error> + Send + 'static,
-    ) -> Result<T, Error> {
+        submit: impl Fn(Access<'_>) -> Result<PendingWrite<T>> + Send + 'static,
+    ) -> Result<T> {
         let scheduler = &self.state.scheduler;
         let pending = if self.runtime.is_none() {
             return submit(self.access())?.wait();
@@ -248,7 +248,7 @@ fn read_page(
     database: &Database,
     mut cursor: Cursor,
     page_bytes: usize,
-) -> Result<(Option<Page>, Option<Cursor>), Error> {
+) -> Result<(Option<Page>, Option<Cursor>)> {
     crate::span::enter_operation!("next_page", database);
     let page = cursor.next(&database.state, PageCapacity::of(page_bytes))?;
     let has_more = page.as_ref().is_some_and(|page| page.has_more);

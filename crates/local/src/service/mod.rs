@@ -22,7 +22,7 @@ mod read_ahead;
 mod stack;
 mod validate;
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{HasSession, Pages, Selection};
 use bonsaidb_core::handle::DatabaseHandle;
 use bonsaidb_core::request::{Request, Response, Service};
@@ -42,7 +42,7 @@ use crate::{Database, Storage};
 impl Database {
     /// Passes a request to `inner`, through the authorization layer if the handle has a session.
     #[inline]
-    fn call_authorized(&self, inner: &impl Service, request: Request) -> Result<Response, Error> {
+    fn call_authorized(&self, inner: &impl Service, request: Request) -> Result<Response> {
         match self.session() {
             None => inner.call(request),
             Some(_) => Authorize(self, inner).call(request),
@@ -51,7 +51,7 @@ impl Database {
 }
 
 impl Service for Database {
-    fn call(&self, request: Request) -> Result<Response, Error> {
+    fn call(&self, request: Request) -> Result<Response> {
         enter_operation!(request.name(), self);
         #[cfg(feature = "shards")]
         if self.is_distributed() {
@@ -60,7 +60,7 @@ impl Service for Database {
         self.call_authorized(&Direct(self), request)
     }
 
-    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>> {
         enter_operation!("scan", self);
         #[cfg(feature = "shards")]
         if self.is_distributed() {

@@ -1,7 +1,7 @@
 //! [`Stack`]: the middleware chain of one async request: authorization, sharding, cluster routing and the local engine.
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncPages, HasSession, ReadLevel, Selection};
 use bonsaidb_core::request::{AsyncService, Request, Response, Scope};
 
@@ -13,7 +13,7 @@ pub(crate) struct Stack<'a>(pub &'a LocalService);
 
 impl Stack<'_> {
     /// Waits until this node has the current permissions.
-    async fn await_lease(&self, scope: Scope) -> Result<(), Error> {
+    async fn await_lease(&self, scope: Scope) -> Result<()> {
         let level = match scope {
             Scope::Leader => Some(ReadLevel::Current),
             Scope::Replica => self.0.context().level,
@@ -36,7 +36,7 @@ impl Stack<'_> {
     }
 
     /// Passes a request through the layers once: a long poll does not wait.
-    async fn call_once(&self, request: Request) -> Result<Response, Error> {
+    async fn call_once(&self, request: Request) -> Result<Response> {
         self.await_lease(request.scope()).await?;
         let distribution = self.distribution();
         let inner = distribution.as_deref().unwrap_or(self.0);
@@ -49,7 +49,7 @@ impl Stack<'_> {
 
 #[async_trait]
 impl AsyncService for Stack<'_> {
-    async fn call(&self, mut request: Request) -> Result<Response, Error> {
+    async fn call(&self, mut request: Request) -> Result<Response> {
         let Request::FollowTransactions {
             after,
             wait: ref mut wait @ true,
@@ -69,11 +69,7 @@ impl AsyncService for Stack<'_> {
         }
     }
 
-    async fn scan(
-        &self,
-        selection: Selection,
-        page_bytes: usize,
-    ) -> Result<Box<dyn AsyncPages>, Error> {
+    async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
         self.await_lease(Scope::Replica).await?;
         let distribution = self.distribution();
         let inner = distribution.as_deref().unwrap_or(self.0);
@@ -107,7 +103,7 @@ impl bonsaidb_shard::Shards for LocalService {
         self.context().token
     }
 
-    async fn open(&self, number: u16) -> Result<Box<dyn AsyncService>, Error> {
+    async fn open(&self, number: u16) -> Result<Box<dyn AsyncService>> {
         let part = self.with(match self.shard_if_open(number) {
             Some(part) => part,
             None => self.run(move |database| database.shard(number)).await?,
@@ -118,7 +114,7 @@ impl bonsaidb_shard::Shards for LocalService {
         })
     }
 
-    async fn offload(&self, work: Box<dyn FnOnce() + Send>) -> Result<(), Error> {
+    async fn offload(&self, work: Box<dyn FnOnce() + Send>) -> Result<()> {
         self.run(|_| {
             work();
             Ok(())

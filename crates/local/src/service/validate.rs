@@ -1,10 +1,10 @@
 //! The validation of documents that untrusted clients write: they must deserialize as the collection's type, and be
 //! indexable. One bad document would make lists and views fail for every user.
 
-use bonsaidb_core::Error;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation};
+use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::{Engine, user_code, views};
 
 /// Fails unless the document of an operation decodes, and can be indexed.
@@ -14,7 +14,7 @@ pub(super) fn validate(
         collection,
         command,
     }: &Operation,
-) -> Result<(), Error> {
+) -> Result<()> {
     let (id, contents) = match command {
         Command::Insert { id, contents } => (id.as_ref(), contents),
         Command::Update { header, contents } => (Some(&header.id), contents),

@@ -1,6 +1,6 @@
 //! The opening of database handles, and the wait for the cluster's catalog that precedes it.
 
-use bonsaidb_core::Error;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::schema::SchemaName;
 use bonsaidb_macros::twin;
@@ -11,7 +11,7 @@ use crate::{Database, Storage};
 #[twin(methods, optional)]
 impl Storage {
     /// Waits until this node has the users and the catalog of its cluster, if there is one.
-    pub(crate) async fn await_lease_async(&self, level: Option<ReadLevel>) -> Result<(), Error> {
+    pub(crate) async fn await_lease_async(&self, level: Option<ReadLevel>) -> Result<()> {
         match self.cluster() {
             Some(cluster) => cluster.await_lease_async(level).await,
             None => Ok(()),
@@ -19,16 +19,12 @@ impl Storage {
     }
 
     /// Like `await_lease`, but a node that reaches no leader continues with its own state.
-    pub(crate) async fn try_lease_async(&self) -> Result<(), Error> {
+    pub(crate) async fn try_lease_async(&self) -> Result<()> {
         self.await_lease_async(Some(ReadLevel::OwnWrites)).await
     }
 
     /// Opens the database `name`, which must have the schema `wanted`. The caller has waited for the lease.
-    pub(crate) fn open_with_schema(
-        &self,
-        name: &str,
-        wanted: &SchemaName,
-    ) -> Result<Database, Error> {
+    pub(crate) fn open_with_schema(&self, name: &str, wanted: &SchemaName) -> Result<Database> {
         unsupported::check_not_shard(name)?;
         let database = Database::new(self.catalog().open(name, Some(wanted))?, self.clone());
         if self.is_read_only() {
