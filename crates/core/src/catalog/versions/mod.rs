@@ -86,11 +86,7 @@ impl<F> Versioned<F> {
     }
 }
 
-impl<'a, C, F> Format<'a, C> for Versioned<F>
-where
-    C: Collection,
-    F: Format<'a, C>,
-{
+impl<'a, C: Collection, F: Format<'a, C>> Format<'a, C> for Versioned<F> {
     type Error = VersionError;
 
     fn serialized_size(&self, contents: &C) -> Result<Option<usize>, VersionError> {
@@ -107,11 +103,7 @@ where
     }
 }
 
-impl<C, F> OwnedDeserializer<C> for Versioned<F>
-where
-    C: Collection + Previous<F>,
-    F: OwnedDeserializer<C>,
-{
+impl<C: Collection + Previous<F>, F: OwnedDeserializer<C>> OwnedDeserializer<C> for Versioned<F> {
     fn deserialize_owned(&self, contents: &[u8]) -> Result<C, VersionError> {
         let (version, data) = split(contents);
         match version.cmp(&C::version()) {

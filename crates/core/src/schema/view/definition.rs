@@ -21,11 +21,7 @@ struct ViewDefinition<V, S> {
     schema: S,
 }
 
-impl<V, S> Serialized for ViewDefinition<V, S>
-where
-    V: SerializedView,
-    S: MapReduce + ViewSchema<View = V>,
-{
+impl<V: SerializedView, S: MapReduce + ViewSchema<View = V>> Serialized for ViewDefinition<V, S> {
     fn collection(&self) -> CollectionName {
         <V::Collection as Collection>::collection_name()
     }
