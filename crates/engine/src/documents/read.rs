@@ -267,15 +267,8 @@ pub fn lost(collection: &CollectionName, keys: &KeyGap) -> String {
 }
 
 fn bounds(ids: &Range<DocumentId>) -> (Bound<&[u8]>, Bound<&[u8]>) {
-    (bound(&ids.start), bound(&ids.end))
-}
-
-fn bound(bound: &connection::Bound<DocumentId>) -> Bound<&[u8]> {
-    match bound {
-        connection::Bound::Unbounded => Bound::Unbounded,
-        connection::Bound::Included(id) => Bound::Included(id),
-        connection::Bound::Excluded(id) => Bound::Excluded(id),
-    }
+    let bytes = |bound| Bound::<&DocumentId>::from(bound).map(|id| &**id);
+    (bytes(&ids.start), bytes(&ids.end))
 }
 
 /// Returns the scan direction for a sort order.

@@ -175,10 +175,9 @@ fn restore_databases(
         contents: database,
     });
     let mut missing = Omissions::default();
-    let mut fill = |database: &StoredDatabase, writer: &mut RestoreWriter<'_>| {
+    restore_all(storage, databases.collect(), options, |database, writer| {
         fill(archive, database, until, writer, &mut missing)
-    };
-    restore_all(storage, databases.collect(), options, &mut fill)?;
+    })?;
     missing.check()
 }
 

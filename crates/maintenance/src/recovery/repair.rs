@@ -10,7 +10,6 @@
 //! 5. The transaction log is complete, or starts afresh.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
@@ -25,7 +24,9 @@ use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE};
 use bonsaidb_engine::views::stored_views;
 use bonsaidb_local::internal::greater_id;
 use bonsaidb_local::{Error, Result};
-use bonsaidb_store::{Database, Direction, Read, Salvaged, Scope, Snapshot, TableId, TableKey};
+use bonsaidb_store::{
+    ALL_KEYS, Database, Direction, Read, Salvaged, Scope, Snapshot, TableId, TableKey, continue_if,
+};
 
 use super::{RecoveredCollection, RecoveredDatabase, UNFINISHED};
 
@@ -33,8 +34,6 @@ use super::{RecoveredCollection, RecoveredDatabase, UNFINISHED};
 const BATCH_ROWS: usize = 10_000;
 /// The limit on reported ids of lost documents.
 const IDS_MAX: usize = 10_000;
-
-const ALL: (Bound<&[u8]>, Bound<&[u8]>) = (Bound::Unbounded, Bound::Unbounded);
 
 /// Repairs a salvaged database, and reports the recovered and the lost data.
 pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<RecoveredDatabase> {
@@ -120,16 +119,12 @@ impl Repair<'_> {
         table: TableId,
         mut visit: impl FnMut(&[u8], &[u8], &mut Vec<Change>) -> Result<()>,
     ) -> Result<()> {
-        let mut rows = self.snapshot.range(table, ALL, Direction::Ascending)?;
+        let mut rows = self.snapshot.range(table, ALL_KEYS, Direction::Ascending)?;
         loop {
             let mut changes = Vec::new();
             rows.visit(|key, value| {
                 visit(key, value, &mut changes)?;
-                Ok::<_, Error>(if changes.len() < BATCH_ROWS {
-                    ControlFlow::Continue(())
-                } else {
-                    ControlFlow::Break(())
-                })
+                Ok::<_, Error>(continue_if(changes.len() < BATCH_ROWS))
             })?;
             if changes.is_empty() {
                 return Ok(());
