@@ -23,7 +23,7 @@ use crate::{Cursor, Error, Fold, Result, transactions};
 /// The limits of a caller that can be applied only while a request runs.
 pub trait Policy {
     /// Authorizes the deletion of documents that a view query has selected.
-    fn check_deletions(&self, _: &CollectionName, _: &[DocumentId]) -> Result<(), core::Error> {
+    fn check_deletions(&self, _: &CollectionName, _: &[DocumentId]) -> core::Result<()> {
         Ok(())
     }
 

@@ -34,3 +34,5 @@ pub use http;
 pub use self::backups::S3BackupLocation;
 pub use self::error::Error;
 pub use self::vault_keys::S3VaultKeyStorage;
+
+type Result<T, E = Error> = std::result::Result<T, E>;

@@ -25,7 +25,7 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The duration of a long poll.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(crate) type ReadResult<T = ReadOutput> = Result<T, core::Error>;
+pub(crate) type ReadResult<T = ReadOutput> = core::Result<T>;
 
 impl Router {
     /// Executes a forwarded request as the leader.
@@ -160,7 +160,7 @@ pub(super) struct RemotePages(pub Option<Call>);
 
 #[async_trait]
 impl AsyncPages for RemotePages {
-    async fn next_page(&mut self) -> Result<Option<Page>, core::Error> {
+    async fn next_page(&mut self) -> core::Result<Option<Page>> {
         let Some(call) = &mut self.0 else {
             return Ok(None);
         };

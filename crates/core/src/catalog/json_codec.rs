@@ -2,35 +2,35 @@
 //! filters.
 
 #[cfg(feature = "json")]
-use crate::Error;
-#[cfg(feature = "json")]
 use crate::filter::Filter;
 #[cfg(feature = "json")]
 use crate::json::{self, Slot, Writable};
 #[cfg(feature = "json")]
 use crate::record::DocumentId;
+#[cfg(feature = "json")]
+use crate::{Error, Result};
 
 /// The functions that convert a collection's documents to and from JSON.
 #[derive(Clone, Copy, Debug)]
 pub struct JsonDocuments {
     #[cfg(feature = "json")]
-    pub(crate) with_slot: fn(SlotUser<'_>) -> Result<(), Error>,
+    pub(crate) with_slot: fn(SlotUser<'_>) -> Result<()>,
 }
 
 /// A callback that gets an empty slot. A slot cannot be returned in a box, since a collection need not be `'static`.
 #[cfg(feature = "json")]
-type SlotUser<'a> = &'a mut dyn FnMut(&mut dyn ContentsSlot) -> Result<(), Error>;
+type SlotUser<'a> = &'a mut dyn FnMut(&mut dyn ContentsSlot) -> Result<()>;
 
 /// A [`Slot`] for the contents of a document, with the collection's format.
 #[cfg(feature = "json")]
 pub(crate) trait ContentsSlot {
     fn slot(&mut self) -> &mut dyn Slot;
     /// Fills the slot from stored contents.
-    fn deserialize(&mut self, contents: &[u8]) -> Result<&dyn Writable, Error>;
+    fn deserialize(&mut self, contents: &[u8]) -> Result<&dyn Writable>;
     /// Returns the stored form of the value. The slot must be filled.
-    fn serialize(&self) -> Result<Vec<u8>, Error>;
+    fn serialize(&self) -> Result<Vec<u8>>;
     /// Returns the natural id of the value. The slot must be filled.
-    fn natural_id(&self) -> Result<Option<DocumentId>, Error>;
+    fn natural_id(&self) -> Result<Option<DocumentId>>;
 }
 
 /// A document converted from JSON.
@@ -52,7 +52,7 @@ impl JsonDocuments {
     /// # Errors
     ///
     /// [`Error::Other`] of origin `serialization` if the contents are not of the collection's type.
-    pub fn write(self, contents: &[u8], json: &mut Vec<u8>) -> Result<(), Error> {
+    pub fn write(self, contents: &[u8], json: &mut Vec<u8>) -> Result<()> {
         self.lend(|stored| {
             let value = stored.deserialize(contents)?;
             self.lend(|scratch| json::write_erased(value, scratch.slot(), json))
@@ -64,7 +64,7 @@ impl JsonDocuments {
     /// # Errors
     ///
     /// [`Error::InvalidJson`] if it is no value of the collection's type. It names the field at fault.
-    pub fn read(self, json: &[u8]) -> Result<FromJson, Error> {
+    pub fn read(self, json: &[u8]) -> Result<FromJson> {
         self.lend(|new| {
             Ok(FromJson {
                 ignored: json::read_erased(json, new.slot())?,
@@ -79,7 +79,7 @@ impl JsonDocuments {
     /// # Errors
     ///
     /// The errors of [`write`](Self::write) and [`read`](Self::read).
-    pub fn patch(self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>, Error> {
+    pub fn patch(self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>> {
         self.lend(|stored| {
             self.lend(|new| {
                 json::patch_erased(stored.deserialize(contents)?, patch, new.slot())?;
@@ -93,7 +93,7 @@ impl JsonDocuments {
     /// # Errors
     ///
     /// The errors of [`json::check_path`].
-    pub fn check_filter(self, filter: &Filter) -> Result<(), Error> {
+    pub fn check_filter(self, filter: &Filter) -> Result<()> {
         filter
             .paths()
             .iter()
@@ -101,10 +101,7 @@ impl JsonDocuments {
     }
 
     /// Calls `user` with an empty slot.
-    fn lend<T>(
-        self,
-        mut user: impl FnMut(&mut dyn ContentsSlot) -> Result<T, Error>,
-    ) -> Result<T, Error> {
+    fn lend<T>(self, mut user: impl FnMut(&mut dyn ContentsSlot) -> Result<T>) -> Result<T> {
         let mut output = None;
         (self.with_slot)(&mut |slot| user(slot).map(|value| output = Some(value)))?;
         Ok(output.expect("`with_slot` calls its argument"))

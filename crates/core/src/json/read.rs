@@ -9,7 +9,7 @@ use std::{iter, slice};
 
 use serde::de::value::MapDeserializer;
 use serde::de::{self, DeserializeSeed, Deserializer, Error as _, Expected, Unexpected, Visitor};
-use serde_json::Error;
+use serde_json::{Error, Result};
 
 use super::node::{Json, Node, Number, is_finite};
 use super::write::VERBATIM;
@@ -110,13 +110,13 @@ pub(crate) struct Reader<'r, 'de> {
 }
 
 impl<'r, 'de> Reader<'r, 'de> {
-    fn peek(self) -> Result<(Node<'de>, bool), Error> {
+    fn peek(self) -> Result<(Node<'de>, bool)> {
         let node = self.json.literal()?;
         let form = matches!(self.reading.mode, Mode::Forms | Mode::Patched).then(|| node.form());
         Ok(form.flatten().map_or((node, false), |form| (form, true)))
     }
 
-    fn node(self) -> Result<Node<'de>, Error> {
+    fn node(self) -> Result<Node<'de>> {
         let (node, is_form) = self.peek()?;
         if is_form {
             let is_of_value = match &node {
@@ -132,7 +132,7 @@ impl<'r, 'de> Reader<'r, 'de> {
     }
 
     /// Parses a number or `bool` from its digits, so that it is rounded once at most.
-    fn scalar<T: FromStr>(self) -> Result<Result<(T, bool), Node<'de>>, Error> {
+    fn scalar<T: FromStr>(self) -> Result<Result<(T, bool), Node<'de>>> {
         let node = self.node()?;
         let text = match &node {
             Node::Number(text) => text,
@@ -144,7 +144,7 @@ impl<'r, 'de> Reader<'r, 'de> {
     }
 
     /// In a probe, fails if this is an object with a field that is none of `names`.
-    fn probe(self, names: Names) -> Result<(), Error> {
+    fn probe(self, names: Names) -> Result<()> {
         let fields = (self.reading.mode == Mode::Probe)
             .then(|| self.json.fields())
             .flatten();
@@ -176,11 +176,7 @@ impl<'r, 'de> Reader<'r, 'de> {
     }
 
     /// Returns the entries of a struct with these fields.
-    fn struct_entries(
-        self,
-        names: Names,
-        expected: &dyn Expected,
-    ) -> Result<Vec<Entry<'de>>, Error> {
+    fn struct_entries(self, names: Names, expected: &dyn Expected) -> Result<Vec<Entry<'de>>> {
         self.probe(names)?;
         match self.node()? {
             Node::Object(entries) => Ok(entries),
@@ -190,7 +186,7 @@ impl<'r, 'de> Reader<'r, 'de> {
     }
 
     /// Returns the reader of an option's value.
-    fn some(self) -> Result<Option<Self>, Error> {
+    fn some(self) -> Result<Option<Self>> {
         let text = self.json.as_str();
         let is_form = text.starts_with('{') && matches!(self.peek()?.0, Node::Some(_));
         let json = match is_form.then(|| self.node()).transpose()? {
@@ -200,7 +196,7 @@ impl<'r, 'de> Reader<'r, 'de> {
         Ok((text != "null").then_some(Self { json, ..self }))
     }
 
-    fn variant(self, variants: Names) -> Result<Variant<'r, 'de>, Error> {
+    fn variant(self, variants: Names) -> Result<Variant<'r, 'de>> {
         self.probe(variants)?;
         let variant = match (self.node()?, self.reading.mode) {
             (Node::Text(_), _) => Some((self.json, None)),
@@ -228,7 +224,7 @@ impl<'r, 'de> Reader<'r, 'de> {
     }
 
     #[inline(never)]
-    fn visit<V: Visitor<'de>>(self, node: &Node<'de>, visitor: V) -> Result<V::Value, Error> {
+    fn visit<V: Visitor<'de>>(self, node: &Node<'de>, visitor: V) -> Result<V::Value> {
         match node {
             Node::Null => visitor.visit_unit(),
             Node::Bool(value) => visitor.visit_bool(*value),
@@ -255,7 +251,7 @@ impl<'r, 'de> Reader<'r, 'de> {
 
 macro_rules! exact {
     ($($method:ident $visit:ident;)*) => {$(
-        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
             match self.scalar()? {
                 Ok((value, _)) => visitor.$visit(value),
                 Err(node) => self.visit(&node, visitor),
@@ -266,7 +262,7 @@ macro_rules! exact {
 
 macro_rules! float {
     ($($method:ident $visit:ident $type:ty;)*) => {$(
-        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
             match self.scalar::<$type>()? {
                 Ok((value, is_finite)) if value.is_finite() == is_finite => visitor.$visit(value),
                 Ok(_) => Err(Error::custom("the number is out of range")),
@@ -292,7 +288,7 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         char str string bytes byte_buf unit unit_struct seq map identifier
     }
 
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         let node = self.node()?;
         if matches!(node, Node::Object(_)) {
             self.reading.has_maps.set(true);
@@ -300,7 +296,7 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         self.visit(&node, visitor)
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         match self.some()? {
             Some(reader) => visitor.visit_some(reader),
             None => visitor.visit_none(),
@@ -311,14 +307,14 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         self,
         name: &'static str,
         visitor: V,
-    ) -> Result<V::Value, Error> {
+    ) -> Result<V::Value> {
         if name.starts_with(VERBATIM) {
             return visitor.visit_map(MapDeserializer::new(iter::once((name, self.json.as_str()))));
         }
         visitor.visit_newtype_struct(self)
     }
 
-    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value> {
         if self.reading.mode == Mode::Probe {
             return Err(Error::custom(
                 "a probe does not say which element it is for",
@@ -332,7 +328,7 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         _: &str,
         length: usize,
         visitor: V,
-    ) -> Result<V::Value, Error> {
+    ) -> Result<V::Value> {
         self.deserialize_tuple(length, visitor)
     }
 
@@ -341,7 +337,7 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         _: &str,
         fields: Names,
         visitor: V,
-    ) -> Result<V::Value, Error> {
+    ) -> Result<V::Value> {
         let entries = self.struct_entries(fields, &visitor)?;
         visitor.visit_map(Entries(self, entries.iter(), None))
     }
@@ -351,11 +347,11 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         _: &str,
         variants: Names,
         visitor: V,
-    ) -> Result<V::Value, Error> {
+    ) -> Result<V::Value> {
         visitor.visit_enum(self.variant(variants)?)
     }
 
-    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         self.ignore();
         visitor.visit_unit()
     }
@@ -385,7 +381,7 @@ impl<'r, 'de> Items<'r, 'de> {
         Some(reader)
     }
 
-    fn end(&self) -> Result<(), Error> {
+    fn end(&self) -> Result<()> {
         self.0.leave();
         if self.2 < self.1.len() {
             return Err(Error::invalid_length(self.1.len(), &"fewer elements"));
@@ -397,10 +393,7 @@ impl<'r, 'de> Items<'r, 'de> {
 impl<'de> de::SeqAccess<'de> for Items<'_, 'de> {
     type Error = Error;
 
-    fn next_element_seed<T: DeserializeSeed<'de>>(
-        &mut self,
-        seed: T,
-    ) -> Result<Option<T::Value>, Error> {
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>> {
         self.element()
             .map(|item| seed.deserialize(item))
             .transpose()
@@ -424,7 +417,7 @@ impl<'r, 'de> Entries<'r, 'de> {
         Some(self.0.enter(Step::Key(key), key, true))
     }
 
-    fn value(&mut self) -> Result<Reader<'r, 'de>, Error> {
+    fn value(&mut self) -> Result<Reader<'r, 'de>> {
         let no_key = || Error::custom("a value has no key");
         let (key, value) = self.2.take().ok_or_else(no_key)?;
         Ok(self.0.enter(Step::Key(key), value, false))
@@ -434,14 +427,11 @@ impl<'r, 'de> Entries<'r, 'de> {
 impl<'de> de::MapAccess<'de> for Entries<'_, 'de> {
     type Error = Error;
 
-    fn next_key_seed<K: DeserializeSeed<'de>>(
-        &mut self,
-        seed: K,
-    ) -> Result<Option<K::Value>, Error> {
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>> {
         self.key().map(|key| seed.deserialize(key)).transpose()
     }
 
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value> {
         seed.deserialize(self.value()?)
     }
 }
@@ -453,7 +443,7 @@ struct Variant<'r, 'de> {
 }
 
 impl<'r, 'de> Variant<'r, 'de> {
-    fn fields(self) -> Result<Reader<'r, 'de>, Error> {
+    fn fields(self) -> Result<Reader<'r, 'de>> {
         let missing = || Error::custom(format_args!("{} lacks its fields", self.name.as_str()));
         let fields = self.fields.ok_or_else(missing)?;
         Ok(self.reader.enter(Step::Key(self.name), fields, false))
@@ -464,7 +454,7 @@ impl<'de> de::EnumAccess<'de> for Variant<'_, 'de> {
     type Error = Error;
     type Variant = Self;
 
-    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Error> {
+    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self)> {
         let json = self.name;
         Ok((
             seed.deserialize(Reader {
@@ -479,22 +469,22 @@ impl<'de> de::EnumAccess<'de> for Variant<'_, 'de> {
 impl<'de> de::VariantAccess<'de> for Variant<'_, 'de> {
     type Error = Error;
 
-    fn unit_variant(self) -> Result<(), Error> {
+    fn unit_variant(self) -> Result<()> {
         match self.fields {
             Some(_) => de::Deserialize::deserialize(self.fields()?),
             None => Ok(()),
         }
     }
 
-    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Error> {
+    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value> {
         seed.deserialize(self.fields()?)
     }
 
-    fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Error> {
+    fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value> {
         self.fields()?.deserialize_tuple(length, visitor)
     }
 
-    fn struct_variant<V: Visitor<'de>>(self, names: Names, visitor: V) -> Result<V::Value, Error> {
+    fn struct_variant<V: Visitor<'de>>(self, names: Names, visitor: V) -> Result<V::Value> {
         self.fields()?.deserialize_struct("", names, visitor)
     }
 }

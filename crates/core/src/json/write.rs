@@ -4,7 +4,7 @@
 use crate::hex;
 
 use serde::ser::{self, Serialize, Serializer};
-use serde_json::Error;
+use serde_json::{Error, Result};
 
 use super::node::needs_map_form;
 
@@ -36,7 +36,7 @@ impl<'a> Writer<'a> {
         self
     }
 
-    fn plain(&mut self, value: &(impl Serialize + ?Sized)) -> Result<(), Error> {
+    fn plain(&mut self, value: &(impl Serialize + ?Sized)) -> Result<()> {
         serde_json::to_writer(&mut *self.json, value)
     }
 
@@ -46,13 +46,13 @@ impl<'a> Writer<'a> {
         self.json.extend_from_slice(form.as_bytes());
     }
 
-    fn variant(&mut self, name: &str) -> Result<Object, Error> {
+    fn variant(&mut self, name: &str) -> Result<Object> {
         let mut object = Object::begin(self.json);
         self.name(&mut object, name)?;
         Ok(object)
     }
 
-    fn name(&mut self, object: &mut Object, name: &str) -> Result<(), Error> {
+    fn name(&mut self, object: &mut Object, name: &str) -> Result<()> {
         object.begin_key(self.json);
         self.plain(name)?;
         object.begin_value(self.json);
@@ -147,7 +147,7 @@ impl Object {
 
 macro_rules! plain {
     ($($method:ident $type:ty;)*) => {$(
-        fn $method(self, value: $type) -> Result<(), Error> {
+        fn $method(self, value: $type) -> Result<()> {
             self.plain(&value)
         }
     )*};
@@ -170,7 +170,7 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         serialize_u8 u8; serialize_u16 u16; serialize_u32 u32; serialize_u64 u64; serialize_u128 u128;
     }
 
-    fn serialize_f32(self, value: f32) -> Result<(), Error> {
+    fn serialize_f32(self, value: f32) -> Result<()> {
         // The shortest digits of this one number round to its neighbour where serde reads them as an `f64` first.
         if value.is_finite() && value.abs().to_bits() != 7.038_531e-26_f32.to_bits() {
             return self.plain(&value);
@@ -178,7 +178,7 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         self.serialize_f64(value.into())
     }
 
-    fn serialize_f64(self, value: f64) -> Result<(), Error> {
+    fn serialize_f64(self, value: f64) -> Result<()> {
         if value.is_finite() {
             return self.plain(&value);
         }
@@ -186,7 +186,7 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         Ok(())
     }
 
-    fn serialize_bytes(self, bytes: &[u8]) -> Result<(), Error> {
+    fn serialize_bytes(self, bytes: &[u8]) -> Result<()> {
         if self.is_conventional {
             self.ambiguous += 1;
             return self.plain(bytes);
@@ -196,34 +196,30 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         Ok(())
     }
 
-    fn serialize_none(self) -> Result<(), Error> {
+    fn serialize_none(self) -> Result<()> {
         self.plain(&())
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<(), Error> {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
         let start = self.json.len();
         value.serialize(&mut *self)?;
         self.value_forms += usize::from(wrap_null_in_some(self.json, start));
         Ok(())
     }
 
-    fn serialize_unit(self) -> Result<(), Error> {
+    fn serialize_unit(self) -> Result<()> {
         self.plain(&())
     }
 
-    fn serialize_unit_struct(self, _: &str) -> Result<(), Error> {
+    fn serialize_unit_struct(self, _: &str) -> Result<()> {
         self.plain(&())
     }
 
-    fn serialize_unit_variant(self, _: &str, _: u32, variant: &str) -> Result<(), Error> {
+    fn serialize_unit_variant(self, _: &str, _: u32, variant: &str) -> Result<()> {
         self.plain(variant)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(
-        self,
-        _: &str,
-        value: &T,
-    ) -> Result<(), Error> {
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &str, value: &T) -> Result<()> {
         value.serialize(self)
     }
 
@@ -233,22 +229,22 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         _: u32,
         variant: &str,
         value: &T,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let variant = self.variant(variant)?;
         value.serialize(&mut *self)?;
         variant.end(self.json);
         Ok(())
     }
 
-    fn serialize_seq(self, _: Option<usize>) -> Result<Array<'w, 'a>, Error> {
+    fn serialize_seq(self, _: Option<usize>) -> Result<Array<'w, 'a>> {
         Ok(self.array(None))
     }
 
-    fn serialize_tuple(self, _: usize) -> Result<Array<'w, 'a>, Error> {
+    fn serialize_tuple(self, _: usize) -> Result<Array<'w, 'a>> {
         Ok(self.array(None))
     }
 
-    fn serialize_tuple_struct(self, _: &str, _: usize) -> Result<Array<'w, 'a>, Error> {
+    fn serialize_tuple_struct(self, _: &str, _: usize) -> Result<Array<'w, 'a>> {
         Ok(self.array(None))
     }
 
@@ -258,16 +254,16 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         _: u32,
         variant: &str,
         _: usize,
-    ) -> Result<Array<'w, 'a>, Error> {
+    ) -> Result<Array<'w, 'a>> {
         let variant = self.variant(variant)?;
         Ok(self.array(Some(variant)))
     }
 
-    fn serialize_map(self, _: Option<usize>) -> Result<Map<'w, 'a>, Error> {
+    fn serialize_map(self, _: Option<usize>) -> Result<Map<'w, 'a>> {
         Ok(self.map(None))
     }
 
-    fn serialize_struct(self, name: &str, _: usize) -> Result<Map<'w, 'a>, Error> {
+    fn serialize_struct(self, name: &str, _: usize) -> Result<Map<'w, 'a>> {
         let is_verbatim = name.starts_with(VERBATIM);
         Ok(Map {
             is_verbatim,
@@ -281,7 +277,7 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
         _: u32,
         variant: &str,
         _: usize,
-    ) -> Result<Map<'w, 'a>, Error> {
+    ) -> Result<Map<'w, 'a>> {
         let variant = self.variant(variant)?;
         Ok(self.map(Some(variant)))
     }
@@ -319,14 +315,14 @@ macro_rules! array {
             type Error = Error;
             type Ok = ();
 
-            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
+            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
                 if self.writer.json.len() > self.start {
                     self.writer.json.push(b',');
                 }
                 value.serialize(&mut *self.writer)
             }
 
-            fn end(self) -> Result<(), Error> {
+            fn end(self) -> Result<()> {
                 self.writer.json.push(b']');
                 if let Some(variant) = self.variant {
                     variant.end(self.writer.json);
@@ -357,17 +353,17 @@ impl ser::SerializeMap for Map<'_, '_> {
     type Error = Error;
     type Ok = ();
 
-    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Error> {
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<()> {
         self.object.begin_key(self.writer.json);
         key.serialize(&mut *self.writer)
     }
 
-    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
         self.object.begin_value(self.writer.json);
         value.serialize(&mut *self.writer)
     }
 
-    fn end(self) -> Result<(), Error> {
+    fn end(self) -> Result<()> {
         let Self { writer, object, .. } = self;
         if let (true, [(_, colon)]) = (self.is_verbatim, &object.keys[..]) {
             let text = serde_json::from_slice::<String>(&writer.json[colon + 1..])?;
@@ -393,12 +389,12 @@ macro_rules! fields {
             type Error = Error;
             type Ok = ();
 
-            fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<(), Error> {
+            fn serialize_field<T: Serialize + ?Sized>(&mut self, name: &'static str, value: &T) -> Result<()> {
                 self.writer.name(&mut self.object, name)?;
                 value.serialize(&mut *self.writer)
             }
 
-            fn end(self) -> Result<(), Error> {
+            fn end(self) -> Result<()> {
                 ser::SerializeMap::end(self)
             }
         }

@@ -203,7 +203,7 @@ mod tests {
 
     use super::*;
 
-    fn next_id(before: Option<DocumentId>) -> Result<DocumentId, core::Error> {
+    fn next_id(before: Option<DocumentId>) -> core::Result<DocumentId> {
         let before = before.map(|id| id.deserialize::<u64>()).transpose()?;
         Ok(DocumentId::from_u64(before.map_or(0, |id| id + 1)))
     }
@@ -239,7 +239,7 @@ mod tests {
         static IDS: IdAllocator = IdAllocator::new(after_another_push);
         static IS_PUSHED: AtomicBool = AtomicBool::new(false);
 
-        fn after_another_push(before: Option<DocumentId>) -> Result<DocumentId, core::Error> {
+        fn after_another_push(before: Option<DocumentId>) -> core::Result<DocumentId> {
             if !IS_PUSHED.swap(true, Ordering::Relaxed) {
                 let other = thread::spawn(|| IDS.next(&mut Reservation::default(), 1, None));
                 assert_eq!(other.join().unwrap().unwrap(), DocumentId::from_u64(0));

@@ -110,7 +110,7 @@ fn normal(time: Timestamp) -> Timestamp {
 
 fn count(
     before: Option<&Entry>,
-    change: impl FnOnce(&Numeric) -> Result<Numeric, core::Error>,
+    change: impl FnOnce(&Numeric) -> core::Result<Numeric>,
 ) -> Result<(Output, Change)> {
     let number = match before.map(|entry| &entry.value) {
         None => change(&Numeric::UnsignedInteger(0))?,

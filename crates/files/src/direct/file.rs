@@ -1,6 +1,7 @@
 //! [`File`]: a blocking or async handle to a stored file, to read, append to, truncate, move or delete it.
 
 use bonsaidb_core as core;
+use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncConnection, Connection};
 use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
@@ -112,12 +113,12 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     /// # Errors
     ///
     /// Those of querying a view.
-    pub async fn children(&self) -> Result<Vec<Self>, core::Error> {
+    pub async fn children(&self) -> Result<Vec<Self>> {
         Self::list(&self.path(), &self.database.0).await
     }
 
     /// Returns the files directly in a folder, by name.
-    pub(crate) async fn list(path: &str, database: &D) -> Result<Vec<Self>, core::Error> {
+    pub(crate) async fn list(path: &str, database: &D) -> Result<Vec<Self>> {
         let folder = folder(path);
         let view = ByPath::<Config>::entries_async(database).with_first_field(&folder);
         let handle = |document| Self::new(document, database);
@@ -175,7 +176,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     ///
     /// Those of reading a document.
     #[allow(clippy::len_without_is_empty)] // `is_empty` exists
-    pub async fn len(&mut self) -> Result<u64, core::Error> {
+    pub async fn len(&mut self) -> Result<u64> {
         let stored = self.stored().extent().await?;
         Ok(stored.map_or(0, |stored| stored.extent.len()))
     }
@@ -185,7 +186,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     /// # Errors
     ///
     /// Those of reading a document.
-    pub async fn is_empty(&mut self) -> Result<bool, core::Error> {
+    pub async fn is_empty(&mut self) -> Result<bool> {
         Ok(self.len().await? == 0)
     }
 
@@ -194,9 +195,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     /// # Errors
     ///
     /// Those of reading a document.
-    pub async fn last_appended_at(
-        &mut self,
-    ) -> Result<Option<TimestampAsNanoseconds>, core::Error> {
+    pub async fn last_appended_at(&mut self) -> Result<Option<TimestampAsNanoseconds>> {
         let stored = self.stored().extent().await?;
         Ok(stored.and_then(|stored| stored.extent.last_appended_at()))
     }
@@ -206,7 +205,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     /// # Errors
     ///
     /// [`core::Error::DocumentNotFound`] if the file was deleted.
-    pub async fn contents(&self) -> Result<Contents<AsyncMode<D>, Config>, core::Error> {
+    pub async fn contents(&self) -> Result<Contents<AsyncMode<D>, Config>> {
         let stored = self.stored().extent().await?;
         let stored = stored.ok_or_else(|| changes::not_found::<Config>(self.id()))?;
         let cursor = Cursor::new(self.id(), stored.extent, Config::BLOCK_SIZE);
@@ -221,7 +220,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     /// # Errors
     ///
     /// Those of a transaction.
-    pub async fn truncate(&self, new_length: u64, from: Truncate) -> Result<(), core::Error> {
+    pub async fn truncate(&self, new_length: u64, from: Truncate) -> Result<()> {
         self.stored().truncate(new_length, from).await
     }
 
@@ -233,7 +232,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     /// # Errors
     ///
     /// [`core::Error::DocumentNotFound`] if the file was deleted.
-    pub async fn append(&self, data: &[u8]) -> Result<(), core::Error> {
+    pub async fn append(&self, data: &[u8]) -> Result<()> {
         self.stored().append(data).await
     }
 
@@ -243,7 +242,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     ///
     /// [`core::Error::DocumentConflict`] if the path or the metadata were changed since the file was loaded,
     /// [`core::Error::DocumentNotFound`] if it was deleted.
-    pub async fn update_metadata(&mut self) -> Result<(), core::Error> {
+    pub async fn update_metadata(&mut self) -> Result<()> {
         self.document.update_async(&self.database.0).await
     }
 }

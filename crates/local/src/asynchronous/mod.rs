@@ -24,7 +24,7 @@ use crate::host::Host;
 use crate::offload::offload;
 use crate::statistics::{Health, Statistics};
 use crate::unreadable::UnreadableDocument;
-use crate::{Database, DatabaseNonBlocking, Problem, Storage, StorageNonBlocking};
+use crate::{Database, DatabaseNonBlocking, Problem, Result, Storage, StorageNonBlocking};
 
 /// A [`Storage`] for async programs.
 #[derive(Clone, Debug)]
@@ -89,7 +89,7 @@ impl AsyncStorage {
     /// # Panics
     ///
     /// Panics outside of a Tokio runtime.
-    pub async fn open(configuration: StorageConfiguration) -> Result<Self, crate::Error> {
+    pub async fn open(configuration: StorageConfiguration) -> Result<Self> {
         let runtime = Handle::current();
         let storage = offload(&runtime, || Storage::open(configuration)).await?;
         Ok(Self { storage, runtime })
@@ -101,7 +101,7 @@ impl AsyncStorage {
     /// # Errors
     ///
     /// Those of [`Storage::close`].
-    pub async fn close(self) -> Result<(), crate::Error> {
+    pub async fn close(self) -> Result<()> {
         offload(&self.runtime, || self.storage.close()).await
     }
 
@@ -115,7 +115,7 @@ impl AsyncStorage {
         &self,
         username: &str,
         password: SensitiveString,
-    ) -> Result<Option<u64>, crate::Error> {
+    ) -> Result<Option<u64>> {
         let (accounts, admin) = (self.storage.accounts(), self.storage.internal_admin());
         create_first_administrator_async(&accounts, &self.wrap(admin), username, password).await
     }
@@ -127,7 +127,7 @@ impl AsyncStorage {
     /// [`core::Error::DatabaseNotFound`](bonsaidb_core::Error), and
     /// [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error).
     #[doc(hidden)]
-    pub async fn database_by_name(&self, name: &str) -> Result<AsyncDatabase, core::Error> {
+    pub async fn database_by_name(&self, name: &str) -> core::Result<AsyncDatabase> {
         crate::shards::unsupported::check_not_shard(name)?;
         if let Some(database) = self.storage.try_database(name) {
             return Ok(self.wrap(database));
@@ -155,7 +155,7 @@ impl AsyncStorage {
         &self,
         identity: core::connection::IdentityReference<'static>,
         proof: crate::Proof,
-    ) -> Result<Self, core::Error> {
+    ) -> core::Result<Self> {
         self.storage.try_lease_async().await?;
         let session = self.block(move |storage| {
             if !proof.is_valid(&storage.internal_admin())? {
@@ -189,7 +189,7 @@ impl AsyncStorage {
     /// # Errors
     ///
     /// Those of [`Storage::health`].
-    pub async fn health(&self) -> Result<Health, crate::Error> {
+    pub async fn health(&self) -> Result<Health> {
         self.block(Storage::health).await
     }
 
@@ -198,7 +198,7 @@ impl AsyncStorage {
     /// # Errors
     ///
     /// Those of [`Storage::statistics`].
-    pub async fn statistics(&self) -> Result<Statistics, crate::Error> {
+    pub async fn statistics(&self) -> Result<Statistics> {
         self.block(Storage::statistics).await
     }
 
@@ -208,10 +208,7 @@ impl AsyncStorage {
     ///
     /// Those of [`Storage::backup`].
     #[cfg(feature = "backup")]
-    pub async fn backup<L: AnyBackupLocation + 'static>(
-        &self,
-        location: L,
-    ) -> Result<(), crate::Error> {
+    pub async fn backup<L: AnyBackupLocation + 'static>(&self, location: L) -> Result<()> {
         self.block(move |storage| storage.backup(&location)).await
     }
 
@@ -221,10 +218,7 @@ impl AsyncStorage {
     ///
     /// Those of [`Storage::restore`].
     #[cfg(feature = "backup")]
-    pub async fn restore<L: AnyBackupLocation + 'static>(
-        &self,
-        location: L,
-    ) -> Result<(), crate::Error> {
+    pub async fn restore<L: AnyBackupLocation + 'static>(&self, location: L) -> Result<()> {
         self.restore_with(location, RestoreOptions::default()).await
     }
 
@@ -238,7 +232,7 @@ impl AsyncStorage {
         &self,
         location: L,
         options: RestoreOptions,
-    ) -> Result<(), crate::Error> {
+    ) -> Result<()> {
         self.block(move |storage| storage.restore_with(&location, &options))
             .await
     }
@@ -248,7 +242,7 @@ impl AsyncStorage {
     /// # Errors
     ///
     /// Those of [`Storage::verify`].
-    pub async fn verify(&self) -> Result<Vec<Problem>, crate::Error> {
+    pub async fn verify(&self) -> Result<Vec<Problem>> {
         self.block(Storage::verify).await
     }
 
@@ -288,9 +282,7 @@ impl AsyncDatabase {
     /// # Panics
     ///
     /// Panics outside of a Tokio runtime.
-    pub async fn open<DB: Schema>(
-        configuration: StorageConfiguration,
-    ) -> Result<Self, crate::Error> {
+    pub async fn open<DB: Schema>(configuration: StorageConfiguration) -> Result<Self> {
         let runtime = Handle::current();
         let database = offload(&runtime, || Database::open::<DB>(configuration)).await?;
         Ok(Self { database, runtime })
@@ -301,7 +293,7 @@ impl AsyncDatabase {
     /// # Errors
     ///
     /// Those of [`Database::verify`].
-    pub async fn verify(&self) -> Result<Vec<Problem>, crate::Error> {
+    pub async fn verify(&self) -> Result<Vec<Problem>> {
         let database = self.database.clone();
         offload(&self.runtime, move || database.verify()).await
     }
@@ -312,7 +304,7 @@ impl AsyncDatabase {
     /// # Errors
     ///
     /// Those of [`Database::unreadable_documents`].
-    pub async fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>, crate::Error> {
+    pub async fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>> {
         let database = self.database.clone();
         offload(&self.runtime, move || database.unreadable_documents()).await
     }
@@ -435,7 +427,7 @@ impl StorageNonBlocking for AsyncStorage {
         self.storage.path()
     }
 
-    fn assume_session(&self, session: Session) -> Result<Self, core::Error> {
+    fn assume_session(&self, session: Session) -> core::Result<Self> {
         let storage = self.storage.assume_session(session)?;
         Ok(storage.into_async_with_runtime(self.runtime.clone()))
     }

@@ -1,6 +1,7 @@
 //! The permission checks of operations on accounts, and the impersonation (*assuming*) of a user or role.
 
 use bonsaidb_core as core;
+use bonsaidb_core::Result;
 use bonsaidb_core::admin::{Role, User};
 use bonsaidb_core::connection::{
     HasSession, Identity, IdentityReference, Session, SessionAuthentication,
@@ -45,7 +46,7 @@ impl<H: Host> Accounts<'_, H> {
         &self,
         identity: &IdentityReference<'_>,
         mut proof: Proof,
-    ) -> Result<SessionHandle, core::Error> {
+    ) -> Result<SessionHandle> {
         let admin = self.host.internal_admin();
         let identity = match identity {
             IdentityReference::User(named) => {
@@ -95,7 +96,7 @@ impl<H: Host> Accounts<'_, H> {
     }
 
     /// Fails unless the caller has these permissions.
-    pub fn check_needs(&self, needs: Needs<'_>) -> Result<(), core::Error> {
+    pub fn check_needs(&self, needs: Needs<'_>) -> Result<()> {
         match needs {
             Needs::User(action, user) if self.session().is_some() => {
                 let id = user.id::<User, _>(&self.host.internal_admin())?;
@@ -112,7 +113,7 @@ impl<H: Host> Accounts<'_, H> {
         resource: &ResourceName<'_>,
         named: &Reference<'_>,
         action: ServerAction,
-    ) -> Result<(), core::Error> {
+    ) -> Result<()> {
         self.check(resource, action)
             .map_err(|error| match (error, named) {
                 (core::Error::PermissionDenied(mut denied), NamedReference::Name(name)) => {
@@ -129,7 +130,7 @@ impl<H: Host> Accounts<'_, H> {
         &self,
         resource: impl AsRef<[core::permissions::Identifier<'a>]>,
         action: ServerAction,
-    ) -> Result<(), core::Error> {
+    ) -> Result<()> {
         self.check_permission(resource, &BonsaiAction::Server(action))
     }
 }

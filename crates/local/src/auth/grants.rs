@@ -73,7 +73,7 @@ pub fn grants_of(
     read(admin, identity)
 }
 
-pub fn id_of(identity: &Identity) -> Result<IdentityId, core::Error> {
+pub fn id_of(identity: &Identity) -> core::Result<IdentityId> {
     match identity {
         Identity::User { id, .. } => Ok(IdentityId::User(*id)),
         Identity::Role { id, .. } => Ok(IdentityId::Role(*id)),

@@ -113,7 +113,7 @@ fn group<T>(stored: Vec<RestoreSource<T>>) -> Vec<Selected<T>> {
 }
 
 impl<T> Selected<T> {
-    fn check_complete(&self) -> Result<(), core::Error> {
+    fn check_complete(&self) -> core::Result<()> {
         let missing =
             Part::all(self.shards).find(|part| self.parts.iter().all(|(there, _)| there != part));
         missing.map_or(Ok(()), |part| {

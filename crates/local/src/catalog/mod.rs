@@ -210,7 +210,7 @@ pub(crate) fn expect_schema(
     name: &str,
     wanted: &SchemaName,
     stored: &SchemaName,
-) -> Result<(), core::Error> {
+) -> core::Result<()> {
     if wanted == stored {
         return Ok(());
     }

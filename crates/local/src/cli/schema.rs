@@ -59,7 +59,7 @@ impl Command {
 }
 
 impl Command {
-    fn lines(&self, schemas: &[SchemaSummary]) -> Result<Vec<String>, core::Error> {
+    fn lines(&self, schemas: &[SchemaSummary]) -> core::Result<Vec<String>> {
         let Some(name) = &self.name else {
             return Ok(sorted(schemas.iter().map(|schema| &schema.name)));
         };

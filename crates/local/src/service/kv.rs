@@ -16,10 +16,7 @@ use crate::{Database, Error, Result};
 
 type Submitted = Result<PendingWrite<Response>>;
 
-pub(super) async fn execute(
-    local: &LocalService,
-    mut request: Request,
-) -> Result<Response, core::Error> {
+pub(super) async fn execute(local: &LocalService, mut request: Request) -> core::Result<Response> {
     let Some(runtime) = &local.runtime else {
         return Ok(local.access().execute(request)?);
     };

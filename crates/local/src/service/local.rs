@@ -119,7 +119,7 @@ impl LocalService {
         pending.await
     }
 
-    async fn apply(&self, transaction: Transaction) -> Result<Response, core::Error> {
+    async fn apply(&self, transaction: Transaction) -> core::Result<Response> {
         let is_quick = self.is_quick_to_plan(&transaction.operations);
         let transaction = Arc::new(transaction);
         let planned = Arc::clone(&transaction);
@@ -135,7 +135,7 @@ impl LocalService {
         }
     }
 
-    async fn delete_selected(&self, query: ViewQuery) -> Result<Response, core::Error> {
+    async fn delete_selected(&self, query: ViewQuery) -> core::Result<Response> {
         let mut retries = DeletionRetries::default();
         loop {
             let query = query.clone();
@@ -153,8 +153,8 @@ impl LocalService {
     pub(super) async fn inspect(
         &self,
         request: Request,
-        check: fn(&Database, &Request) -> Result<(), core::Error>,
-    ) -> Result<Request, core::Error> {
+        check: fn(&Database, &Request) -> core::Result<()>,
+    ) -> core::Result<Request> {
         // Only documents are passed to user code, which may be slow.
         let operations = request.operations();
         if request.needs().count() <= INLINE_ITEMS_MAX
@@ -169,7 +169,7 @@ impl LocalService {
 
 #[async_trait]
 impl AsyncService for LocalService {
-    async fn call(&self, request: Request) -> Result<Response, core::Error> {
+    async fn call(&self, request: Request) -> core::Result<Response> {
         let is_short = match request {
             Request::Transaction(transaction) => return self.apply(transaction).await,
             Request::DeleteSelected(query) => return Box::pin(self.delete_selected(query)).await,
@@ -195,7 +195,7 @@ impl AsyncService for LocalService {
         &self,
         selection: Selection,
         page_bytes: usize,
-    ) -> Result<Box<dyn AsyncPages>, core::Error> {
+    ) -> core::Result<Box<dyn AsyncPages>> {
         // Most scans have one page, which then costs no second switch of threads.
         let begin = move |database: &Database| {
             read_page(
@@ -257,7 +257,7 @@ fn read_page(
 
 #[async_trait]
 impl AsyncPages for LocalPages {
-    async fn next_page(&mut self) -> Result<Option<Page>, core::Error> {
+    async fn next_page(&mut self) -> core::Result<Option<Page>> {
         if self.first.is_some() || !self.has_more {
             return Ok(self.first.take());
         }

@@ -91,11 +91,11 @@ impl ReadAhead {
 }
 
 impl Pages for ReadAhead {
-    fn next_page(&mut self) -> Result<Option<Page>, core::Error> {
+    fn next_page(&mut self) -> core::Result<Option<Page>> {
         Ok(self.read(PageCapacity::of(self.page_bytes))?)
     }
 
-    fn next_flat_page(&mut self) -> Result<Option<Page>, core::Error> {
+    fn next_flat_page(&mut self) -> core::Result<Option<Page>> {
         let page = self.read(PageCapacity::flat(
             self.page_bytes,
             self.count >= SHORT_PAGES,

@@ -81,7 +81,7 @@ pub trait StorageNonBlocking: Sized {
     ///
     /// [`core::Error::InvalidCredentials`](bonsaidb_core::Error) if this handle acts for a session
     /// already, or the id is unknown.
-    fn assume_session(&self, session: Session) -> Result<Self, core::Error>;
+    fn assume_session(&self, session: Session) -> core::Result<Self>;
 }
 
 impl Storage {
@@ -137,7 +137,7 @@ impl Storage {
     /// Those of reading and writing the administration database.
     #[doc(hidden)] // for cluster nodes, which cannot write while they open
     #[cfg(feature = "token-authentication")]
-    pub fn convert_tokens(&self) -> Result<(), core::Error> {
+    pub fn convert_tokens(&self) -> core::Result<()> {
         crate::auth::login::token::convert_tokens(&self.accounts())
     }
 
@@ -259,7 +259,7 @@ impl StorageNonBlocking for Storage {
         &self.registry().path
     }
 
-    fn assume_session(&self, session: Session) -> Result<Self, core::Error> {
+    fn assume_session(&self, session: Session) -> core::Result<Self> {
         if self.session.is_some() {
             return Err(core::Error::InvalidCredentials);
         }

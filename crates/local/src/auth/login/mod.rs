@@ -90,7 +90,7 @@ impl Login {
 }
 
 /// Counts and logs the result of a login. A token challenge is no result yet.
-pub fn count(auth: &Auth, result: &Result<SessionHandle, core::Error>) {
+pub fn count(auth: &Auth, result: &core::Result<SessionHandle>) {
     use core::Error::{InvalidCredentials, PermissionDenied, TooManyLogins, UserNotFound};
     match result {
         Ok(session) if session.session().identity().is_none() => {}

@@ -94,7 +94,7 @@ pub fn verify_response(
 }
 
 /// Replaces the secrets of stored tokens with their verifiers. Earlier versions and their backups have such tokens.
-pub fn convert_tokens(accounts: &Accounts<'_, impl Host>) -> Result<(), core::Error> {
+pub fn convert_tokens(accounts: &Accounts<'_, impl Host>) -> core::Result<()> {
     let admin = accounts.host.internal_admin();
     let mut tokens = AuthenticationToken::all(&admin).query()?;
     tokens.retain(|token| token.contents.has_secret());
