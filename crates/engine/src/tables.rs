@@ -16,6 +16,12 @@ const DOCUMENTS_PREFIX: &str = "documents/";
 /// The placeholder for a table that a read-only database or a new replica lacks.
 pub const ABSENT: TableId = TableId::new(u32::MAX);
 
+/// Returns the replicated table `name`, or [`ABSENT`].
+pub fn replicated_table(snapshot: &Snapshot, name: &str) -> TableId {
+    let table = snapshot.find_table(name, Scope::Replicated);
+    table.unwrap_or(ABSENT)
+}
+
 /// The name of the table that holds the documents of a collection.
 pub fn table_name(collection: &CollectionName) -> String {
     format!("{DOCUMENTS_PREFIX}{}", collection.encoded())

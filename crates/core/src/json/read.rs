@@ -9,10 +9,12 @@ use std::{iter, slice};
 
 use serde::de::value::MapDeserializer;
 use serde::de::{self, DeserializeSeed, Deserializer, Error as _, Expected, Unexpected, Visitor};
-use serde_json::{Error, Result};
+use serde_json::Error;
 
 use super::node::{Json, Node, Number, is_finite};
 use super::write::VERBATIM;
+
+type Result<T, E = Error> = std::result::Result<T, E>;
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Mode {

@@ -25,7 +25,7 @@ use crate::options::EngineOptions;
 use crate::replica::ReplicaState;
 use crate::statistics::ViewStatistics;
 use crate::sync::lock;
-use crate::tables::{ABSENT, META_TABLE};
+use crate::tables::{META_TABLE, replicated_table};
 use crate::transactions::{TRANSACTIONS_TABLE, TransactionLog, epoch, history};
 use crate::views::ViewIndex;
 use crate::write::{PendingWrite, Writer};
@@ -71,11 +71,7 @@ impl Engine {
         }
 
         let snapshot = store.snapshot()?;
-        let table = |name| {
-            snapshot
-                .find_table(name, Scope::Replicated)
-                .unwrap_or(ABSENT)
-        };
+        let table = |name| replicated_table(&snapshot, name);
         let mut collections = BTreeMap::new();
         for name in schematic.collections() {
             let is_followed = KINDS

@@ -182,11 +182,8 @@ impl Attempt {
 
 /// Returns the last document's id, as the fallback for a high-water mark that was lost to damage.
 fn last_followed(plan: &Plan<'_>, collection: &Collection) -> Result<Option<DocumentId>> {
-    let mut last = None;
     let mut rows = plan.range(collection.documents, ALL_KEYS, Direction::Descending)?;
-    rows.visit_all(|id, _| {
-        last = Some(DocumentId::try_from(id)?);
-        Ok::<_, Error>(ControlFlow::Break(()))
-    })?;
+    let last = rows.keys(1)?.pop();
+    let last = last.as_deref().map(DocumentId::try_from).transpose()?;
     Ok(last.filter(|id| collection.ids.is_followed(id)))
 }

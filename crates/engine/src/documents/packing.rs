@@ -12,7 +12,7 @@ use bonsaidb_store::{Scope, Snapshot, TableId};
 
 use super::field_names::FieldNames;
 use crate::compression::Compression;
-use crate::tables::{ABSENT, contents_name};
+use crate::tables::{contents_name, replicated_table};
 use crate::{Error, Result, compression};
 
 /// The encoding bit of compressed bytes.
@@ -34,9 +34,8 @@ pub struct Packing {
 impl Packing {
     /// Returns a codec that reads a collection without its schema.
     pub fn to_read(snapshot: &Snapshot, collection: &CollectionName) -> Self {
-        let overflow = snapshot.find_table(&contents_name(collection), Scope::Replicated);
         Self {
-            overflow: overflow.unwrap_or(ABSENT),
+            overflow: replicated_table(snapshot, &contents_name(collection)),
             compression: None,
             names: FieldNames::new(collection, |name| {
                 snapshot.find_table(name, Scope::Replicated)

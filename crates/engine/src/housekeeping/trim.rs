@@ -171,12 +171,8 @@ impl Trimmer {
             self.context.check_open()?;
             let snapshot = self.context.store.snapshot()?;
             let range = (start.as_ref().map(Vec::as_slice), Bound::Excluded(end));
-            let mut keys = Vec::new();
             let mut rows = snapshot.range(table, range, Direction::Ascending)?;
-            rows.visit_all(|key, _| {
-                keys.push(key.to_vec());
-                Ok::<_, Error>(continue_if(keys.len() < self.trim_batch()))
-            })?;
+            let keys = rows.keys(self.trim_batch())?;
             drop(rows);
             drop(snapshot);
             let Some(last) = keys.last().cloned() else {

@@ -53,6 +53,9 @@ fn add_keys(hasher: &mut Hasher, keys: &KeyTransaction) {
         let value = one.value.as_ref().map(|value| encode(value, None));
         add(5, 0, &one.namespace, &one.key, &value.unwrap_or_default());
     }
+    let step = |kind, amount: &keyvalue::Numeric, saturates: bool| {
+        (kind, saturates.into(), encode(&amount.clone().into(), None))
+    };
     for one in &keys.operations {
         let (kind, setting, value) = match &one.command {
             keyvalue::Command::Set(set) => (6, settings(set), encode(&set.value, set.expiration)),
@@ -62,16 +65,8 @@ fn add_keys(hasher: &mut Hasher, keys: &KeyTransaction) {
                 (11, settings(set), value)
             }
             keyvalue::Command::Get { delete } => (7, u8::from(*delete), Vec::new()),
-            keyvalue::Command::Increment { amount, saturating } => (
-                8,
-                u8::from(*saturating),
-                encode(&amount.clone().into(), None),
-            ),
-            keyvalue::Command::Decrement { amount, saturating } => (
-                9,
-                u8::from(*saturating),
-                encode(&amount.clone().into(), None),
-            ),
+            keyvalue::Command::Increment { amount, saturating } => step(8, amount, *saturating),
+            keyvalue::Command::Decrement { amount, saturating } => step(9, amount, *saturating),
             keyvalue::Command::Delete => (10, 0, Vec::new()),
         };
         add(kind, setting, &one.namespace, &one.key, &value);

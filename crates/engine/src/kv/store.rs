@@ -17,7 +17,7 @@ use super::snapshot::KvSnapshot;
 use super::tables::{EXPIRATIONS_TABLE, KEYS_TABLE, KvTables};
 use crate::context::Context;
 use crate::sync::{Latch, LatchGuard, WaitPolicy, lock};
-use crate::tables::{ABSENT, continue_if, has_rows, split_row_key};
+use crate::tables::{ABSENT, continue_if, has_rows, replicated_table, split_row_key};
 use crate::transactions::notifier::Notifier;
 use crate::{Error, Result};
 
@@ -60,18 +60,13 @@ impl KeyValueStore {
     }
 
     pub(crate) fn new(context: &Arc<Context>, snapshot: &Snapshot) -> Self {
-        let [keys, expirations] = [KEYS_TABLE, EXPIRATIONS_TABLE].map(|name| {
-            snapshot
-                .find_table(name, store::Scope::Replicated)
-                .unwrap_or(ABSENT)
-        });
         let reservation = context.store.memory().reserve(store::Usage::Entries);
         Self {
             context: Arc::clone(context),
             tables: KvTables {
                 context: Arc::clone(context),
-                keys,
-                expirations,
+                keys: replicated_table(snapshot, KEYS_TABLE),
+                expirations: replicated_table(snapshot, EXPIRATIONS_TABLE),
             },
             cache: Latch::new(Cache::new(reservation)),
             released: Condvar::new(),

@@ -76,13 +76,8 @@ impl Indexer<'_> {
 /// Returns the ids at both ends of a collection, and some between them.
 fn spread_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8>>> {
     let take = |from: &[u8], direction, count| {
-        let mut ids = Vec::new();
-        let mut rows = snapshot.range(documents, entry::bounds(from, None), direction)?;
-        rows.visit_all(|id, _| {
-            ids.push(id.to_vec());
-            Ok::<_, Error>(continue_if(ids.len() < count))
-        })?;
-        Ok::<_, Error>(ids)
+        let range = entry::bounds(from, None);
+        snapshot.range(documents, range, direction)?.keys(count)
     };
     let mut ids = BTreeSet::from_iter(take(&[], Direction::Ascending, SAMPLES_PER_END)?);
     ids.extend(take(&[], Direction::Descending, SAMPLES_PER_END)?);

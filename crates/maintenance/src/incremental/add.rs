@@ -266,12 +266,11 @@ impl BackupWriter<'_> {
 
 /// Returns the number of runs that remain when trailing runs of similar size are replaced.
 fn runs_to_reuse(runs: &[Run]) -> usize {
-    let mut runs_to_reuse = runs.len();
-    while runs_to_reuse >= TIER_FANOUT
-        && runs[runs_to_reuse - TIER_FANOUT].bytes / TIER_FANOUT as u64
-            <= runs[runs_to_reuse - 1].bytes
+    let mut kept = runs.len();
+    while kept >= TIER_FANOUT
+        && runs[kept - TIER_FANOUT].bytes / TIER_FANOUT as u64 <= runs[kept - 1].bytes
     {
-        runs_to_reuse -= TIER_FANOUT;
+        kept -= TIER_FANOUT;
     }
-    runs_to_reuse
+    kept
 }

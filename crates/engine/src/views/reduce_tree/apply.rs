@@ -219,40 +219,40 @@ impl TreeUpdate<'_, '_> {
         dirty: &mut DirtyKeys,
     ) -> Result<(Nodes, Option<Vec<u8>>)> {
         let mut from = start.clone();
-        let mut recompute_run = SegmentRange {
+        let mut run = SegmentRange {
             segment: Node::of_results(start.clone()),
             start,
             segments: Vec::new(),
             after_heavy: false,
         };
         let stop = loop {
-            match self.light_keys(&from, &mut recompute_run, dirty)? {
+            match self.light_keys(&from, &mut run, dirty)? {
                 StopReason::End => {
                     dirty.next = dirty.keys.len();
                     break None;
                 }
                 StopReason::Stop(key) => break Some(key),
                 StopReason::Heavy(key) => {
-                    recompute_run.close(&[], self)?;
-                    if key != recompute_run.start && self.is_stop(&key, dirty)? {
+                    run.close(&[], self)?;
+                    if key != run.start && self.is_stop(&key, dirty)? {
                         break Some(key);
                     }
                     let record = self.heavy_key(&key, dirty)?;
                     from = after(&key);
-                    recompute_run.segments.push((key, record));
-                    recompute_run.after_heavy = true;
+                    run.segments.push((key, record));
+                    run.after_heavy = true;
                 }
             }
         };
-        recompute_run.close(&[], self)?;
-        Ok((recompute_run.segments, stop))
+        run.close(&[], self)?;
+        Ok((run.segments, stop))
     }
 
     /// Reads light keys from `from` on.
     fn light_keys(
         &self,
         from: &[u8],
-        recompute_run: &mut SegmentRange,
+        run: &mut SegmentRange,
         dirty: &mut DirtyKeys,
     ) -> Result<StopReason> {
         let mut light = LightKey::default();
@@ -260,7 +260,7 @@ impl TreeUpdate<'_, '_> {
             let (entry, stored) = entry?;
             let part = key_part(&entry)?;
             if *part != *light.key {
-                if !light.key.is_empty() && self.light_key(&light, recompute_run, dirty)? {
+                if !light.key.is_empty() && self.light_key(&light, run, dirty)? {
                     return Ok(StopReason::Stop(light.key));
                 }
                 part.clone_into(&mut light.key);
@@ -273,7 +273,7 @@ impl TreeUpdate<'_, '_> {
                 return Ok(StopReason::Heavy(light.key));
             }
         }
-        if !light.key.is_empty() && self.light_key(&light, recompute_run, dirty)? {
+        if !light.key.is_empty() && self.light_key(&light, run, dirty)? {
             return Ok(StopReason::Stop(light.key));
         }
         Ok(StopReason::End)
@@ -283,22 +283,22 @@ impl TreeUpdate<'_, '_> {
     fn light_key(
         &self,
         light: &LightKey,
-        recompute_run: &mut SegmentRange,
+        run: &mut SegmentRange,
         dirty: &mut DirtyKeys,
     ) -> Result<bool> {
         let LightKey { key, values, cuts } = light;
-        if (*cuts || recompute_run.after_heavy) && *key != recompute_run.start {
-            recompute_run.close(key, self)?;
+        if (*cuts || run.after_heavy) && *key != run.start {
+            run.close(key, self)?;
             if self.is_stop(key, dirty)? {
                 return Ok(true);
             }
         }
-        recompute_run.after_heavy = false;
+        run.after_heavy = false;
         let reduced = (!self.shape.is_counted)
             .then(|| self.reducer.first(values))
             .transpose()?;
         let count = values.len() as u64;
-        recompute_run.segment.push(key, count, reduced.as_deref())?;
+        run.segment.push(key, count, reduced.as_deref())?;
         Ok(false)
     }
 
