@@ -55,9 +55,8 @@ impl Jobs {
     /// Returns a pool that runs due jobs in order, on at least one thread.
     pub fn new(threads_max: usize) -> Self {
         Self {
-            pool: Arc::default(),
-            long: Arc::default(),
             threads_max: threads_max.max(1),
+            ..Self::default()
         }
     }
 

@@ -64,30 +64,21 @@ pub struct CompactionProgress {
     pub is_complete: bool,
 }
 
-impl VerificationProgress {
-    #[doc(hidden)]
-    pub fn new(database: &str, rows: u64, is_complete: bool) -> Self {
-        Self {
-            database: database.to_owned(),
-            rows,
-            is_complete,
+macro_rules! constructors {
+    ($($type:ident.$count:ident),*) => {$(
+        impl $type {
+            #[doc(hidden)]
+            pub fn new(database: &str, $count: u64, is_complete: bool) -> Self {
+                Self { database: database.to_owned(), $count, is_complete }
+            }
         }
-    }
+    )*};
 }
 
-impl BackupProgress {
-    #[doc(hidden)]
-    pub fn new(database: &str, copied: u64, is_complete: bool) -> Self {
-        Self {
-            database: database.to_owned(),
-            copied,
-            is_complete,
-        }
-    }
-}
+constructors! { VerificationProgress.rows, BackupProgress.copied, CompactionProgress.rows }
 
 /// A progress event.
-pub trait Progress: Debug + Send + 'static {
+pub trait Progress: Clone + Debug + Send + 'static {
     /// Returns the database, and the amount of work done in it.
     fn position(&self) -> (&str, u64);
 }
@@ -119,11 +110,7 @@ impl ProgressListener<CompactionProgress> {
         let mut reporter = self.reporter();
         let mut last = 0;
         let mut report = |rows, is_complete| {
-            reporter.report(CompactionProgress {
-                database: database.to_owned(),
-                rows,
-                is_complete,
-            });
+            reporter.report(CompactionProgress::new(database, rows, is_complete));
             reporter.flow()
         };
         copy(&mut |rows| {
@@ -136,6 +123,7 @@ impl ProgressListener<CompactionProgress> {
 }
 
 /// An optional progress callback of the program.
+#[derive(Clone)]
 pub struct ProgressListener<P>(Option<Arc<Listener<P>>>);
 
 type Listener<P> = dyn Fn(&P) + Send + Sync;
@@ -147,12 +135,6 @@ pub struct ProgressReporter<P> {
     /// The watch of this operation.
     watch: Option<Watch>,
     thread: Option<(Sender<Job>, JoinHandle<()>)>,
-}
-
-impl<P> Clone for ProgressListener<P> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone())
-    }
 }
 
 impl<P> Default for ProgressListener<P> {

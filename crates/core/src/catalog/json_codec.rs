@@ -2,13 +2,13 @@
 //! filters.
 
 #[cfg(feature = "json")]
+use crate::Result;
+#[cfg(feature = "json")]
 use crate::filter::Filter;
 #[cfg(feature = "json")]
 use crate::json::{self, Slot, Writable};
 #[cfg(feature = "json")]
 use crate::record::DocumentId;
-#[cfg(feature = "json")]
-use crate::{Error, Result};
 
 /// The functions that convert a collection's documents to and from JSON.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +51,7 @@ impl JsonDocuments {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization` if the contents are not of the collection's type.
+    /// [`Error::Other`](crate::Error::Other) of origin `serialization` if the contents are not of the collection's type.
     pub fn write(self, contents: &[u8], json: &mut Vec<u8>) -> Result<()> {
         self.lend(|stored| {
             let value = stored.deserialize(contents)?;
@@ -63,7 +63,7 @@ impl JsonDocuments {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidJson`] if it is no value of the collection's type. It names the field at fault.
+    /// [`Error::InvalidJson`](crate::Error::InvalidJson) if it is no value of the collection's type. It names the field at fault.
     pub fn read(self, json: &[u8]) -> Result<FromJson> {
         self.lend(|new| {
             Ok(FromJson {

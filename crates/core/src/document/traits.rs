@@ -2,13 +2,13 @@
 
 use arc_bytes::serde::CowBytes;
 
+use crate::Result;
 use crate::document::{
     AnyHeader, CollectionDocument, CollectionHeader, DocumentId, HasHeader, Header, OwnedDocument,
 };
 use crate::key::KeyEncoding;
 use crate::record::BorrowedDocument;
 use crate::schema::{Collection, SerializedCollection};
-use crate::{Error, Result};
 
 /// A document of the collection `C` as bytes.
 pub trait Document<C: Collection>: Sized {
@@ -25,14 +25,14 @@ pub trait Document<C: Collection>: Sized {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`.
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`.
     fn set_header(&mut self, header: Header) -> Result<()>;
 
     /// Replaces the header.
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization`, [`Error::DocumentIdTooLong`].
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization`, [`Error::DocumentIdTooLong`](crate::Error::DocumentIdTooLong).
     fn set_collection_header(&mut self, header: CollectionHeader<C::PrimaryKey>) -> Result<()> {
         self.set_header(Header::try_from(header)?)
     }
@@ -41,14 +41,14 @@ pub trait Document<C: Collection>: Sized {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization`.
+    /// [`Error::Other`](crate::Error::Other) of origin `serialization`.
     fn bytes(&self) -> Result<Vec<u8>>;
 
     /// Deserializes the contents.
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization`.
+    /// [`Error::Other`](crate::Error::Other) of origin `serialization`.
     fn contents(&self) -> Result<C::Contents>
     where
         C: SerializedCollection;
@@ -57,7 +57,7 @@ pub trait Document<C: Collection>: Sized {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization`.
+    /// [`Error::Other`](crate::Error::Other) of origin `serialization`.
     fn set_contents(&mut self, contents: C::Contents) -> Result<()>
     where
         C: SerializedCollection;
@@ -137,8 +137,8 @@ impl BorrowedDocument<'_> {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization` or `serialization`,
-    /// [`Error::DocumentIdTooLong`].
+    /// [`Error::Other`](crate::Error::Other) of origin `key serialization` or `serialization`,
+    /// [`Error::DocumentIdTooLong`](crate::Error::DocumentIdTooLong).
     pub fn with_contents<C, PrimaryKey>(id: &PrimaryKey, contents: &C::Contents) -> Result<Self>
     where
         C: SerializedCollection,
@@ -158,7 +158,7 @@ pub trait OwnedDocuments {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization` or `key serialization`.
+    /// [`Error::Other`](crate::Error::Other) of origin `serialization` or `key serialization`.
     fn collection_documents<C: SerializedCollection>(&self) -> Result<Vec<CollectionDocument<C>>>;
 }
 

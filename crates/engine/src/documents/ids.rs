@@ -3,15 +3,13 @@
 //!
 //! A new id follows the high-water mark, or fills a [gap](super::free_ids) once no greater id exists.
 
-use std::ops::ControlFlow;
-
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{ALL_KEYS, Direction, Plan, Read};
 
 use super::Collection;
 use super::free_ids::{FreeIdCursor, Gap};
 use super::id_allocator::Reservation;
-use crate::{Error, Result};
+use crate::Result;
 
 #[derive(Default)]
 pub(crate) struct IdAssigner {
@@ -182,7 +180,7 @@ impl Attempt {
 
 /// Returns the last document's id, as the fallback for a high-water mark that was lost to damage.
 fn last_followed(plan: &Plan<'_>, collection: &Collection) -> Result<Option<DocumentId>> {
-    let mut rows = plan.range(collection.documents, ALL_KEYS, Direction::Descending)?;
+    let rows = plan.range(collection.documents, ALL_KEYS, Direction::Descending)?;
     let last = rows.keys(1)?.pop();
     let last = last.as_deref().map(DocumentId::try_from).transpose()?;
     Ok(last.filter(|id| collection.ids.is_followed(id)))

@@ -11,7 +11,6 @@ use crate::documents::changes::ChangePosition;
 use crate::idempotency;
 use crate::index::Indexes;
 use crate::sync::lock;
-use crate::tables::continue_if;
 use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
 use crate::{Error, Result};
 
@@ -171,9 +170,8 @@ impl Trimmer {
             self.context.check_open()?;
             let snapshot = self.context.store.snapshot()?;
             let range = (start.as_ref().map(Vec::as_slice), Bound::Excluded(end));
-            let mut rows = snapshot.range(table, range, Direction::Ascending)?;
+            let rows = snapshot.range(table, range, Direction::Ascending)?;
             let keys = rows.keys(self.trim_batch())?;
-            drop(rows);
             drop(snapshot);
             let Some(last) = keys.last().cloned() else {
                 return Ok(());

@@ -10,12 +10,11 @@ use std::sync::atomic::Ordering;
 
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
-use crate::tables::continue_if;
+use crate::Result;
 use crate::views::entry::{self, Layout};
 use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
 use crate::views::{State, StoredView};
-use crate::{Error, Result};
 
 /// The number of documents sampled at each end of the collection.
 const SAMPLES_PER_END: usize = 64;

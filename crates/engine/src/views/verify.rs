@@ -128,7 +128,8 @@ impl StoredView {
 
     fn verifier<'a>(&'a self, snapshot: &'a Snapshot) -> Result<Verifier<'a>> {
         let documents = snapshot.find_table(&table_name(&self.name.collection), Scope::Replicated);
-        let (Some(documents), Some(tables)) = (documents, self.tables(snapshot)) else {
+        let tables = Tables::find(snapshot, &self.name, &self.state);
+        let (Some(documents), Some(tables)) = (documents, tables) else {
             return Err(Error::damaged(format!(
                 "the tables of view `{}`",
                 self.name
@@ -151,7 +152,7 @@ impl StoredView {
         snapshot: &Snapshot,
         look: &mut dyn FnMut(&[u8]) -> Result<()>,
     ) -> Result<()> {
-        let Some(tables) = self.tables(snapshot) else {
+        let Some(tables) = Tables::find(snapshot, &self.name, &self.state) else {
             return Ok(());
         };
         if self.state.cursor.scan_from.is_some() || !self.changed(snapshot)?.is_empty() {
@@ -159,10 +160,6 @@ impl StoredView {
         }
         let mut rows = scan(snapshot, tables.emitted)?;
         rows.visit(|id, _| look(id).map(ControlFlow::Continue))
-    }
-
-    fn tables(&self, snapshot: &Snapshot) -> Option<Tables> {
-        Tables::find(snapshot, &self.name, &self.state)
     }
 
     /// Returns up to [`CHANGED_MAX`] documents that have changed since they were indexed.

@@ -1,6 +1,5 @@
 //! [`File`]: a blocking or async handle to a stored file, to read, append to, truncate, move or delete it.
 
-use bonsaidb_core as core;
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncConnection, Connection};
 use bonsaidb_core::document::CollectionDocument;

@@ -103,8 +103,12 @@ impl TreeUpdate<'_, '_> {
         self.plan.put(self.tables.reduce_tree, row, record.encode());
     }
 
-    pub fn delete(&mut self, row: Vec<u8>) {
-        self.plan.delete(self.tables.reduce_tree, row);
+    /// Stores `record`, or deletes the row.
+    pub fn set(&mut self, row: Vec<u8>, record: Option<&Record>) {
+        match record {
+            Some(record) => self.put(row, record),
+            None => self.plan.delete(self.tables.reduce_tree, row),
+        }
     }
 
     /// Updates the tree for the sorted keys of dirty `entries`, and returns the new root.
@@ -120,10 +124,7 @@ impl TreeUpdate<'_, '_> {
                 if found.was_heavy && !found.record.as_ref().is_some_and(Record::is_heavy) {
                     self.drop_tree(&found.start)?;
                 }
-                match &found.record {
-                    Some(record) => self.put(outer.row(1, &found.start), record),
-                    None => self.delete(outer.row(1, &found.start)),
-                }
+                self.set(outer.row(1, &found.start), found.record.as_ref());
                 changed.push(found.start);
             }
         }
@@ -193,7 +194,7 @@ impl TreeUpdate<'_, '_> {
         let rows = rows.collect::<Result<Vec<_>>>()?;
         let had_rows = !rows.is_empty();
         for row in rows {
-            self.delete(row);
+            self.set(row, None);
         }
         Ok(had_rows)
     }

@@ -12,6 +12,7 @@ use crate::views::reduce_tree::values::{Reducer, Values};
 pub(super) type Nodes = Vec<(Vec<u8>, Record)>;
 
 /// A node that is still receiving items.
+#[derive(Default)]
 pub(super) struct Node {
     pub start: Vec<u8>,
     /// The items are values of one key, not results.
@@ -26,10 +27,7 @@ impl Node {
     pub fn of_results(start: Vec<u8>) -> Self {
         Self {
             start,
-            of_entries: false,
-            count: 0,
-            values: Values::default(),
-            is_oversized: false,
+            ..Self::default()
         }
     }
 

@@ -38,11 +38,7 @@ impl TreeUpdate<'_, '_> {
             let shrank = found.iter().any(|difference| difference.record.is_none());
             dirty.clear();
             for Difference { start, record, .. } in found {
-                let row = scope.row(level, &start);
-                match &record {
-                    Some(record) => self.put(row, record),
-                    None => self.delete(row),
-                }
+                self.set(scope.row(level, &start), record.as_ref());
                 dirty.push(start);
             }
             if !shrank {

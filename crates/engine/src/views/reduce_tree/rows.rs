@@ -101,9 +101,8 @@ impl<'a> Rows<'a> {
 
     /// The view's first key, with its terminator.
     pub fn first_key(&self) -> Result<Vec<u8>> {
-        let first = self.entries(&[], None)?.next().transpose()?;
-        let (entry, _) = first.ok_or_else(damaged)?;
-        Ok(key_part(&entry)?.to_vec())
+        let first = self.first_key_in(&EntryRange::default(), Direction::Ascending)?;
+        first.ok_or_else(damaged)
     }
 
     /// The serialized values of an entry.
