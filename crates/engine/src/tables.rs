@@ -22,6 +22,16 @@ pub fn replicated_table(snapshot: &Snapshot, name: &str) -> TableId {
     table.unwrap_or(ABSENT)
 }
 
+/// Returns up to `limit` keys, which must not be 0. Unlike [`Entries::keys`], it includes those of damaged values.
+pub fn first_keys(mut rows: Entries<'_>, limit: usize) -> Result<Vec<Vec<u8>>> {
+    let mut keys = Vec::new();
+    rows.visit_all(|key, _| {
+        keys.push(key.to_vec());
+        Ok::<_, Error>(continue_if(keys.len() < limit))
+    })?;
+    Ok(keys)
+}
+
 /// The name of the table that holds the documents of a collection.
 pub fn table_name(collection: &CollectionName) -> String {
     format!("{DOCUMENTS_PREFIX}{}", collection.encoded())

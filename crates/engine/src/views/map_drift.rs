@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
 use crate::Result;
+use crate::tables::first_keys;
 use crate::views::entry::{self, Layout};
 use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
@@ -76,7 +77,7 @@ impl Indexer<'_> {
 fn spread_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8>>> {
     let take = |from: &[u8], direction, count| {
         let range = entry::bounds(from, None);
-        snapshot.range(documents, range, direction)?.keys(count)
+        first_keys(snapshot.range(documents, range, direction)?, count)
     };
     let mut ids = BTreeSet::from_iter(take(&[], Direction::Ascending, SAMPLES_PER_END)?);
     ids.extend(take(&[], Direction::Descending, SAMPLES_PER_END)?);
