@@ -225,7 +225,7 @@ impl<'a> Access<'a> {
     /// Returns the documents of a query's mappings, if the policy allows their deletion, and their snapshot.
     fn to_delete(&self, query: &ViewQuery) -> Result<(Vec<DocumentId>, Snapshot)> {
         let view = self.engine.view(&query.view)?;
-        view.with_snapshot(self.engine, query.into(), Reads::Mappings, |snapshot| {
+        view.with_snapshot(self.engine, query, Reads::Mappings, |snapshot| {
             let selected = view.select_query(&snapshot.index, query)?;
             let ids = distinct(view.sources(&snapshot.index, selected)?);
             self.policy.check_deletions(&view.name.collection, &ids)?;

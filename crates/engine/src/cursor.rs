@@ -50,8 +50,7 @@ impl Cursor {
             } => {
                 let reads = reads(with_documents);
                 let view = engine.view(&query.view)?;
-                let snapshot =
-                    view.with_snapshot(engine, (&query).into(), reads, |now| Ok(now.clone()))?;
+                let snapshot = view.with_snapshot(engine, &query, reads, |now| Ok(now.clone()))?;
                 let query = view.select_query(&snapshot.index, &query)?;
                 Source::View(Arc::clone(view), snapshot, query, with_documents)
             }
@@ -72,7 +71,7 @@ impl Cursor {
                 .unwrap_or_default());
         };
         let (view, mut page) = (engine.view(&query.view)?, Page::default());
-        view.with_snapshot(engine, query.into(), reads(with_documents), |snapshot| {
+        view.with_snapshot(engine, query, reads(with_documents), |snapshot| {
             let query = &mut view.select_query(&snapshot.index, query)?;
             if with_documents {
                 page = mappings_with_documents(engine, view, snapshot, query, &mut capacity)?;

@@ -9,6 +9,7 @@ use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::upgrade::{Upgrade, Upgraded};
 use bonsaidb_core::schema::{Collection, CollectionName, Qualified, SerializedCollection};
+use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage, StorageNonBlocking};
 use bonsaidb_wire::tls::{Certificate, CertificateChain, KeyPair, PrivateKey};
 use rustls::crypto::aws_lc_rs::default_provider;
@@ -20,7 +21,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use zeroize::Zeroizing;
 
-use crate::sync::lock;
 use crate::{Error, Result};
 
 /// The certificate of a host. It is not `Debug`, since it has a private key.

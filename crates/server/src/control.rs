@@ -11,6 +11,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncStorage, StorageNonBlocking};
 use bonsaidb_wire::{Connection, Event, Identity, Limits, Side};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -22,7 +23,6 @@ use tokio::time::timeout;
 #[cfg(feature = "cluster")]
 use crate::cluster::{Cluster, admin};
 use crate::service::BoxedStream;
-use crate::sync::lock;
 use crate::unix_socket::{CONTROL_SOCKET, bind};
 
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);

@@ -8,11 +8,10 @@ use std::task::Poll;
 use bonsaidb_core::Error;
 use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_engine::idempotency::MemoryTier;
+use bonsaidb_engine::sync::lock;
 use bonsaidb_wire::Fault;
 use futures_util::FutureExt;
 use tokio::sync::watch;
-
-use crate::sync::lock;
 
 /// A larger result is recorded as an error.
 const OUTCOME_BYTES_MAX: usize = 64 << 10;

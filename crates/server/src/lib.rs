@@ -50,7 +50,6 @@ mod signals;
 #[doc(hidden)]
 mod state;
 #[doc(hidden)]
-mod sync;
 #[cfg(unix)]
 mod unix_socket;
 
@@ -98,9 +97,9 @@ pub mod internal {
     pub use crate::sessions::{BearerSession, WEB_SESSION_LIFETIME, fingerprint};
     pub use crate::shutdown::Shutdown;
     pub use crate::state::ServerState;
-    pub use crate::sync::lock;
     #[cfg(all(feature = "cli", unix))]
     pub use crate::{control::admits_clients, unix_socket::CONTROL_SOCKET};
+    pub use bonsaidb_engine::sync::lock;
 }
 
 type Result<T, E = Error> = std::result::Result<T, E>;

@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex, Weak};
 
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication};
 use bonsaidb_core::{Error, Result};
+use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncStorage, Storage};
 use tokio::sync::Semaphore;
 
 use crate::detached::run_to_completion;
-use crate::sync::lock;
 
 /// The maximum number of concurrent logins per address.
 const CONCURRENT_MAX: usize = 4;

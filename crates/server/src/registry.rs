@@ -5,12 +5,12 @@ use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
+use bonsaidb_engine::sync::lock;
 use bonsaidb_wire::Identity;
 use tokio::sync::Notify;
 
 use crate::client::Client;
 use crate::quota::REQUEST_BYTES;
-use crate::sync::lock;
 
 /// The maximum number of unprivileged connections.
 const UNPRIVILEGED_MAX: usize = 1_024;

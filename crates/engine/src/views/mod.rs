@@ -40,6 +40,6 @@ pub use index::ViewIndex;
 pub use kind::MapReduce;
 pub use mapping::map;
 pub use query::Query;
-pub use snapshot::{ReadOptions, Reads, ViewSnapshot};
+pub use snapshot::{Reads, ViewSnapshot};
 use state::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State};
 pub use stored::{StoredView, stored_views};

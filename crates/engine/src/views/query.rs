@@ -229,8 +229,7 @@ impl ViewIndex {
 
     /// Returns the reduction of all matching mappings. O(log n) once the reduce tree is current.
     pub fn reduce(self: &Arc<Self>, context: &Arc<Context>, query: &ViewQuery) -> Result<Vec<u8>> {
-        Reduction::new(self, context)
-            .run_query(query.into(), &|reader| reader.reduce(query.key.as_ref()))
+        Reduction::new(self, context).run_query(query, &|reader| reader.reduce(query.key.as_ref()))
     }
 
     /// Returns the reduction of each matching key, in query order. Reads one node for a heavy key, and the entries of a
@@ -241,7 +240,7 @@ impl ViewIndex {
         query: &ViewQuery,
         budget: Budget,
     ) -> Result<Vec<MappedSerializedValue>> {
-        Reduction::new(self, context).run_query(query.into(), &|reader| {
+        Reduction::new(self, context).run_query(query, &|reader| {
             reader.reduce_grouped(query.key.as_ref(), query.order, query.limit, budget)
         })
     }

@@ -6,13 +6,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use bonsaidb_core::connection::AccessPolicy;
+use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
 use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store as store;
 
 use crate::context::Context;
 use crate::user_code;
-use crate::views::ReadOptions;
 use crate::views::reduce_tree::{Reader, RereduceChecks, TreeMaintainer};
 use crate::views::{Reads, ViewIndex};
 use crate::{Error, Result};
@@ -54,7 +53,7 @@ impl<'a> Reduction<'a> {
     }
 
     /// Runs a query on the tree. The first one after opening discards a tree that another reduce function built.
-    pub fn run_query<T>(&self, options: ReadOptions, query: &TreeQuery<'_, T>) -> Result<T> {
+    pub fn run_query<T>(&self, request: &ViewQuery, query: &TreeQuery<'_, T>) -> Result<T> {
         let is_checked = &self.index.reduce_state.is_reduce_checked;
         let checked = |reader: &Reader<'_>| {
             if reader.has_reduce_tree() && !is_checked.load(Ordering::Acquire) {
@@ -66,7 +65,7 @@ impl<'a> Reduction<'a> {
             query(reader).map(Some)
         };
         loop {
-            if let Some(output) = self.query_reduce_tree(options, &checked)? {
+            if let Some(output) = self.query_reduce_tree(request, &checked)? {
                 return Ok(output);
             }
             tracing::info!(view = %self.index.name, "the reduce function has changed: rebuilding the reduce tree");
@@ -79,10 +78,10 @@ impl<'a> Reduction<'a> {
         }
     }
 
-    fn query_reduce_tree<T>(&self, options: ReadOptions, query: &TreeQuery<'_, T>) -> Result<T> {
-        let (maintainer, policy) = (maintainer(self.index, self.context)?, options.policy);
+    fn query_reduce_tree<T>(&self, request: &ViewQuery, query: &TreeQuery<'_, T>) -> Result<T> {
+        let (maintainer, policy) = (maintainer(self.index, self.context)?, request.access_policy);
         let (index, reads) = (self.index, Reads::ReduceTree(&maintainer));
-        index.with_snapshot(self.context, options, reads, |snapshot| {
+        index.with_snapshot(self.context, request, reads, |snapshot| {
             let then = maintainer.of(self.index.tables_at(&snapshot.index)?);
             if index.kind == ViewKind::Custom && index.reduce_state.checks.is_due() {
                 then.check_rereduce(&snapshot.index)?;

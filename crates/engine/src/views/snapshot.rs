@@ -35,33 +35,6 @@ pub struct ViewSnapshot {
     pub is_consistent: bool,
 }
 
-/// The staleness and incompleteness that a query accepts.
-#[derive(Clone, Copy, Debug)]
-pub struct ReadOptions {
-    /// Whether a lazy view catches up before the query, after it, or not at all.
-    pub policy: AccessPolicy,
-    /// Whether an index with skipped documents is accepted.
-    pub skip_unreadable: bool,
-}
-
-impl From<AccessPolicy> for ReadOptions {
-    fn from(policy: AccessPolicy) -> Self {
-        Self {
-            policy,
-            skip_unreadable: false,
-        }
-    }
-}
-
-impl From<&ViewQuery> for ReadOptions {
-    fn from(query: &ViewQuery) -> Self {
-        Self {
-            policy: query.access_policy,
-            skip_unreadable: query.skip_unreadable,
-        }
-    }
-}
-
 /// The data that a query reads.
 #[derive(Clone, Copy)]
 pub enum Reads<'a> {
@@ -128,18 +101,18 @@ impl PinnedSnapshot {
 }
 
 impl ViewIndex {
-    /// Runs `run_query` on a snapshot that satisfies `options`. Every view query passes through here.
+    /// Runs `run_query` on a snapshot that satisfies `query`. Every view query passes through here.
     pub fn with_snapshot<T>(
         self: &Arc<Self>,
         context: &Arc<Context>,
-        options: ReadOptions,
+        query: &ViewQuery,
         reads: Reads<'_>,
         run_query: impl FnOnce(&ViewSnapshot) -> Result<T>,
     ) -> Result<T> {
-        let policy = options.policy;
+        let policy = query.access_policy;
         self.record_query();
         let snapshot = self.snapshot(context, policy, reads)?;
-        let checked = if options.skip_unreadable {
+        let checked = if query.skip_unreadable {
             Ok(())
         } else {
             self.skipped.expect_complete_at(self, context, &snapshot)

@@ -19,6 +19,7 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use bonsaidb_core::boxed;
+use bonsaidb_engine::sync::lock;
 use bonsaidb_local::Subscriber;
 use bonsaidb_wire::{Connection as WireConnection, Driver, Event, Identity, Limits, Side};
 use tokio::sync::Notify;
@@ -33,7 +34,6 @@ use crate::handle::ServerHandle;
 use crate::login_limiter::rate_limit_address;
 use crate::metrics::Protocol;
 use crate::service::ByteStream;
-use crate::sync::lock;
 
 /// The reason codes of a `Bye` frame.
 const SHUTTING_DOWN: u16 = 0;

@@ -6,9 +6,8 @@ use std::future::Future;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use bonsaidb_engine::sync::lock;
 use tokio::task::AbortHandle;
-
-use crate::sync::lock;
 
 /// The limit per listener. A new connection evicts the oldest one.
 const HALF_OPEN_MAX: usize = 1_024;

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 use std::time::{Duration, SystemTime};
 
 use super::Protocol;
-use crate::sync::lock;
+use bonsaidb_engine::sync::lock;
 
 /// The duration above which a request is slow.
 pub(crate) const SLOW_THRESHOLD: Duration = Duration::from_millis(250);

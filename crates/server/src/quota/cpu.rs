@@ -10,11 +10,11 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{CpuMeter, with_cpu_meter};
 use tokio::time::{Instant, sleep_until};
 
 use super::Quota;
-use crate::sync::lock;
 
 /// The time of a successful request that is not charged.
 const FREE_TIME: Duration = Duration::from_millis(1);

@@ -21,12 +21,12 @@ use bonsaidb_core::connection::{
 };
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
 use bonsaidb_core::{Error, Result, boxed};
+use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::Secret;
 
 pub(crate) use self::records::{StoredSession, WebSession};
 pub use self::records::{WEB_SESSION_LIFETIME, fingerprint};
-use crate::sync::lock;
 
 /// The time in which a session can be resumed after its connection, or the server, has ended.
 const RESUME_WINDOW: Duration = Duration::from_secs(600);

@@ -240,7 +240,7 @@ impl Reconciler {
     }
 
     async fn perform(self: &Arc<Self>, running: &RunningGroup, next_action: &Action) -> Result<()> {
-        match action {
+        match next_action {
             Action::Evict => self.evict(running).await,
             Action::Wake | Action::WakeLater => {
                 self.locator.wake(running).await;
