@@ -69,7 +69,7 @@ impl Services {
             throttle: Arc::default(),
         };
         let files = ReplicaFiles::new(&node);
-        let groups = GroupRegistry::new(&node, &files, context);
+        let groups = GroupRegistry::new(&node, &files, &Arc::new(context));
         let locator = Locator::new(&node, &peers, &groups);
         let reads = ReadIndex::new(&node, &groups, &locator);
         let leases = Leases::new(&node, &groups, &reads);

@@ -33,39 +33,23 @@ pub(crate) struct LifecycleGuard {
 pub(crate) const NOT_SYNCED: u64 = u64::MAX;
 
 /// The Raft groups of this node, and the catalog that they follow.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct GroupRegistry {
     node: Arc<LocalNode>,
     files: Arc<ReplicaFiles>,
-    context: group::GroupContext,
+    context: Arc<group::GroupContext>,
     groups: Mutex<BTreeMap<u64, Arc<RunningGroup>>>,
     /// The databases whose groups cannot be started.
     failed: Mutex<BTreeSet<String>>,
     lifecycle: tokio::sync::Mutex<LifecycleGuard>,
     /// The index of `_admin` whose catalog the groups follow.
+    #[init(AtomicU64::new(NOT_SYNCED))]
     synced_index: AtomicU64,
     catalog: Mutex<Arc<Catalog>>,
     pub routes: Routes,
 }
 
 impl GroupRegistry {
-    pub fn new(
-        node: &Arc<LocalNode>,
-        files: &Arc<ReplicaFiles>,
-        context: group::GroupContext,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            node: Arc::clone(node),
-            files: Arc::clone(files),
-            context,
-            groups: Mutex::default(),
-            failed: Mutex::default(),
-            lifecycle: tokio::sync::Mutex::default(),
-            synced_index: AtomicU64::new(NOT_SYNCED),
-            catalog: Mutex::default(),
-            routes: Routes::default(),
-        })
-    }
-
     /// Takes the lifecycle lock, under which groups start and stop and their files change.
     pub async fn lock(&self) -> tokio::sync::MutexGuard<'_, LifecycleGuard> {
         self.lifecycle.lock().await

@@ -44,6 +44,7 @@ const FORWARDED_READS_MAX: usize = 128;
 const SEED_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Decides whether this node serves a request, and forwards it otherwise.
+#[derive(bonsaidb_core::Inject)]
 pub(crate) struct Router {
     node: Arc<LocalNode>,
     peers: Arc<PeerTable>,
@@ -55,36 +56,11 @@ pub(crate) struct Router {
     pubsub: Arc<PubSub>,
     this: Weak<Self>,
     tokens: Tokens,
+    #[init(Semaphore::new(FORWARDED_READS_MAX))]
     forwarded_reads: Semaphore,
 }
 
 impl Router {
-    #[allow(clippy::too_many_arguments)] // one for each service
-    pub fn new(
-        node: &Arc<LocalNode>,
-        peers: &Arc<PeerTable>,
-        groups: &Arc<GroupRegistry>,
-        locator: &Arc<Locator>,
-        reads: &Arc<ReadIndex>,
-        leases: &Arc<Leases>,
-        placer: &Arc<Placer>,
-        pubsub: &Arc<PubSub>,
-    ) -> Arc<Self> {
-        Arc::new_cyclic(|this| Self {
-            node: Arc::clone(node),
-            peers: Arc::clone(peers),
-            groups: Arc::clone(groups),
-            locator: Arc::clone(locator),
-            reads: Arc::clone(reads),
-            leases: Arc::clone(leases),
-            placer: Arc::clone(placer),
-            pubsub: Arc::clone(pubsub),
-            this: this.clone(),
-            tokens: Tokens::default(),
-            forwarded_reads: Semaphore::new(FORWARDED_READS_MAX),
-        })
-    }
-
     /// Whether the local replica serves reads. Otherwise they are forwarded.
     fn serves_reads(&self, running: &RunningGroup) -> bool {
         let is_caught_up = !running.is_catching_up() || self.leases.is_isolated();
