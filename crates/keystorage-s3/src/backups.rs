@@ -9,10 +9,10 @@ use bytes::Bytes;
 use object_store::path::Path;
 use percent_encoding::percent_decode_str;
 
-use crate::Error;
 use crate::aws_sdk_s3::config::Region;
 use crate::bucket::Bucket;
 use crate::settings::{Credentials, object_key, settings};
+use crate::{Error, Result};
 
 /// A backup location in a bucket on S3 or a compatible service.
 ///
@@ -52,7 +52,7 @@ impl S3BackupLocation {
         self
     }
 
-    fn connection(&self) -> Result<&Bucket, Error> {
+    fn connection(&self) -> Result<&Bucket> {
         if let Some(connection) = self.connection.get() {
             return Ok(connection);
         }
@@ -66,7 +66,7 @@ impl S3BackupLocation {
         object_key(&self.path, files.collect::<Path>().as_ref())
     }
 
-    fn folders(&self, names: &[&str]) -> Result<Vec<String>, Error> {
+    fn folders(&self, names: &[&str]) -> Result<Vec<String>> {
         let folders = self.connection()?.folders(&self.object(names))?;
         let mut found = Vec::new();
         for folder in folders.iter().filter_map(|folder| decoded(folder)) {
@@ -77,7 +77,7 @@ impl S3BackupLocation {
     }
 
     /// Returns the names of the objects in a container, each with that of its file.
-    fn files(&self, container: &[&str]) -> Result<Vec<(String, String)>, Error> {
+    fn files(&self, container: &[&str]) -> Result<Vec<(String, String)>> {
         let bucket = self.connection()?;
         bucket.flush_uploads()?;
         let folder = self.object(container);
@@ -104,7 +104,7 @@ impl BackupLocation for S3BackupLocation {
         container: &str,
         name: &str,
         object: &[u8],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let bucket = self.connection()?;
         let folder = [&schema.encoded(), database_name, container];
         if let Some(sidecar) = FileName::of(name).sidecar {
@@ -123,7 +123,7 @@ impl BackupLocation for S3BackupLocation {
         container: &str,
         name: &str,
         object: &[u8],
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let bucket = self.connection()?;
         bucket.flush_uploads()?;
         self.store(schema, database_name, container, name, object)?;
@@ -135,7 +135,7 @@ impl BackupLocation for S3BackupLocation {
         format!("{endpoint}/{}/{}", self.bucket, self.path)
     }
 
-    fn list_schemas(&self) -> Result<Vec<SchemaName>, Error> {
+    fn list_schemas(&self) -> Result<Vec<SchemaName>> {
         let names = self.folders(&[])?;
         if names.is_empty() {
             // A missing backup must not look like an empty one.
@@ -145,7 +145,7 @@ impl BackupLocation for S3BackupLocation {
         Ok(schemas.collect())
     }
 
-    fn list_databases(&self, schema: &SchemaName) -> Result<Vec<String>, Error> {
+    fn list_databases(&self, schema: &SchemaName) -> Result<Vec<String>> {
         self.folders(&[&schema.encoded()])
     }
 
@@ -154,7 +154,7 @@ impl BackupLocation for S3BackupLocation {
         schema: &SchemaName,
         database_name: &str,
         container: &str,
-    ) -> Result<Vec<String>, Error> {
+    ) -> Result<Vec<String>> {
         let files = self.files(&[&schema.encoded(), database_name, container])?;
         Ok(files.into_iter().map(|(name, _)| name).collect())
     }
@@ -165,7 +165,7 @@ impl BackupLocation for S3BackupLocation {
         database_name: &str,
         container: &str,
         name: &str,
-    ) -> Result<Vec<u8>, Error> {
+    ) -> Result<Vec<u8>> {
         let bucket = self.connection()?;
         bucket.wait_for_uploads()?;
         bucket.load(&self.object(&[&schema.encoded(), database_name, container, name]))
@@ -177,7 +177,7 @@ impl BackupLocation for S3BackupLocation {
         database_name: &str,
         container: &str,
         is_kept: &dyn Fn(&str) -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<()> {
         let container = [&schema.encoded(), database_name, container];
         let folder = self.object(&container);
         let mut obsolete = Vec::new();

@@ -9,10 +9,10 @@ use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
 use object_store::path::Path;
 use object_store::{ClientConfigKey, ObjectStore, ObjectStoreExt, RetryConfig};
 
-use crate::Error;
 use crate::error::is_missing_bucket;
 use crate::thread::RequestThread;
 use crate::uploads::{Uploads, write};
+use crate::{Error, Result};
 
 /// The maximum number of retries after a transient failure.
 const RETRIES_MAX: usize = 3;
@@ -34,7 +34,7 @@ pub(crate) struct Bucket {
 
 impl Bucket {
     /// Resolves the credentials. Sends no request to the bucket.
-    pub fn connect(client: AmazonS3Builder) -> Result<Self, Error> {
+    pub fn connect(client: AmazonS3Builder) -> Result<Self> {
         let value = |key| client.get_config_value(&key);
         let endpoint = value(Key::S3Endpoint).or_else(|| value(Key::Endpoint));
         let name = format!(
@@ -85,7 +85,7 @@ impl Bucket {
     }
 
     /// Returns an object, if it exists. An oversized one is not read.
-    pub fn read(&self, object: &str, bytes_max: u64) -> Result<Option<Bytes>, Error> {
+    pub fn read(&self, object: &str, bytes_max: u64) -> Result<Option<Bytes>> {
         self.request(object, move |client, path| async move {
             let object = match client.get(&path).await {
                 Err(object_store::Error::NotFound { .. }) => {
@@ -110,19 +110,19 @@ impl Bucket {
     }
 
     /// Returns an object, or fails if it is missing.
-    pub fn load(&self, object: &str) -> Result<Vec<u8>, Error> {
+    pub fn load(&self, object: &str) -> Result<Vec<u8>> {
         let content = self.read(object, u64::MAX)?;
         let content = content.ok_or_else(|| self.missing(object))?;
         Ok(content.into())
     }
 
     /// Stores or replaces an object durably.
-    pub fn write(&self, object: &str, content: Bytes) -> Result<(), Error> {
+    pub fn write(&self, object: &str, content: Bytes) -> Result<()> {
         self.request(object, |client, path| write(client, path, content))
     }
 
     /// Starts an upload, with back-pressure. A later call reports any failure.
-    pub fn start_upload(&self, object: &str, content: Bytes) -> Result<(), Error> {
+    pub fn start_upload(&self, object: &str, content: Bytes) -> Result<()> {
         if self.uploads.have_failed() {
             // Drain the other uploads now, so that their failures do not reach the next backup.
             self.flush_uploads()?;
@@ -142,13 +142,13 @@ impl Bucket {
     }
 
     /// Waits for all uploads, and returns the first failure.
-    pub fn flush_uploads(&self) -> Result<(), Error> {
+    pub fn flush_uploads(&self) -> Result<()> {
         self.wait_for_uploads()?;
         self.uploads.take_failure().map_or(Ok(()), Err)
     }
 
     /// Waits for all uploads. The next write reports any failure.
-    pub fn wait_for_uploads(&self) -> Result<(), Error> {
+    pub fn wait_for_uploads(&self) -> Result<()> {
         let uploads = self.uploads.clone();
         let finished = self.thread.wait(async move {
             uploads.finish().await;
@@ -158,7 +158,7 @@ impl Bucket {
     }
 
     /// Returns the base names of the objects in a folder. It does not recurse.
-    pub fn files(&self, folder: &str) -> Result<Vec<String>, Error> {
+    pub fn files(&self, folder: &str) -> Result<Vec<String>> {
         self.request(folder, |client, path| async move {
             let below = path.parts_count() + 1;
             let objects = client
@@ -173,7 +173,7 @@ impl Bucket {
     }
 
     /// Returns the names of a folder's subfolders.
-    pub fn folders(&self, folder: &str) -> Result<Vec<String>, Error> {
+    pub fn folders(&self, folder: &str) -> Result<Vec<String>> {
         self.request(folder, |client, path| async move {
             let found = client.list_with_delimiter(Some(&path)).await?;
             let names = found.common_prefixes.iter().filter_map(Path::filename);
@@ -182,7 +182,7 @@ impl Bucket {
     }
 
     /// Removes objects, and ignores missing ones.
-    pub fn remove(&self, folder: &str, files: Vec<String>) -> Result<(), Error> {
+    pub fn remove(&self, folder: &str, files: Vec<String>) -> Result<()> {
         self.request(folder, |client, path| async move {
             let paths = files.into_iter();
             let paths = paths.map(move |file| Ok(Path::parse(format!("{path}/{file}"))?));
@@ -218,7 +218,7 @@ impl Bucket {
         &self,
         object: &str,
         request: impl FnOnce(AmazonS3, Path) -> F,
-    ) -> Result<T, Error>
+    ) -> Result<T>
     where
         F: Future<Output = Result<T, object_store::Error>> + Send + 'static,
     {

@@ -9,12 +9,12 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
+use bonsaidb_engine::sync::lock;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::Secret;
 use tokio::sync::mpsc;
 
 use crate::login_limiter::{for_address, rate_limit_address};
-use crate::sync::lock;
 use crate::{Error, Result};
 
 /// The capacity of a client's queue of API responses.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::pubsub::Receiver;
+use bonsaidb_engine::sync::lock;
 use bonsaidb_local::CpuMeter;
 use bonsaidb_wire::{Delivery, Driver, Fault, Unsent, encode};
 use tokio::sync::{Notify, mpsc};
@@ -17,7 +18,6 @@ use super::quota::ConnectionQuota;
 use crate::client::Client;
 use crate::detached::Outcome;
 use crate::quota::{self, MemoryPermit, throttled};
-use crate::sync::lock;
 
 /// A response of this size is charged to the quota before the next request starts.
 const LARGE_BYTES: usize = 64 << 10;

@@ -11,6 +11,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{HasSession, Selection, Session};
 use bonsaidb_core::request::{AsyncService, PAGE_BYTES, Request, RequestContext, Response};
+use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::{Control, Envelope, Fault, decode, encode};
 use futures_util::FutureExt;
@@ -20,7 +21,6 @@ use super::envelope::{Incoming, Operation};
 use super::{Connection, limits};
 use crate::metrics::{Protocol, RequestTimer, SlowRequest};
 use crate::quota::Meter;
-use crate::sync::lock;
 
 impl Connection {
     /// Executes a request and sends its response. A panic fails this request alone.

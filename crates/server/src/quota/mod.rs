@@ -19,13 +19,13 @@ use std::time::Duration;
 
 use bonsaidb_core::connection::Identity;
 use bonsaidb_core::{Error, Result};
+use bonsaidb_engine::sync::lock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep};
 
 use self::cpu::Budget;
 pub use self::cpu::Meter;
 pub(crate) use self::cpu::throttled;
-use crate::sync::lock;
 
 /// The memory for large requests: of all authenticated clients, of one identity, and of all anonymous clients.
 pub(crate) const REQUEST_BYTES: usize = 256 << 20;
