@@ -65,6 +65,18 @@ pub fn collection_of(table: &str) -> Option<CollectionName> {
     table.strip_prefix(DOCUMENTS_PREFIX)?.parse().ok()
 }
 
+/// Returns the collections in a snapshot, each with its document table.
+pub fn stored_collections(snapshot: &Snapshot) -> impl Iterator<Item = (CollectionName, TableId)> {
+    let tables = snapshot.tables();
+    tables.filter_map(|(name, table)| Some((collection_of(name)?, table)))
+}
+
+/// Reads a row of the replicated table with this name. A missing table has no rows.
+pub fn read_row(snapshot: &Snapshot, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>> {
+    let table = snapshot.find_table(table, Scope::Replicated);
+    Ok(table.map_or(Ok(None), |table| snapshot.get(table, key))?)
+}
+
 /// Whether a table is not empty.
 pub fn has_rows(reader: &impl Read, table: TableId) -> Result<bool> {
     has_rows_from(reader, table, &[])

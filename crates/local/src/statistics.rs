@@ -92,10 +92,8 @@ impl Storage {
             ServerAction::ListDatabases,
             Resource::Storage,
         ))?;
-        let (registry, backup_s) = (
-            self.registry(),
-            self.state.last_backup_s.load(Ordering::Relaxed),
-        );
+        let registry = self.registry();
+        let backup_s = self.state.last_backup_s.load(Ordering::Relaxed);
         let stored = self.store().statistics()?;
         let databases = stored.databases.into_iter().map(|database| {
             let open = match &*database.name {

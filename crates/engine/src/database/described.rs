@@ -11,7 +11,7 @@ use bonsaidb_store::Snapshot;
 
 use crate::Result;
 use crate::description::Description;
-use crate::tables::collection_of;
+use crate::tables::stored_collections;
 use crate::views::stored_views;
 
 /// The only format that can be decoded without types.
@@ -19,10 +19,7 @@ const POT: &str = "pot";
 
 /// Builds a schema from the stored descriptions of collections and views.
 pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic> {
-    let names = snapshot
-        .tables()
-        .filter_map(|(table, _)| collection_of(table));
-    let collections = names.map(|name| {
+    let collections = stored_collections(snapshot).map(|(name, _)| {
         let description = Description::of_stored(snapshot, &name)?;
         Ok(DescribedCollection {
             layout: layout(description.as_ref(), &name),

@@ -20,23 +20,17 @@ pub fn apply_remote_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), stor
         let ids = changed.entry(table).or_default();
         ids.extend(DocumentId::try_from(key).ok()); // A key that is no valid id belongs to another table.
     });
-    let mut followed = Vec::new();
-
-    for (name, table) in plan
-        .tables()
-        .filter(|(_, table)| changed.contains_key(table))
-    {
-        if let Some(collection) = collection_of(name) {
-            let index = plan.find_table(&changes_name(&collection), Scope::Node);
-            followed.extend(index.map(|index| (index, table)));
-        }
-    }
-    for (index, documents) in followed {
+    let tables = plan.tables().filter_map(|(name, table)| {
+        let ids = changed.get(&table)?;
+        let change_log = plan.find_table(&changes_name(&collection_of(name)?), Scope::Node)?;
+        Some((change_log, ids))
+    });
+    for (change_log, ids) in tables.collect::<Vec<_>>() {
         let mut list = ChangeList::default();
-        for id in changed.get(&documents).into_iter().flatten() {
+        for id in ids {
             list.push(id);
         }
-        list.append_to(plan, index);
+        list.append_to(plan, change_log);
     }
     let written = changed.into_keys().collect::<Vec<_>>();
     KINDS

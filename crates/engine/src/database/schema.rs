@@ -2,9 +2,9 @@
 //! rebuilt from the files.
 
 use bonsaidb_core::schema::{Qualified, SchemaName};
-use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};
+use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
-use crate::tables::META_TABLE;
+use crate::tables::{META_TABLE, read_row};
 use crate::{Error, Result};
 
 /// The row of the meta table with the name of the schema.
@@ -12,10 +12,7 @@ const SCHEMA_KEY: &[u8] = b"schema";
 
 /// Returns the name of the schema that last opened the database. Files of earlier versions lack it.
 pub fn stored_schema(snapshot: &Snapshot, database: &str) -> Result<Option<SchemaName>> {
-    let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {
-        return Ok(None);
-    };
-    let Some(name) = snapshot.get(meta, SCHEMA_KEY)? else {
+    let Some(name) = read_row(snapshot, META_TABLE, SCHEMA_KEY)? else {
         return Ok(None);
     };
     let name = std::str::from_utf8(&name)

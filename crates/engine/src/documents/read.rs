@@ -30,7 +30,7 @@ pub struct List {
     order: Sort,
     limit: usize,
     /// Whether a damaged page fails the scan, instead of appearing as one damaged document.
-    ends_at_damaged_pages: bool,
+    pub ends_at_damaged_pages: bool,
 }
 
 impl List {
@@ -43,13 +43,6 @@ impl List {
             limit,
             ends_at_damaged_pages: false,
         }
-    }
-
-    /// Makes a damaged page fail the scan.
-    #[must_use]
-    pub fn ending_at_damaged_pages(mut self) -> Self {
-        self.ends_at_damaged_pages = true;
-        self
     }
 
     /// Advances past `count` documents, to `next`.

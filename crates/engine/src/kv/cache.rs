@@ -104,10 +104,8 @@ impl Cache {
 
     /// Updates the reservation, and returns half of what other databases leave of `budget / share`.
     fn bytes_max(&self, share: usize) -> usize {
-        let (own, budget) = (
-            self.changed_bytes + self.clean_bytes,
-            self.reservation.budget(),
-        );
+        let own = self.changed_bytes + self.clean_bytes;
+        let budget = self.reservation.budget();
         self.reservation.resize(own);
         let of_others = budget.reserved_bytes(Usage::Entries).saturating_sub(own);
         (budget.bytes() / share)

@@ -6,6 +6,7 @@ use std::ops::{Bound, ControlFlow};
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
 use super::cache::Key;
+use super::entry::Entry;
 use crate::tables::ABSENT;
 use crate::{Error, Result};
 
@@ -18,37 +19,26 @@ pub struct KvSnapshot<T> {
     pub(super) keys: TableId,
 }
 
-impl<T> KvSnapshot<T> {
-    /// Returns an entry; `decode` reads a stored one.
-    pub fn get(
-        &self,
-        key: &[u8],
-        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>>,
-    ) -> Result<Option<T>>
-    where
-        T: Clone,
-    {
+impl KvSnapshot<Entry> {
+    /// Returns an entry, dirty or stored.
+    pub fn get(&self, key: &[u8]) -> Result<Option<Entry>> {
         match self.dirty.get(key) {
             Some(entry) => Ok(entry.clone()),
-            None => self.stored(key, decode),
+            None => self.stored(key),
         }
     }
 
     /// Returns the stored entry, ignoring dirty ones.
-    pub fn stored(
-        &self,
-        key: &[u8],
-        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>>,
-    ) -> Result<Option<T>> {
+    pub fn stored(&self, key: &[u8]) -> Result<Option<Entry>> {
         if self.keys == ABSENT {
             return Ok(None);
         }
-        match self.snapshot.get(self.keys, key)? {
-            Some(value) => decode(key, &value),
-            None => Ok(None),
-        }
+        let stored = self.snapshot.get(self.keys, key)?;
+        stored.map(|value| Entry::decode(key, &value)).transpose()
     }
+}
 
+impl<T> KvSnapshot<T> {
     /// Returns the row keys of the dirty entries.
     pub fn dirty_keys(&self) -> impl Iterator<Item = &[u8]> {
         self.dirty.keys().map(|key| &**key)

@@ -28,12 +28,11 @@ pub fn verify(
             return Ok(ControlFlow::Continue(()));
         };
         let expiration = match expiration(row, value) {
-            Ok(expiration) => expiration,
             Err(Error::Damaged { what }) => {
                 found(format!("{what} is damaged"));
                 None
             }
-            Err(error) => return Err(error),
+            expiration => expiration?,
         };
         if let Some(expiration) = expiration
             && !snapshot.visit_value(expirations, &expiration, &mut |_| ())?

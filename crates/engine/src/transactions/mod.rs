@@ -24,7 +24,7 @@ use bonsaidb_core::transaction::{ChangedDocument, ChangedKey, Changes, DocumentC
 use bonsaidb_store::{Entries, Plan, Snapshot, TableId};
 pub use log::{TransactionLog, list};
 
-use crate::tables::{collection_of, scan, split_row_key};
+use crate::tables::{scan, split_row_key, stored_collections};
 use crate::varint;
 use crate::{Error, Result};
 
@@ -162,9 +162,8 @@ pub fn verify(snapshot: &Snapshot, transactions: TableId) -> Result<()> {
 }
 
 fn collections(snapshot: &Snapshot) -> HashMap<TableId, CollectionName> {
-    let tables = snapshot.tables();
-    let collections = tables.filter_map(|(name, table)| Some((table, collection_of(name)?)));
-    collections.collect()
+    let collections = stored_collections(snapshot);
+    collections.map(|(name, table)| (table, name)).collect()
 }
 
 /// Decodes a record.

@@ -164,10 +164,8 @@ impl StoredView {
 
     /// Returns up to [`CHANGED_MAX`] documents that have changed since they were indexed.
     fn changed(&self, snapshot: &Snapshot) -> Result<BTreeSet<Vec<u8>>> {
-        let (table, mut changed) = (
-            snapshot.find_table(&changes_name(&self.name.collection), Scope::Node),
-            BTreeSet::new(),
-        );
+        let table = snapshot.find_table(&changes_name(&self.name.collection), Scope::Node);
+        let mut changed = BTreeSet::new();
         if let Some(table) = table.filter(|_| !self.state.policy.is_eager()) {
             changes::visit(snapshot, table, self.state.cursor.next_change, |_, id| {
                 changed.insert(id.to_vec());
@@ -369,12 +367,8 @@ impl Verifier<'_> {
         let id = &document.header.id;
         keys.first().is_some_and(|key| {
             let entry = self.layout.entry_key(key, id);
-            let stored = self
-                .snapshot
-                .get(self.tables.entries, &entry)
-                .ok()
-                .flatten();
-            let source = stored.and_then(|stored| self.layout.source(&entry, &stored));
+            let stored = self.snapshot.get(self.tables.entries, &entry).ok();
+            let source = stored.and_then(|stored| self.layout.source(&entry, &stored?));
             source.is_some_and(|source| self.is_source(&source, &document.header))
         })
     }

@@ -184,13 +184,9 @@ impl SessionHandle {
         let admin_commits = storage.version();
         let proof = lock(&registration.proof).clone();
         let grants = storage.grants(&registration.authentication, &proof)?;
-        let additional = if matches!(
-            registration.authentication,
-            SessionAuthentication::Identity(_)
-        ) {
-            &sessions.baseline
-        } else {
-            &Permissions::default()
+        let additional = match registration.authentication {
+            SessionAuthentication::Identity(_) => &sessions.baseline,
+            _ => &Permissions::default(),
         };
         let additional = Permissions::merged([additional, permissions]);
         let session = Session {
@@ -360,7 +356,7 @@ impl Drop for Version {
 
 impl std::fmt::Debug for Principal {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Acting")
+        f.debug_tuple("Principal")
             .field(&self.newest().session)
             .finish()
     }

@@ -159,24 +159,19 @@ impl Writer<'_> {
         let name = container_name(&encoded, self.is_staged);
         let container = source.container(&name);
         let layout = source.key_layout(collection)?;
-        let mut pages = source.documents(collection)?;
+        let mut pages = source.documents(collection, false)?;
         while let Some(page) = pages.next(source.data(), PageCapacity::of(PAGE_BYTES))? {
             for document in page.documents {
-                match compat_v05::document_name(layout, &document.header.id) {
-                    Ok(name) => {
-                        self.objects.store(container, &name, &document.contents)?;
-                        if let number @ 1.. = document.header.revision.id {
-                            state::push_revision(
-                                revisions,
-                                &key_of(&encoded, name.as_bytes()),
-                                number,
-                            );
-                        }
-                    }
+                let name = match compat_v05::document_name(layout, &document.header.id) {
+                    Ok(name) => name,
                     Err(error) => {
                         self.missing.add(&error);
                         continue;
                     }
+                };
+                self.objects.store(container, &name, &document.contents)?;
+                if let number @ 1.. = document.header.revision.id {
+                    state::push_revision(revisions, &key_of(&encoded, name.as_bytes()), number);
                 }
                 *copied += 1;
             }

@@ -97,11 +97,8 @@ struct DatabaseReader<'a> {
 
 impl DatabaseReader<'_> {
     fn restore_into(&self, writer: &mut RestoreWriter<'_>) -> Result<()> {
-        let State {
-            counters,
-            revisions,
-        } = self.state()?;
-        writer.add_counters(&counters);
+        let state = self.state()?;
+        writer.add_counters(&state.counters);
         let mut upgraded = Vec::new();
         for begin in self
             .schematic
@@ -124,7 +121,7 @@ impl DatabaseReader<'_> {
             let at = self.container(&container);
             load_all(self.objects, at, &documents, &mut |index, contents| {
                 let (id, name) = &documents[index];
-                let revision = revisions.get(&key_of(&encoded, name.as_bytes()));
+                let revision = state.revisions.get(&key_of(&encoded, name.as_bytes()));
                 writer.add(
                     collection,
                     id.clone(),
@@ -180,16 +177,10 @@ impl DatabaseReader<'_> {
         if !self.objects.contains(at, state::NAME)? {
             return Ok(State::default());
         }
-        let damaged = || {
-            at.error(
-                state::NAME,
-                io::Error::new(
-                    io::ErrorKind::InvalidData,
-                    "it is damaged: remove it to restore without revisions and id counters",
-                ),
-            )
-        };
-        state::decode(&self.objects.load(at, state::NAME)?).ok_or_else(damaged)
+        let text = "it is damaged: remove it to restore without revisions and id counters";
+        let damaged = || io::Error::new(io::ErrorKind::InvalidData, text);
+        let state = state::decode(&self.objects.load(at, state::NAME)?);
+        state.ok_or_else(|| at.error(state::NAME, damaged()))
     }
 
     fn container<'a>(&'a self, name: &'a str) -> Container<'a> {

@@ -91,10 +91,8 @@ impl Lineage {
         let _writing = lock(&storage.state.backup_locks.lineage);
         let mut lineage = Self::read(storage)?;
         change(&mut lineage);
-        let (folder, json) = (
-            storage.store().folder(),
-            serde_json::to_vec(&lineage).map_err(std::io::Error::from)?,
-        );
+        let folder = storage.store().folder();
+        let json = serde_json::to_vec(&lineage).map_err(std::io::Error::from)?;
         folder
             .replace_file(FILE, &json)
             .map_err(|error| Error::io_at(&folder.locate(FILE), &error))

@@ -17,7 +17,7 @@ use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction, KeyValueAction};
 use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{CollectionName, SchemaName};
-use bonsaidb_engine::tables::{collection_of, has_rows};
+use bonsaidb_engine::tables::{has_rows, stored_collections};
 use bonsaidb_engine::write::IdCounters;
 use bonsaidb_store::{self as store, Read, Snapshot};
 
@@ -100,10 +100,10 @@ impl Source {
                     source.warn_of_unknown_collections();
                 }
                 if !source.as_ref().is_err_and(is_deletion) {
-                    copy(database, source).or_else(|error| {
-                        let is_deleted = is_deletion(&error);
-                        if is_deleted { Ok(()) } else { Err(error) }
-                    })?;
+                    match copy(database, source) {
+                        Err(error) if is_deletion(&error) => {}
+                        copied => copied?,
+                    }
                 }
             }
         }
@@ -130,11 +130,8 @@ impl Source {
     /// Warns of stored collections that the backup skips, because the schema lacks them.
     fn warn_of_unknown_collections(&self) {
         let known = self.collections();
-        for (name, table) in self.snapshot().tables() {
-            if let Some(collection) = collection_of(name)
-                && !known.contains(&collection)
-                && has_rows(self.snapshot(), table).unwrap_or(true)
-            {
+        for (collection, table) in stored_collections(self.snapshot()) {
+            if !known.contains(&collection) && has_rows(self.snapshot(), table).unwrap_or(true) {
                 tracing::warn!(
                     db.namespace = %self.name,
                     %collection,
@@ -182,22 +179,11 @@ impl Source {
     }
 
     /// Returns a cursor over a collection, which reports damaged documents.
-    pub fn documents(&self, collection: &CollectionName) -> Result<Cursor> {
-        self.cursor_with(collection, |list| list)
-    }
-
-    /// Like `documents`, but fails at a damaged page, whose document ids are unknown.
-    pub fn known_documents(&self, collection: &CollectionName) -> Result<Cursor> {
-        self.cursor_with(collection, List::ending_at_damaged_pages)
-    }
-
-    fn cursor_with(
-        &self,
-        collection: &CollectionName,
-        change: impl FnOnce(List) -> List,
-    ) -> Result<Cursor> {
+    /// With `needs_ids`, it fails at a damaged page, whose document ids are unknown.
+    pub fn documents(&self, collection: &CollectionName, needs_ids: bool) -> Result<Cursor> {
         self.data().collection(collection)?;
-        let list = change(List::new(Range::from(..), Sort::Ascending, None));
+        let mut list = List::new(Range::from(..), Sort::Ascending, None);
+        list.ends_at_damaged_pages = needs_ids;
         let (reader, collection) = (self.kv_snapshot.snapshot.clone(), collection.clone());
         Ok(Cursor::over(collection, reader, list))
     }
@@ -242,12 +228,12 @@ impl Source {
 
     /// Returns an entry of the key-value store, given the key of its row.
     pub fn entry(&self, row: &[u8]) -> Result<Option<Entry>> {
-        self.kv_snapshot.get(row, decode)
+        self.kv_snapshot.get(row)
     }
 
     /// Returns the committed entry, ignoring buffered changes.
     pub fn stored_entry(&self, row: &[u8]) -> Result<Option<Entry>> {
-        self.kv_snapshot.stored(row, decode)
+        self.kv_snapshot.stored(row)
     }
 
     /// Returns the row keys that have buffered, uncommitted changes.
@@ -261,6 +247,7 @@ impl Source {
         mut copy: impl FnMut(&[u8], Result<Entry>) -> Result<()>,
     ) -> Result<()> {
         let start = Bound::Unbounded;
+        let decode = |row: &[u8], value: &[u8]| Entry::decode(row, value).map(Some);
         self.kv_snapshot.visit(start, decode, |key, entry| {
             if !matches!(entry, Ok(entry) if entry.has_expired(self.taken_at)) {
                 copy(key, entry.cloned())?;
@@ -268,10 +255,6 @@ impl Source {
             Ok(ControlFlow::Continue(()))
         })
     }
-}
-
-fn decode(row: &[u8], value: &[u8]) -> Result<Option<Entry>> {
-    Entry::decode(row, value).map(Some)
 }
 
 /// Whether a database was deleted meanwhile.

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic};
+use bonsaidb_core::schema::{SchemaName, Schematic};
 use bonsaidb_engine::stored_schema;
-use bonsaidb_engine::tables::{collection_of, has_rows};
+use bonsaidb_engine::tables::{has_rows, stored_collections};
 use bonsaidb_store::{Database, Store};
 
 use super::Catalog;
@@ -95,8 +95,8 @@ pub fn check_admin_exists(store: &Store, path: &Path) -> Result<()> {
 /// Whether a database has any document.
 pub(super) fn holds_documents(database: &Database) -> Result<bool> {
     let snapshot = database.snapshot()?;
-    for (name, table) in snapshot.tables() {
-        if collection_of(name).is_some() && has_rows(&snapshot, table)? {
+    for (_, table) in stored_collections(&snapshot) {
+        if has_rows(&snapshot, table)? {
             return Ok(true);
         }
     }
@@ -113,16 +113,13 @@ pub(super) fn schema_of(
     if let Some(schema) = stored_schema(&snapshot, database.name())? {
         return Ok(Some(schema));
     }
-    let collections = snapshot
-        .tables()
-        .filter_map(|(name, _)| collection_of(name))
-        .collect::<Vec<CollectionName>>();
+    let collections = stored_collections(&snapshot).collect::<Vec<_>>();
     if collections.is_empty() {
         return Ok(None);
     }
     let has_all = |schema: &&Arc<Schematic>| {
         let is_known = |name| schema.collections().any(|known| known == name);
-        collections.iter().all(is_known)
+        collections.iter().all(|(name, _)| is_known(name))
     };
     let mut fitting = schemas.iter().filter(has_all);
     Ok(match (fitting.next(), fitting.next()) {

@@ -8,9 +8,9 @@
 use std::sync::Arc;
 
 use bonsaidb_core::schema::SchemaName;
-use bonsaidb_engine::tables::META_TABLE;
+use bonsaidb_engine::tables::{META_TABLE, read_row};
 use bonsaidb_engine::update_tables;
-use bonsaidb_store::{Database, Read, Scope};
+use bonsaidb_store::{Database, Scope};
 
 use super::lifecycle::name_taken;
 use super::{Catalog, CatalogEntry, replicated};
@@ -124,9 +124,5 @@ pub(super) fn set_unfinished(database: &Database, is_unfinished: bool) -> Result
 
 /// Whether a database has the mark, as after a crash during a restore.
 pub(super) fn is_unfinished(database: &Database) -> Result<bool> {
-    let snapshot = database.snapshot()?;
-    let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {
-        return Ok(false);
-    };
-    Ok(snapshot.get(meta, UNFINISHED_KEY)?.is_some())
+    Ok(read_row(&database.snapshot()?, META_TABLE, UNFINISHED_KEY)?.is_some())
 }

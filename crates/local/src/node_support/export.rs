@@ -8,8 +8,8 @@ use bonsaidb_core::keyvalue::{Numeric, Value as KeyValue};
 use bonsaidb_core::schema::{CollectionName, versions};
 use bonsaidb_core::transaction::{ChangedKey, Changes};
 use bonsaidb_engine::json;
-use bonsaidb_engine::tables::table_name;
-use bonsaidb_store::{Read, Scope, Snapshot};
+use bonsaidb_engine::tables::{read_row, table_name};
+use bonsaidb_store::{Scope, Snapshot};
 use serde_json::{Value, json};
 
 use crate::description::Description;
@@ -81,18 +81,11 @@ fn contents(bytes: &[u8]) -> Value {
     json::from_pot(bytes).unwrap_or_else(|| json::bytes(bytes))
 }
 
-fn row(snapshot: &Snapshot, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>> {
-    let Some(table) = snapshot.find_table(table, Scope::Replicated) else {
-        return Ok(None);
-    };
-    Ok(snapshot.get(table, key)?)
-}
-
 fn document(snapshot: &Snapshot, collection: &CollectionName, id: &DocumentId) -> Result<Value> {
     let layout = Description::of_stored(snapshot, collection)?.map(|described| described.key);
     let mut line =
         json!({ "collection": collection.to_string(), "id": json::from_id(layout.as_ref(), id) });
-    if let Some(stored) = row(snapshot, &table_name(collection), id)? {
+    if let Some(stored) = read_row(snapshot, &table_name(collection), id)? {
         let packing = Packing::to_read(snapshot, collection);
         let document = packed::document(snapshot, &packing, &stored, id.clone())?;
         line["contents"] = contents(versions::split(&document.contents).1);
@@ -105,7 +98,7 @@ fn document(snapshot: &Snapshot, collection: &CollectionName, id: &DocumentId) -
 fn key(snapshot: &Snapshot, changed: &ChangedKey) -> Result<Value> {
     let key = row_key_of(changed.namespace.as_deref(), &changed.key)?;
     let mut line = json!({ "namespace": changed.namespace, "key": changed.key });
-    if let Some(stored) = row(snapshot, KEYS_TABLE, &key)? {
+    if let Some(stored) = read_row(snapshot, KEYS_TABLE, &key)? {
         line["value"] = match Entry::decode(&key, &stored)?.value {
             KeyValue::Bytes(bytes) => contents(&bytes),
             KeyValue::Numeric(Numeric::Integer(number)) => number.into(),

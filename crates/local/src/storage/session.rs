@@ -113,10 +113,8 @@ impl Storage {
 
     pub(crate) fn for_session(&self, session: SessionHandle) -> Self {
         Self {
-            state: self.state.clone(),
             session: Some(Opaque::new(session)),
-            #[cfg(feature = "password-hashing")]
-            client_address: self.client_address,
+            ..self.clone()
         }
     }
 

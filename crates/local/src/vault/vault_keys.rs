@@ -35,23 +35,16 @@ impl VaultKeys {
         id: StorageId,
         mut open: impl FnMut(&KeyPair) -> Option<T>,
     ) -> Result<Option<Unwrapped<T>>, Error> {
+        let unwrapped = |value, is_current| Ok(Some(Unwrapped { value, is_current }));
         let current = self.0.vault_key_for(id);
         if let Ok(Some(pair)) = &current
             && let Some(value) = open(pair)
         {
-            return Ok(Some(Unwrapped {
-                value,
-                is_current: true,
-            }));
+            return unwrapped(value, true);
         }
-        match self
-            .retired(id)
-            .map(|retired| retired.iter().rev().find_map(open))
-        {
-            Ok(Some(value)) => Ok(Some(Unwrapped {
-                value,
-                is_current: false,
-            })),
+        let retired = self.retired(id);
+        match retired.map(|retired| retired.iter().rev().find_map(open)) {
+            Ok(Some(value)) => unwrapped(value, false),
             retired => current.and(retired).map(|_| None),
         }
     }

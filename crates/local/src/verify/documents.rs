@@ -5,7 +5,7 @@ use std::ops::{Bound, ControlFlow};
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_engine::tables::{META_TABLE, contents_name, greatest_id_key, table_name};
+use bonsaidb_engine::tables::{META_TABLE, contents_name, greatest_id_key, read_row};
 use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId};
 
 use super::Check;
@@ -19,13 +19,7 @@ const LAST_MAX: usize = 1_000;
 
 impl Check<'_> {
     /// Checks one collection. The store has already reported checksum failures.
-    pub(super) fn collection(&mut self, name: &CollectionName) -> Result<()> {
-        let Some(documents) = self
-            .snapshot
-            .find_table(&table_name(name), Scope::Replicated)
-        else {
-            return Ok(());
-        };
+    pub(super) fn collection(&mut self, name: &CollectionName, documents: TableId) -> Result<()> {
         let snapshot = self.snapshot;
         let packing = Packing::to_read(snapshot, name);
         let mut rows =
@@ -138,11 +132,8 @@ pub fn greater_id(
     name: &CollectionName,
     documents: TableId,
 ) -> Result<Option<[Vec<u8>; 2]>> {
-    let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {
-        return Ok(None);
-    };
-    let noted = match snapshot.get(meta, &greatest_id_key(name)) {
-        Err(store::Error::Damaged { .. }) => return Ok(None),
+    let noted = match read_row(snapshot, META_TABLE, &greatest_id_key(name)) {
+        Err(error) if error.is_damaged_value() => return Ok(None),
         noted => noted?,
     };
     let key = Description::of_stored(snapshot, name)?.map(|described| described.key);

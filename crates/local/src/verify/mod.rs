@@ -15,7 +15,7 @@ use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_engine::index::StoredIndex;
 use bonsaidb_engine::stored_indexes;
-use bonsaidb_engine::tables::collection_of;
+use bonsaidb_engine::tables::{collection_of, stored_collections};
 use bonsaidb_store::{self as store, Snapshot};
 
 pub use self::documents::greater_id;
@@ -73,10 +73,8 @@ impl Storage {
             check_permission(self, shards::name::plain(name))?;
             match self.catalog().stored(name) {
                 Ok(stored) => {
-                    let (schematic, listener) = (
-                        self.registry().schema(&database.schema).ok(),
-                        &self.registry().options.verification,
-                    );
+                    let schematic = self.registry().schema(&database.schema).ok();
+                    let listener = &self.registry().options.verification;
                     problems.extend(verify(name, &stored, schematic.as_deref(), listener)?);
                 }
                 Err(error @ Error::Elsewhere(_)) => tracing::warn!(%error, "it is not verified"),
@@ -182,10 +180,8 @@ fn verify(
 
 impl Check<'_> {
     fn all(&mut self) -> Result<()> {
-        let tables = self.snapshot.tables();
-        let collections = tables.filter_map(|(name, _)| collection_of(name));
-        for name in collections.collect::<Vec<_>>() {
-            let checked = self.collection(&name);
+        for (name, documents) in stored_collections(self.snapshot) {
+            let checked = self.collection(&name, documents);
             self.record_error(Some(&name), None, checked)?;
         }
         let mut views = Vec::new();

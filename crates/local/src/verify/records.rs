@@ -1,6 +1,6 @@
 //! Integrity checks of the key-value store, idempotency records, transaction log and change records.
 
-use bonsaidb_engine::tables::{changes_name, collection_of};
+use bonsaidb_engine::tables::{changes_name, stored_collections};
 use bonsaidb_store::{Scope, Snapshot, TableId};
 
 use super::Check;
@@ -31,10 +31,7 @@ impl Check<'_> {
                 self.note(verify(snapshot, table))?;
             }
         }
-        let collections = snapshot
-            .tables()
-            .filter_map(|(name, _)| collection_of(name));
-        for collection in collections.collect::<Vec<_>>() {
+        for (collection, _) in stored_collections(snapshot) {
             let changes = snapshot.find_table(&changes_name(&collection), Scope::Node);
             if let Some(changes) = changes {
                 let from = ChangePosition::default();

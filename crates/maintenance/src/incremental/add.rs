@@ -71,11 +71,9 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>, claim: Claim<'_>) -> 
         match stored {
             Err(error) if error.is_damage() => {
                 writer.missing.add(&error);
-                copied.extend(
-                    last.map(|last| writer.carry_forward(last))
-                        .transpose()?
-                        .flatten(),
-                );
+                if let Some(last) = last {
+                    copied.extend(writer.carry_forward(last)?);
+                }
             }
             stored => copied.push(stored?),
         }
@@ -123,15 +121,10 @@ impl BackupWriter<'_> {
     ) -> Result<StoredDatabase> {
         let snapshot = source.snapshot();
         let transaction = snapshot.sequence().as_u64();
-        let collections = source.collections().into_iter();
-        let collections = collections
-            .map(|collection| {
-                Ok((
-                    collection.encoded(),
-                    source.key_layout(&collection)?.clone(),
-                ))
-            })
-            .collect::<Result<BTreeMap<_, _>>>()?;
+        let mut collections = BTreeMap::new();
+        for name in source.collections() {
+            collections.insert(name.encoded(), source.key_layout(&name)?.clone());
+        }
         // Visit all runs, even after an incomplete one, so that their objects are deduplicated.
         let runs = last.iter().flat_map(|last| &last.runs);
         let are_complete = runs.filter(|run| !self.dedup.trust_run(run)).count() == 0;

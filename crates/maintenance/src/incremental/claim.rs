@@ -158,18 +158,12 @@ pub(super) fn expect_descendant(
 
 /// Whether the administration database has the mark of a backup.
 fn has_mark(storage: &Storage, manifest: &Manifest) -> Result<bool> {
-    let Some(admin) = manifest
-        .databases
-        .iter()
-        .find(|database| database.name == ADMIN_DATABASE_NAME)
-    else {
+    let mut databases = manifest.databases.iter();
+    let Some(admin) = databases.find(|database| database.name == ADMIN_DATABASE_NAME) else {
         return Ok(false);
     };
-    marks::is_successor(
-        &storage.store().database(ADMIN_DATABASE_NAME)?.snapshot()?,
-        &manifest.series,
-        admin,
-    )
+    let snapshot = storage.store().database(ADMIN_DATABASE_NAME)?.snapshot()?;
+    marks::is_successor(&snapshot, &manifest.series, admin)
 }
 
 /// Returns the greatest claim of any storage but `id`, or the number 0.

@@ -76,11 +76,7 @@ impl Copier<'_, '_> {
 
     fn copy_documents(&mut self, container: &str, collection: &CollectionName) -> Result<()> {
         // The ids on a damaged page are unknown, so its documents cannot fall back one by one.
-        let mut pages = if self.fallback.has_any() {
-            self.source.known_documents(collection)?
-        } else {
-            self.source.documents(collection)?
-        };
+        let mut pages = self.source.documents(collection, self.fallback.has_any())?;
         while let Some(page) = pages.next(self.source.data(), PageCapacity::of(PAGE_BYTES))? {
             let mut damaged = page.damaged.into_iter().peekable();
             for (index, document) in page.documents.iter().enumerate() {

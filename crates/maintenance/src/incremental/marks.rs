@@ -65,11 +65,8 @@ pub(super) fn make(
         }
         _ => random()?,
     };
-    let marks = former
-        .map(|(mark, _)| mark)
-        .into_iter()
-        .chain([mark.clone()]);
-    let marks = marks.collect::<Vec<_>>().join(" ").into_bytes();
+    let marks = former.map_or_else(|| mark.clone(), |(former, _)| format!("{former} {mark}"));
+    let marks = marks.into_bytes();
     data.store.derive(|plan| {
         let table = plan.table(MARKS_TABLE, Scope::Node)?;
         plan.put(table, repository.as_bytes().to_vec(), marks.clone());

@@ -170,16 +170,11 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
         let objects = self.location.erased();
         let _guard = self.storage.lock_backup_location(objects.identity())?;
         let objects = &*objects;
-        let mut keys = Keyring::open(objects, &self.storage)?;
-        let claim = Claim::take(
-            &self.storage,
-            Archive {
-                objects,
-                keys: &keys,
-            },
-        )?;
-        keys.prepare(objects, &self.storage, self.is_plain, claim.number)?;
-        let keys = &keys;
+        let mut keyring = Keyring::open(objects, &self.storage)?;
+        let keys = &keyring;
+        let claim = Claim::take(&self.storage, Archive { objects, keys })?;
+        keyring.prepare(objects, &self.storage, self.is_plain, claim.number)?;
+        let keys = &keyring;
         let backup = BackupInfo::from(add::add(&self.storage, Archive { objects, keys }, claim)?);
         self.storage.note_backup(backup.made_at);
         Ok(backup)

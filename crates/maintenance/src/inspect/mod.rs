@@ -53,7 +53,7 @@ use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName, versions};
 use bonsaidb_engine::description::Description;
 use bonsaidb_engine::documents::{Packing, packed};
 pub use bonsaidb_engine::json::{from_id as id_json, from_key as key_json};
-use bonsaidb_engine::tables::{collection_of, table_name};
+use bonsaidb_engine::tables::{stored_collections, table_name};
 use bonsaidb_engine::views::{StoredView, stored_views};
 use bonsaidb_engine::{json, stored_indexes, stored_schema};
 use bonsaidb_local::internal;
@@ -210,10 +210,8 @@ impl Inspection {
     /// As [`schema`](Self::schema).
     pub fn collections(&self) -> Result<Vec<Collection>> {
         self.check_may_describe()?;
-        let tables = self.snapshot.tables();
-        let names = tables.filter_map(|(table, _)| collection_of(table));
-        let mut collections = names
-            .map(|name| {
+        let mut collections = stored_collections(&self.snapshot)
+            .map(|(name, _)| {
                 let description = Description::of_stored(&self.snapshot, &name)?;
                 let version = description.as_ref().and_then(|of| of.documents);
                 let (key, format) = parts(description);

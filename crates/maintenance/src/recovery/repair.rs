@@ -17,7 +17,7 @@ use bonsaidb_engine::documents::{Packing, overflow, packed};
 use bonsaidb_engine::idempotency::IDEMPOTENCY_TABLE;
 use bonsaidb_engine::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use bonsaidb_engine::tables::{
-    META_TABLE, changes_name, collection_of, contents_name, greatest_id_key, table_name,
+    META_TABLE, changes_name, contents_name, greatest_id_key, stored_collections, table_name,
 };
 use bonsaidb_engine::transactions::history::HISTORY_TABLE;
 use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE};
@@ -43,9 +43,7 @@ pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<Recovere
         snapshot: &snapshot,
         salvaged: &salvaged,
     };
-    let found = snapshot.tables();
-    let found = found.filter_map(|(table, documents)| Some((collection_of(table)?, documents)));
-    let found = found.collect::<BTreeMap<_, _>>();
+    let found = stored_collections(&snapshot).collect::<BTreeMap<_, _>>();
     let collections = found
         .iter()
         .map(|(name, documents)| repair.collection(name, *documents));

@@ -105,10 +105,7 @@ impl DirtyLog {
     pub(super) fn newest(&self, reader: &dyn Read) -> Result<u64> {
         let range = bounds(&[0], None);
         let mut rows = reader.range(self.tables.dirty_log, range, Direction::Descending)?;
-        match rows.next().transpose()? {
-            Some((row, _)) => number(&row),
-            None => Ok(0),
-        }
+        rows.next().map_or(Ok(0), |row| number(&row?.0))
     }
 
     fn rows_after<'r>(&self, reader: &'r dyn Read, applied: u64) -> Result<Entries<'r>> {

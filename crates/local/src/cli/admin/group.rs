@@ -77,12 +77,10 @@ impl GroupCommand {
                 for resource in resources {
                     typed.push(resource.with_typed_id_async(storage).await);
                 }
-                let statement = allowing(&actions, typed);
-                let statement = if allow_all {
-                    statement.allowing_all()
-                } else {
-                    statement
-                };
+                let mut statement = allowing(&actions, typed);
+                if allow_all {
+                    statement = statement.allowing_all();
+                }
                 let allowed = statement.to_string();
                 let group = PermissionGroup::named(&name).with_group_ids([statement]);
                 let created = group.push_into_async(&admin).await;

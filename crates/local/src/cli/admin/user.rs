@@ -124,7 +124,7 @@ impl UserCommand {
                 password: true,
             } => {
                 // Prompt first, so that cancelling creates no user.
-                let password = new_password()?;
+                let password = read_password_from_stdin(true)?;
                 let id = storage.create_user(username).await;
                 let id = id.map_err(|error| taken(error, "user", username))?;
                 storage.set_user_password(id, password).await?;
@@ -137,7 +137,7 @@ impl UserCommand {
             }
             #[cfg(feature = "password-hashing")]
             Self::SetPassword { username } => {
-                let password = new_password()?;
+                let password = read_password_from_stdin(true)?;
                 storage.set_user_password(username, password).await?;
                 println!("user `{username}` has a new password");
             }
@@ -168,9 +168,4 @@ impl UserCommand {
         }
         Ok(())
     }
-}
-
-#[cfg(feature = "password-hashing")]
-fn new_password() -> Result<bonsaidb_core::connection::SensitiveString> {
-    Ok(read_password_from_stdin(true)?)
 }
