@@ -51,7 +51,7 @@ pub fn decompress(
     name: impl FnOnce() -> String,
 ) -> Result<()> {
     let start = bytes.len();
-    // A damaged length costs no memory.
+    // A corrupt length must not cause a huge allocation.
     if length <= block.len().saturating_mul(RATIO_MAX) {
         bytes.resize(start + length, 0);
         let written = lz4_flex::block::decompress_into(block, &mut bytes[start..]);

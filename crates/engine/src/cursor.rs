@@ -20,10 +20,10 @@ use crate::documents::{Documents, List};
 use crate::limits::PageCapacity;
 use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
 
-/// The rest of a selection.
+/// The unread part of a selection.
 pub struct Cursor(Option<Source>);
 
-/// The flag says whether pages have the contents of the documents.
+/// The scan behind a cursor. The flag says whether pages have the contents of the documents.
 enum Source {
     Collection(CollectionName, Snapshot, List, bool),
     View(Arc<ViewIndex>, ViewSnapshot, Query, bool),

@@ -479,7 +479,7 @@ impl From<Error> for core::Error {
     }
 }
 
-/// A thread that waited for a job gets the same error as the one that ran it.
+/// Converts an error by reference, so that a thread that waited for a job gets the same error as the one that ran it.
 fn to_core(error: &Error) -> core::Error {
     let message = with_sources(error);
     let kind = match error {

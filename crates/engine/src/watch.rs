@@ -13,7 +13,7 @@ thread_local! {
     static CURRENT: RefCell<Option<Watch>> = const { RefCell::new(None) };
 }
 
-/// Clones refer to the same call.
+/// Clones share the progress and the cancellation flag.
 #[derive(Clone, Debug, Default)]
 pub struct Watch(Arc<State>);
 

@@ -1,4 +1,4 @@
-//! The execution of storage requests and logins, in one text for blocking and async handles.
+//! The execution of storage requests and logins, written once for blocking and async handles.
 //!
 //! Changes of users, and of a cluster's catalog, are ordinary transactions on the admin database, so an async caller awaits their
 //! commits. Only reads and work on files go to the blocking pool.

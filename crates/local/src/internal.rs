@@ -1,5 +1,5 @@
 //! The private API for the backup and repair tools of `bonsaidb-maintenance`: access to raw database files, backup
-//! locks and encryption keys. It is not covered by semantic versioning, and callers check permissions.
+//! snapshots and encryption keys. It is not covered by semantic versioning, and callers check permissions.
 
 use std::sync::Arc;
 

@@ -86,7 +86,7 @@ impl Reducer {
     }
 }
 
-/// Equal maps may be written in different orders.
+/// Compares two results, ignoring the order of map entries.
 fn are_equal(one: &[u8], other: &[u8]) -> bool {
     one == other || json(one) == json(other)
 }

@@ -96,7 +96,8 @@ impl Sharded<'_> {
         ))))
     }
 
-    /// Only one shard records a token, so every retry has to pick the same one.
+    /// Returns an id that picks the shard for a transaction without ids. Only one shard records the idempotency token,
+    /// so every retry must get the same id.
     fn id_for_pushes(&self) -> Result<DocumentId> {
         let Some(token) = self.0.token() else {
             return Ok(DocumentId::from_u64(RandomState::new().hash_one(())));

@@ -42,7 +42,7 @@ impl ChangePosition {
         self.index <= index.as_u64()
     }
 
-    /// The key of the row it is in.
+    /// Returns the key of the row that holds this position.
     pub fn row(self) -> Vec<u8> {
         [&self.index.to_be_bytes()[..], &self.piece.to_be_bytes()].concat()
     }

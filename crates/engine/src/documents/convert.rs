@@ -11,7 +11,7 @@ use bonsaidb_store::{Database, Plan, Read};
 use super::{Collection, packed};
 use crate::{Error, Result};
 
-/// Batches are small, because a concurrent write to any of their documents forces a retry.
+/// The batch size. It is small, because a concurrent write to any of their documents forces a retry.
 const BATCH_BYTES: usize = 256 << 10;
 
 /// The row of the meta table with the first id that is not converted.

@@ -20,7 +20,7 @@ const IDLE: Duration = Duration::from_secs(3);
 const POSTPONED_MAX: Duration = Duration::from_secs(120);
 /// The backoff after a failure: each attempt to compact may fill the disk for a while.
 const BACKOFF: Duration = Duration::from_secs(60 * 60);
-/// Fewer changes leave little to trim.
+/// The fewest changes after which an idle database is trimmed.
 const TRIMMED_CHANGES_MIN: u64 = 1_024;
 /// Closing waits for a compaction that copies up to this much.
 const COPIED_AT_CLOSE_MAX: u64 = 128 << 20;

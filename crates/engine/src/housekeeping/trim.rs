@@ -91,7 +91,8 @@ impl Trimmer {
         }
     }
 
-    /// A removal takes some 400 bytes until it is checkpointed, so a batch takes a twentieth of the memory budget.
+    /// Returns the rows per batch. A removal takes some 400 bytes until it is checkpointed, so a batch takes a
+    /// twentieth of the memory budget.
     fn trim_batch(&self) -> usize {
         (self.context.store.memory().bytes() >> 13).clamp(1_024, TRIM_BATCH)
     }

@@ -13,7 +13,7 @@ use crate::documents::{Collection, packed};
 use crate::index::{IndexProgress, multi_get};
 use crate::{Error, Result};
 
-/// The entries of a short or deleted document take memory too.
+/// Returns the most documents in a batch. The byte limit is not enough: short and deleted documents take memory too.
 fn documents_max(collection: &Collection) -> usize {
     (collection.batch_bytes / 256).min(8_192)
 }

@@ -568,7 +568,7 @@ impl Cache {
         self.clean.len()
     }
 
-    /// Evicts clean entries toward `bytes_max`, for at most [`STEP`] steps. Returns whether more work remains.
+    /// Evicts clean entries toward `bytes_max`, and visits at most [`STEP`] of them. Returns whether more work remains.
     pub fn evict(&mut self, bytes_max: usize) -> bool {
         for _ in 0..STEP {
             if self.clean_bytes <= bytes_max {

@@ -12,7 +12,7 @@ use std::time::Duration;
 #[must_use]
 pub struct KeyValuePersistence(Option<Vec<PersistenceThreshold>>);
 
-/// A number of changes, and the time that must have passed since the last write.
+/// A number of changes, and the time that must have passed since the last flush.
 #[derive(Copy, Clone, Debug)]
 #[must_use]
 pub struct PersistenceThreshold {

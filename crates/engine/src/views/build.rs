@@ -24,7 +24,7 @@ use crate::views::write::EntryWriter;
 use crate::views::{State, ViewIndex, emitted, skipped};
 use crate::{Error, Result};
 
-/// Fewer documents are not worth the syncs that an import takes.
+/// The fewest documents that justify the syncs of a bulk load.
 pub(super) const IMPORTED_MIN: usize = 1_024;
 /// The divisor of the memory budget that gives the buffer size of all builds together.
 const BUFFER_DIVISOR: usize = 5;

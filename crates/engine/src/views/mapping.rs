@@ -78,7 +78,7 @@ impl Emissions {
             .chunk_by(|one, next| one.key[..] == next.key[..])
     }
 
-    /// Each key once.
+    /// Returns the distinct keys, ascending.
     pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
         self.entries().map(|mappings| mappings[0].key.as_slice())
     }
@@ -113,7 +113,7 @@ pub fn map(
     Ok(Emissions::new(mappings))
 }
 
-/// Maps all of `documents`, on up to `threads` threads, in the same order. Those that cannot be read emit nothing.
+/// Maps all of `documents`, in parallel, and keeps their order. Those that cannot be read emit nothing.
 pub fn map_all(
     index: &ViewIndex,
     context: &Context,

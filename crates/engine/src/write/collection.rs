@@ -83,7 +83,7 @@ impl<'a> CollectionPlanner<'a> {
         Ok(())
     }
 
-    /// Plans one operation. `revision` is the first one of its contents.
+    /// Plans one operation. `revision` is the revision that its contents would have in a new document.
     pub fn plan(
         &mut self,
         plan: &mut Plan<'_>,

@@ -69,7 +69,8 @@ impl<H: Host> Accounts<'_, H> {
         };
         if let Some(assumer) = self.session().and_then(|session| session.identity()) {
             let assumer = grants::id_of(assumer)?;
-            // Otherwise the program has given this handle the permission, which no change of a group revokes.
+            // Record the assumer only if stored grants allow this. A permission that the program gave the handle is
+            // irrevocable.
             if self
                 .session
                 .as_ref()

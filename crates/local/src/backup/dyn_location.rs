@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use super::location::{AnyBackupLocation, BackupLocation, ObjectStore};
 use crate::Result;
 
-/// The S3 client is in a crate above this one.
+/// The constructor of S3 locations, which a higher crate registers.
 static S3: OnceLock<fn(&str, &str) -> DynLocation> = OnceLock::new();
 
 /// A backup location of any type.

@@ -1,8 +1,11 @@
 //! The extra object in a full backup that preserves auto-increment counters and document revision numbers, which the
 //! backup format of BonsaiDb 0.5 lacks.
 //!
-//! Length of the JSON, varint ‖ the [counters](IdCounters) as JSON ‖ a [`changeset`] from collection and object name to
-//! the revision number, varint, for each document whose number is not 0.
+//! | field | encoding |
+//! |---|---|
+//! | length of the next field | varint |
+//! | [id counters](IdCounters) | JSON |
+//! | revision numbers other than 0 | a [`changeset`]: collection and object name -> number, as a varint |
 
 use std::collections::HashMap;
 use std::io;

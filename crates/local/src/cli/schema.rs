@@ -25,9 +25,9 @@ pub struct Command {
 /// The name of a collection or a view.
 #[derive(Clone, Debug)]
 pub enum CollectionOrView {
-    /// That of a view.
+    /// A view name.
     View(ViewName),
-    /// That of a collection.
+    /// A collection name.
     Collection(CollectionName),
 }
 

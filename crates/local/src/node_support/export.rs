@@ -1,5 +1,6 @@
-//! The export of a database's last transactions as JSON lines, so that an operator can recover the writes that a forced
-//! failover discarded.
+//! The export, as JSON lines, of the current values of the documents and keys that a database's last transactions
+//! changed. An operator uses it to recover writes that a forced failover discarded. For an encrypted database, it lists
+//! only transaction ids.
 
 use std::io::Write;
 
@@ -20,11 +21,12 @@ use crate::{Result, Storage};
 
 impl Storage {
     /// Writes one line with the current value of each document and key that changed after transaction `id`. Returns the
-    /// number of transactions. For an encrypted database, it writes only ids.
+    /// number of transactions. For an encrypted database, it writes only the transaction ids.
     ///
     /// # Errors
     ///
-    /// Those of reading and writing.
+    /// Fails if the database cannot be opened or read, or writing to `to` fails. Damage is reported in the output
+    /// instead.
     #[doc(hidden)]
     pub fn export_after(&self, database: &str, mut id: u64, to: &mut dyn Write) -> Result<u64> {
         let store = self.store().database(database)?;

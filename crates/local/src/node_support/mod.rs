@@ -27,7 +27,7 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// Those of reading.
+    /// Fails if the admin database cannot be read.
     #[doc(hidden)]
     pub fn catalog_entries(&self) -> Result<Vec<(u64, CatalogEntry)>> {
         CatalogEntry::all(&crate::host::Host::internal_admin(self))

@@ -17,7 +17,7 @@ impl Storage {
     ///
     /// # Errors
     ///
-    /// The first call cannot store it.
+    /// Fails if the vault lacks the key, and cannot store a new one.
     #[doc(hidden)]
     pub fn node_secret(&self) -> Result<Option<[u8; 32]>> {
         #[cfg(feature = "encryption")]

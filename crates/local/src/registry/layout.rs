@@ -25,7 +25,7 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// Returns nothing if the database is not sharded.
+    /// Reads the layout from the catalog. Returns `None` if the database is not sharded.
     pub fn read(admin: &Arc<OpenDatabase>, database: &str) -> Result<Option<Self>> {
         Ok(listed_shards(admin, database)?
             .pop()

@@ -26,7 +26,7 @@ use crate::{Database, Error, Result, Storage};
 
 /// The most operations, ids or topics in a request that is checked and planned in the calling task.
 const INLINE_ITEMS_MAX: usize = 16;
-/// Such a request has fewer bytes of documents. The validation of a longer document calls `map` functions.
+/// The limit on the document bytes of such a request. The validation of a longer document calls `map` functions.
 const INLINE_BYTES_MAX: usize = 64 << 10;
 
 /// The bottom async layer: a database handle, and the runtime whose blocking pool does its slow work.
@@ -93,7 +93,7 @@ impl LocalService {
         is_quick_to_plan(self, operations)
     }
 
-    /// Has `submit` plan a write, in the calling task if it `is_quick` and needs no lease, and awaits the commit.
+    /// Plans a write with `submit`, in the calling task if it `is_quick` and needs no lease, and awaits the commit.
     pub async fn commit<T: Unpin + Send + 'static>(
         &self,
         is_quick: bool,
@@ -236,7 +236,7 @@ impl Deref for LocalService {
 /// A cursor whose pages are each read on a blocking thread.
 struct LocalPages {
     first: Option<Page>,
-    /// With that thread during a read, and lost if the read is cancelled.
+    /// Moved to that thread during a read, and lost if the read is cancelled.
     cursor: Option<Cursor>,
     has_more: bool,
     page_bytes: usize,

@@ -13,9 +13,9 @@ use bonsaidb_engine::limits::PageCapacity;
 
 use crate::{Database, Error, Result};
 
-/// The number of pages after which a thread pays off.
+/// The number of pages after which the read-ahead thread starts.
 const SHORT_PAGES: usize = 64;
-/// Longer pages wake the threads less often.
+/// The page size during read-ahead. Longer pages wake the threads less often.
 const LONG_PAGE_BYTES: usize = 4 * PAGE_BYTES;
 
 pub(super) struct ReadAhead {

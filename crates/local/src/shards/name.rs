@@ -8,7 +8,7 @@ use bonsaidb_core::limits::SHARDS_MAX;
 
 use crate::database_name::is_database_name;
 
-/// A part of a database. Number 0 is the one with the plain name, and the others are its shards.
+/// A part of a database. Number 0 is the one with the base name, and the others are its shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Part {
     pub number: u16,
@@ -40,7 +40,7 @@ impl Part {
     }
 }
 
-/// Returns the plain name and the part, if the name has a number.
+/// Returns the base name and the part, if the name has a number.
 pub(crate) fn split(name: &str) -> Option<(&str, Part)> {
     let (database, part) = name.rsplit_once('_')?;
     let (number, shards) = part.split_once("of")?;
@@ -63,7 +63,7 @@ pub(crate) fn shard(name: &str) -> Option<Part> {
         .filter(|part| part.number > 0)
 }
 
-/// The name that users and permissions see.
+/// Strips the shard suffix, which leaves the name that users and permissions use.
 pub fn plain(name: &str) -> &str {
     split(name).map_or(name, |(database, _)| database)
 }

@@ -31,7 +31,7 @@ pub(crate) fn check_schema(database: &str, schematic: &Schematic, shards: u16) -
     })
 }
 
-/// Users do not open or delete a shard by itself.
+/// Fails for the name of a shard, which users may not open or delete.
 pub(crate) fn check_not_shard(database: &str) -> Result<()> {
     match name::split(database) {
         Some(_) => Err(Error::DatabaseNotFound(database.to_owned())),

@@ -1,4 +1,5 @@
-//! The session of a storage handle: logins, assumed identities and limited permissions.
+//! The session of a storage handle: its credentials, client address and permission limits. Also the creation of the
+//! first administrator.
 
 use std::sync::Arc;
 

@@ -163,7 +163,7 @@ impl Vault {
         self.keys.clone()
     }
 
-    /// The key that encrypts the private key of a cluster node. The first call on a writable storage creates it.
+    /// The key that encrypts the private key of a cluster node. A writable vault that lacks it creates it.
     pub fn node_secret(&self, read_only: bool) -> Result<Option<[u8; 32]>, Error> {
         let mut held = lock(&self.ring);
         let (ring, readers) = &mut *held;

@@ -1,4 +1,4 @@
-//! The lookup and crash-safe rotation of the key-encryption key (the *vault key*) in an external [key
+//! The lookup and crash-safe rotation of the key-encryption key (the *vault key*) in a [key
 //! store](super::VaultKeyStorage), which also retains its former versions.
 //!
 //! A key storage has one slot for each id, and a failed write may leave a slot empty. So a rotation first copies the current key to a

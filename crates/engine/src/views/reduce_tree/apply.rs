@@ -67,7 +67,7 @@ struct LightKey {
     /// With its terminator.
     key: Vec<u8>,
     values: Values,
-    /// A segment begins with it.
+    /// Whether the key starts a segment.
     cuts: bool,
 }
 

@@ -43,7 +43,7 @@ struct Key {
     /// The concatenated document ids and their end offsets, while the key is light.
     documents: Vec<u8>,
     ends: Vec<usize>,
-    /// A segment begins with it.
+    /// Whether the key starts a segment.
     cuts: bool,
     /// The inner tree, once the key is heavy.
     tree: Option<Levels>,

@@ -484,7 +484,7 @@ impl<'a> TreeMaintainer<'a> {
         meta
     }
 
-    /// Checks the shape of a tree that is small enough for that.
+    /// Asserts the invariants of a small tree.
     #[cfg(debug_assertions)]
     fn check_small(&self, plan: &Plan<'_>, meta: &Meta) -> Result<()> {
         const COUNT_MAX: u64 = 512;

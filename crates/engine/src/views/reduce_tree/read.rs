@@ -249,8 +249,7 @@ impl Reader<'_> {
         }
     }
 
-    /// The highest level, from `level` to `top`, on which a node begins at `start`, which begins one
-    /// on `level`.
+    /// Returns the highest level up to `top` on which `start` is a node boundary, given that it is one on `level`.
     fn level_of(&self, start: &[u8], mut level: u8, top: u8) -> u8 {
         while level < top && self.cuts(start, level + 1) {
             level += 1;

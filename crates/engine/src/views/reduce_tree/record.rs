@@ -30,7 +30,7 @@ const INNER: u8 = 0x80;
 /// The stored aggregate of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Record {
-    /// Of a heavy key, or of the whole tree: the level of the root. Otherwise 0.
+    /// The level of the root, in the record of a heavy key or of the whole tree. Otherwise 0.
     pub height: u8,
     /// The number of entries that it covers.
     pub count: u64,
@@ -192,7 +192,7 @@ impl Scope {
         &self.key
     }
 
-    /// The lowest level whose runs are cut by the rule of [`Shape::cuts`] alone.
+    /// The lowest level whose node boundaries depend on [`Shape::cuts`] alone.
     pub fn lowest_level(&self) -> u8 {
         if self.is_inner() { 1 } else { 2 }
     }
