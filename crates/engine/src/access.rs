@@ -185,17 +185,17 @@ impl<'a> Access<'a> {
 
     /// Makes one attempt to delete the documents of a query. See [`DeletionRetries`].
     pub fn submit_deletions(&self, query: &ViewQuery) -> Result<PendingWrite<u64>> {
-        let ((ids, snapshot), writer) = (self.to_delete(query)?, &self.engine.writer);
+        let ((ids, snapshot), writer) = (self.select_deletions(query)?, &self.engine.writer);
         writer.submit_deletions(&query.view.collection, &ids, &snapshot)
     }
 
     /// Returns the transaction that deletes the documents of a query.
     pub fn deletions(&self, query: &ViewQuery) -> Result<Transaction> {
-        let ((ids, snapshot), collection) = (self.to_delete(query)?, &query.view.collection);
+        let ((ids, snapshot), collection) = (self.select_deletions(query)?, &query.view.collection);
         let documents = documents(self.engine, &snapshot, collection)?;
         let mut transaction = Transaction::new();
         for id in ids {
-            if let Some((header, _)) = documents.outline(&id)? {
+            if let Some((header, _)) = documents.header_and_size(&id)? {
                 transaction.push(Operation::delete(collection.clone(), header));
             }
         }
@@ -223,7 +223,7 @@ impl<'a> Access<'a> {
     }
 
     /// Returns the documents of a query's mappings, if the policy allows their deletion, and their snapshot.
-    fn to_delete(&self, query: &ViewQuery) -> Result<(Vec<DocumentId>, Snapshot)> {
+    fn select_deletions(&self, query: &ViewQuery) -> Result<(Vec<DocumentId>, Snapshot)> {
         let view = self.engine.view(&query.view)?;
         view.with_snapshot(self.engine, query, Reads::Mappings, |snapshot| {
             let selected = view.select_query(&snapshot.index, query)?;

@@ -17,7 +17,7 @@ pub const KEYS: &str = "~keys";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State<T> {
     /// The key had no value.
-    Nothing,
+    Absent,
     /// It could not be read.
     Damaged,
     /// The value.
@@ -28,7 +28,7 @@ impl<T> State<T> {
     /// Transforms the value, if there is one.
     pub fn map<U>(self, map: impl FnOnce(T) -> U) -> State<U> {
         match self {
-            Self::Nothing => State::Nothing,
+            Self::Absent => State::Absent,
             Self::Damaged => State::Damaged,
             Self::Value(value) => State::Value(map(value)),
         }
@@ -37,7 +37,7 @@ impl<T> State<T> {
 
 impl<T> From<Option<T>> for State<T> {
     fn from(value: Option<T>) -> Self {
-        value.map_or(Self::Nothing, Self::Value)
+        value.map_or(Self::Absent, Self::Value)
     }
 }
 
@@ -92,7 +92,7 @@ fn push(bytes: &mut Vec<u8>, common: usize, rest: &[u8], value: Option<&[u8]>) {
 /// Decodes the next change and returns its value, or `None` if it is corrupt. Updates `key` from the previous key to
 /// this one.
 #[allow(clippy::option_option)] // whether it can be read, and whether there is a value
-pub fn take<'b>(rest: &mut &'b [u8], key: &mut Vec<u8>) -> Option<Option<&'b [u8]>> {
+pub fn decode_next<'b>(rest: &mut &'b [u8], key: &mut Vec<u8>) -> Option<Option<&'b [u8]>> {
     let common = varint::split_length(rest)?;
     if common > key.len() {
         return None;
@@ -128,7 +128,7 @@ mod tests {
             let (mut rest, mut key) = (&changeset.bytes[..end], Vec::new());
             let mut read = 0;
             while !rest.is_empty() {
-                let Some(value) = take(&mut rest, &mut key) else {
+                let Some(value) = decode_next(&mut rest, &mut key) else {
                     break;
                 };
                 assert_eq!((&key, value), (&changes[read].0, changes[read].1));

@@ -15,16 +15,16 @@ use crate::replica::ReplicaState;
 use crate::transactions::TransactionLog;
 use crate::{Error, Result, encryption};
 
-/// The number of written or indexed documents between two calls of [`ChangeObserver::advanced`].
+/// The number of written or indexed documents between two calls of [`ChangeObserver::on_change_count`].
 const CHANGES_STEP: u64 = 1_024;
 
 /// The receiver of write activity, which schedules background work.
 pub trait ChangeObserver: Send + Sync {
     /// Called after a transaction has changed `count` documents or keys.
-    fn written(self: Arc<Self>, count: u64);
+    fn on_write(self: Arc<Self>, count: u64);
 
     /// Called periodically with the current [`Context::change_count`].
-    fn advanced(&self, change_count: u64);
+    fn on_change_count(&self, change_count: u64);
 }
 
 /// The tables and settings of an open database.
@@ -96,7 +96,7 @@ impl Context {
         if before / CHANGES_STEP != (before + count) / CHANGES_STEP
             && let Some(observer) = self.observer()
         {
-            observer.advanced(before + count);
+            observer.on_change_count(before + count);
         }
     }
 
@@ -104,7 +104,7 @@ impl Context {
     pub fn count_writes(&self, count: u64) {
         self.count_changes(count);
         if let Some(observer) = self.observer() {
-            observer.written(count);
+            observer.on_write(count);
         }
     }
 

@@ -193,17 +193,17 @@ fn source_bytes(
     mapping: &Serialized,
 ) -> Result<Option<usize>> {
     let source = &mapping.source;
-    let Some((header, length)) = documents.outline(&source.id)? else {
+    let Some((header, length)) = documents.header_and_size(&source.id)? else {
         return Ok(None);
     };
-    let is_own = match source.revision {
+    let is_current = match source.revision {
         UNKNOWN if snapshot.is_consistent => true,
         UNKNOWN => documents.get(&source.id)?.map_or(Ok(false), |document| {
             view.still_emits(engine, &snapshot.index, document, mapping)
         })?,
         revision => revision == header.revision,
     };
-    Ok(is_own.then_some(length))
+    Ok(is_current.then_some(length))
 }
 
 #[inline]

@@ -23,7 +23,8 @@ pub struct Description {
     pub format: Option<String>,
     /// The version of the documents, or of a view's source documents. `None` for version 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub documents: Option<u16>,
+    #[serde(rename = "documents")]
+    pub document_version: Option<u16>,
     /// The presentation of a view's values. `None` for plain values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shape: Option<Shape>,
@@ -34,13 +35,13 @@ impl Description {
         Self {
             key: view.key_layout(),
             format: view.value_format().map(str::to_owned),
-            documents: changed_version(schematic, &view.collection()),
+            document_version: nondefault_version(schematic, &view.collection()),
             shape: Some(view.value_shape()).filter(|shape| *shape != Shape::Plain),
         }
     }
 
     /// Reads the description of a collection.
-    pub fn of_stored(snapshot: &Snapshot, collection: &CollectionName) -> Result<Option<Self>> {
+    pub fn of_collection(snapshot: &Snapshot, collection: &CollectionName) -> Result<Option<Self>> {
         match snapshot.find_table(META_TABLE, Scope::Replicated) {
             Some(meta) => Self::read(snapshot, meta, &collection_row(collection)),
             None => Ok(None),
@@ -56,7 +57,7 @@ impl Description {
 
     /// Whether the description in `row` matches this one. Any change of the key type counts: even a new variant may
     /// capture documents, by `#[serde(alias)]` or `#[serde(other)]`.
-    pub fn reads_stored(&self, reader: &impl Read, table: TableId, row: &[u8]) -> Result<bool> {
+    pub fn matches_stored(&self, reader: &impl Read, table: TableId, row: &[u8]) -> Result<bool> {
         let stored = Self::read(reader, table, row)?;
         let shape = self.shape.clone();
         Ok(stored.is_none_or(|stored| *self == Self { shape, ..stored }))
@@ -82,37 +83,37 @@ fn collection_row(collection: &CollectionName) -> Vec<u8> {
     format!("collection/{}", collection.encoded()).into_bytes()
 }
 
-fn wanted(schematic: &Schematic) -> impl Iterator<Item = (&CollectionName, Description)> {
+fn descriptions(schematic: &Schematic) -> impl Iterator<Item = (&CollectionName, Description)> {
     schematic.collections().filter_map(|name| {
         let key = schematic.collection_key_layout(name)?.clone();
         let format = schematic.collection_format_name(name).map(str::to_owned);
-        let documents = changed_version(schematic, name);
+        let document_version = nondefault_version(schematic, name);
         let description = Description {
             key,
             format,
-            documents,
+            document_version,
             shape: None,
         };
         Some((name, description))
     })
 }
 
-fn changed_version(schematic: &Schematic, collection: &CollectionName) -> Option<u16> {
+fn nondefault_version(schematic: &Schematic, collection: &CollectionName) -> Option<u16> {
     let version = schematic.collection_version(collection);
     version.filter(|version| *version > 1)
 }
 
 /// Fails if stored documents have another key type than the schema, and warns if their version is newer than the
 /// program's.
-pub fn check_keys(database: &str, snapshot: &Snapshot, schematic: &Schematic) -> Result<()> {
-    for (collection, wanted) in wanted(schematic) {
+pub fn check_key_types(database: &str, snapshot: &Snapshot, schematic: &Schematic) -> Result<()> {
+    for (collection, wanted) in descriptions(schematic) {
         let documents = table_name(collection);
         let documents = snapshot.find_table(&documents, Scope::Replicated);
-        let stored = Description::of_stored(snapshot, collection)?;
+        let stored = Description::of_collection(snapshot, collection)?;
         let (Some(documents), Some(stored)) = (documents, stored) else {
             continue;
         };
-        let [version, newest] = [&wanted, &stored].map(|found| found.documents.unwrap_or(1));
+        let [version, newest] = [&wanted, &stored].map(|found| found.document_version.unwrap_or(1));
         if version < newest {
             tracing::warn!(
                 db.namespace = database, db.collection.name = %collection, version, newest,
@@ -131,9 +132,9 @@ pub fn check_keys(database: &str, snapshot: &Snapshot, schematic: &Schematic) ->
     Ok(())
 }
 
-/// Describes the collections of a schema, whose [keys were checked](check_keys).
+/// Describes the collections of a schema, whose [keys were checked](check_key_types).
 pub fn update(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Result<()> {
-    for (collection, wanted) in wanted(schematic) {
+    for (collection, wanted) in descriptions(schematic) {
         let row = collection_row(collection);
         let former = Description::read(plan, meta, &row)?;
         if former.is_some_and(|former| !wanted.key.reads(&former.key)) {
@@ -148,13 +149,15 @@ pub fn update(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Resu
 }
 
 /// Formats the first of `count` document ids for a message, even if the description of their collection is damaged.
-pub fn show_ids(
+pub fn format_ids(
     snapshot: &Snapshot,
     collection: &CollectionName,
     first: &[u8],
     count: u64,
 ) -> String {
-    let description = Description::of_stored(snapshot, collection).ok().flatten();
+    let description = Description::of_collection(snapshot, collection)
+        .ok()
+        .flatten();
     let id = crate::json::from_key(description.as_ref().map(|found| &found.key), first);
     match count {
         1 => id.to_string(),

@@ -364,7 +364,7 @@ impl Error {
 
     /// Whether a transaction was not applied because this node is not, or was not, the leader.
     #[doc(hidden)]
-    pub fn is_displaced(&self) -> bool {
+    pub fn is_not_leader(&self) -> bool {
         matches!(
             self,
             Self::Store(store::Error::Displaced { .. } | store::Error::NotLeading { .. })
@@ -391,7 +391,7 @@ impl Error {
 
     /// Whether the database is closed or deleted, so that a retry is futile.
     #[doc(hidden)]
-    pub const fn is_final(&self) -> bool {
+    pub const fn is_closed(&self) -> bool {
         matches!(
             self,
             Self::Store(store::Error::Closed | store::Error::DatabaseDeleted(_))
@@ -400,7 +400,7 @@ impl Error {
 
     /// Whether the id space is exhausted.
     #[doc(hidden)]
-    pub const fn is_last_id(&self) -> bool {
+    pub const fn is_id_exhausted(&self) -> bool {
         matches!(
             self,
             Self::Core(core::Error::DocumentPush(_, NextValueError::WouldWrap))

@@ -11,7 +11,7 @@ use bonsaidb_core::serialization::Value as Stored;
 use serde_json::{Number, Value, json};
 
 /// The reserved field names, which encode values that JSON lacks.
-const FORMS: [&str; 4] = ["$bytes", "$map", "$number", "$some"];
+const RESERVED_FIELDS: [&str; 4] = ["$bytes", "$map", "$number", "$some"];
 
 /// Converts a Pot value. Returns `None` if `bytes` are not Pot.
 pub fn from_pot(bytes: &[u8]) -> Option<Value> {
@@ -25,13 +25,13 @@ pub fn from_value(value: Stored) -> Value {
         Stored::Some(inner) => json!({ "$some": from_value(*inner) }),
         Stored::Bool(value) => value.into(),
         Stored::Unsigned(number) => {
-            Number::from_u128(number).map_or_else(|| long_number(number), Value::Number)
+            Number::from_u128(number).map_or_else(|| tagged_number(number), Value::Number)
         }
         Stored::Negative(number) => {
-            Number::from_i128(number).map_or_else(|| long_number(number), Value::Number)
+            Number::from_i128(number).map_or_else(|| tagged_number(number), Value::Number)
         }
         Stored::Float(number) => {
-            Number::from_f64(number).map_or_else(|| long_number(number), Value::Number)
+            Number::from_f64(number).map_or_else(|| tagged_number(number), Value::Number)
         }
         Stored::Text(text) => text.into(),
         Stored::Bytes(content) => bytes(&content),
@@ -102,7 +102,7 @@ pub fn from_id(layout: Option<&core::key::KeyLayout>, id: &[u8]) -> Value {
     id
 }
 
-fn long_number(number: impl Display) -> Value {
+fn tagged_number(number: impl Display) -> Value {
     json!({ "$number": number.to_string() })
 }
 
@@ -110,8 +110,8 @@ fn long_number(number: impl Display) -> Value {
 fn map(entries: Vec<(Value, Value)>) -> Value {
     let names = entries.iter().filter_map(|(key, _)| key.as_str());
     let names = names.collect::<HashSet<_>>();
-    let is_form = names.len() == 1 && names.iter().all(|name| FORMS.contains(name));
-    if names.len() < entries.len() || is_form {
+    let is_reserved = names.len() == 1 && names.iter().all(|name| RESERVED_FIELDS.contains(name));
+    if names.len() < entries.len() || is_reserved {
         return json!({ "$map": entries });
     }
     let fields = entries.into_iter().filter_map(|(key, value)| match key {

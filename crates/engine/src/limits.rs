@@ -9,34 +9,34 @@ use crate::Result;
 /// The bytes that a request may still read into memory.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
-    left: usize,
-    excess: &'static str,
+    remaining: usize,
+    message: &'static str,
 }
 
 impl Budget {
     /// The limit for documents or keys that one request reads repeatedly, which prevents amplification.
     pub const REPEATED: Self = Self {
-        left: 16 << 20,
-        excess: "the request names the same documents or keys too often: more than 16 MiB would be repeated",
+        remaining: 16 << 20,
+        message: "the request names the same documents or keys too often: more than 16 MiB would be repeated",
     };
     /// No limit.
     pub const UNLIMITED: Self = Self {
-        left: usize::MAX,
-        excess: "",
+        remaining: usize::MAX,
+        message: "",
     };
 
     /// The limit of an unpaged response to a client.
     pub const RESPONSE: Self = Self {
-        left: 256 << 20,
-        excess: "the response would exceed 256 MiB: request less data at once",
+        remaining: 256 << 20,
+        message: "the response would exceed 256 MiB: request less data at once",
     };
 
     /// Charges `bytes`, and fails if the budget is exceeded.
     pub fn spend(&mut self, bytes: usize) -> Result<()> {
-        self.left = self
-            .left
+        self.remaining = self
+            .remaining
             .checked_sub(bytes)
-            .ok_or_else(|| core::Error::limit_exceeded(self.excess))?;
+            .ok_or_else(|| core::Error::limit_exceeded(self.message))?;
         Ok(())
     }
 }

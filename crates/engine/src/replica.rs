@@ -10,21 +10,21 @@ use bonsaidb_store::{Database, Scope, Snapshot, TableId};
 
 /// The last observed state of a replicated database.
 pub struct ReplicaState {
-    tables: Tables,
+    tables: TableSetVersion,
     is_outdated: AtomicBool,
     /// The commit count at the last comparison of the tables.
     compared_at: AtomicU64,
     /// The number of remote writes at the last schema migration, and at the last count.
-    prepared_at: AtomicU64,
+    migrated_at: AtomicU64,
     counted_at: AtomicU64,
 }
 
 /// The number of replicated tables, and the greatest id. Ids are never reused, so every change shows.
-type Tables = (usize, Option<TableId>);
+type TableSetVersion = (usize, Option<TableId>);
 
 const NEVER: u64 = u64::MAX;
 
-fn tables(snapshot: &Snapshot) -> Tables {
+fn tables(snapshot: &Snapshot) -> TableSetVersion {
     let tables = snapshot.tables().map(|(_, table)| table);
     let replicated = tables.filter(|table| table.scope() == Scope::Replicated);
     replicated.fold((0, None), |(count, newest), table| {
@@ -38,7 +38,7 @@ impl ReplicaState {
             tables: tables(snapshot),
             is_outdated: AtomicBool::new(false),
             compared_at: AtomicU64::new(NEVER),
-            prepared_at: AtomicU64::new(NEVER),
+            migrated_at: AtomicU64::new(NEVER),
             counted_at: AtomicU64::new(0),
         }
     }
@@ -46,10 +46,10 @@ impl ReplicaState {
     /// Whether the engine must be reopened.
     #[inline]
     pub fn is_outdated(&self, store: &Database) -> bool {
-        store.is_replicated() && (store.is_replaced() || self.has_other_tables(store))
+        store.is_replicated() && (store.is_replaced() || self.have_tables_changed(store))
     }
 
-    fn has_other_tables(&self, store: &Database) -> bool {
+    fn have_tables_changed(&self, store: &Database) -> bool {
         let commits = store.commits();
         if self.compared_at.load(Ordering::Acquire) != commits
             && let Ok(snapshot) = store.snapshot()
@@ -62,15 +62,15 @@ impl ReplicaState {
         self.is_outdated.load(Ordering::Acquire)
     }
 
-    /// Whether no other node has written since [`set_prepared`](Self::set_prepared).
-    pub fn is_prepared(&self, store: &Database) -> bool {
-        self.prepared_at.load(Ordering::Acquire) == store.foreign_writes()
+    /// Whether no other node has written since [`set_migrated`](Self::set_migrated).
+    pub fn is_migrated(&self, store: &Database) -> bool {
+        self.migrated_at.load(Ordering::Acquire) == store.foreign_writes()
     }
 
     /// Records that the tables matched the schema of this node after `remote_writes` writes of other nodes. Returns whether
     /// that is new.
-    pub fn set_prepared(&self, remote_writes: u64) -> bool {
-        self.prepared_at.swap(remote_writes, Ordering::AcqRel) != remote_writes
+    pub fn set_migrated(&self, remote_writes: u64) -> bool {
+        self.migrated_at.swap(remote_writes, Ordering::AcqRel) != remote_writes
     }
 
     /// Returns the number of writes by other nodes since the last call.

@@ -17,17 +17,17 @@ fn sorted_indices(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> V
     indices
 }
 
-/// Moves the item at `sources[place]` to `place`, one cycle of the permutation at a time.
+/// Moves the item at `sources[target]` to `target`, one cycle of the permutation at a time.
 fn permute(mut sources: Vec<usize>, swap: &mut dyn FnMut(usize, usize)) {
     for start in 0..sources.len() {
-        let mut place = start;
+        let mut target = start;
         loop {
-            let source = std::mem::replace(&mut sources[place], place);
+            let source = std::mem::replace(&mut sources[target], target);
             if source == start {
                 break;
             }
-            swap(place, source);
-            place = source;
+            swap(target, source);
+            target = source;
         }
     }
 }
@@ -40,7 +40,7 @@ mod tests {
     fn every_short_sequence_is_sorted_as_by_the_stable_sort() {
         for length in 0..=6 {
             for number in 0..4_u32.pow(length) {
-                let digits = (0..length).map(|place| (number >> (2 * place) & 3, place));
+                let digits = (0..length).map(|target| (number >> (2 * target) & 3, target));
                 let mut items = digits.collect::<Vec<_>>();
                 let mut expected = items.clone();
                 expected.sort_by_key(|(digit, _)| *digit);

@@ -25,18 +25,18 @@ pub struct ViewStatistics {
 pub struct ViewCounters {
     errors: AtomicU64,
     /// The last measured lag, which is reported while the database is idle.
-    behind: AtomicU64,
+    lag: AtomicU64,
 }
 
 impl ViewCounters {
-    /// Returns the statistics of an index. Without `behind`, it reports the last known lag.
-    pub fn statistics(&self, name: &ViewName, behind: Option<u64>) -> ViewStatistics {
-        if let Some(behind) = behind {
-            self.behind.store(behind, Ordering::Relaxed);
+    /// Returns the statistics of an index. Without `lag`, it reports the last known lag.
+    pub fn statistics(&self, name: &ViewName, lag: Option<u64>) -> ViewStatistics {
+        if let Some(lag) = lag {
+            self.lag.store(lag, Ordering::Relaxed);
         }
         ViewStatistics {
             name: name.clone(),
-            behind_documents: self.behind.load(Ordering::Relaxed),
+            behind_documents: self.lag.load(Ordering::Relaxed),
             errors: self.errors.load(Ordering::Relaxed),
         }
     }

@@ -38,12 +38,12 @@ pub fn table_name(collection: &CollectionName) -> String {
 }
 
 /// The name of the overflow table, which holds long contents.
-pub fn contents_name(collection: &CollectionName) -> String {
+pub fn overflow_table(collection: &CollectionName) -> String {
     format!("contents/{}", collection.encoded())
 }
 
 /// The name of the table with the [change log](crate::documents::changes).
-pub fn changes_name(collection: &CollectionName) -> String {
+pub fn change_log_table(collection: &CollectionName) -> String {
     format!("changed/{}", collection.encoded())
 }
 

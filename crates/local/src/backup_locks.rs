@@ -8,7 +8,7 @@ use crate::sync::lock;
 /// The locations in use. No mutex is held during a backup, because locations are user code.
 #[derive(Debug, Default)]
 pub struct LocationLocks {
-    taken: Mutex<HashSet<String>>,
+    locked: Mutex<HashSet<String>>,
     released: Condvar,
     /// Held while the backup lineage is changed.
     pub(crate) lineage: Mutex<()>,
@@ -23,10 +23,10 @@ pub struct LocationGuard<'a> {
 impl LocationLocks {
     /// Blocks until the location is free, and locks it.
     pub fn take(&self, identity: String) -> LocationGuard<'_> {
-        let mut taken = lock(&self.taken);
-        while !taken.insert(identity.clone()) {
-            let waited = self.released.wait(taken);
-            taken = waited.unwrap_or_else(PoisonError::into_inner);
+        let mut locked = lock(&self.locked);
+        while !locked.insert(identity.clone()) {
+            let waited = self.released.wait(locked);
+            locked = waited.unwrap_or_else(PoisonError::into_inner);
         }
         LocationGuard {
             locks: self,
@@ -37,7 +37,7 @@ impl LocationLocks {
 
 impl Drop for LocationGuard<'_> {
     fn drop(&mut self) {
-        lock(&self.locks.taken).remove(&self.identity);
+        lock(&self.locks.locked).remove(&self.identity);
         self.locks.released.notify_all();
     }
 }

@@ -20,7 +20,7 @@ use crate::shards::{Part, unsupported};
 pub use crate::unreadable::unreadable_documents;
 #[cfg(feature = "encryption")]
 pub use crate::vault::Vault;
-pub use crate::verify::greater_id;
+pub use crate::verify::id_above_counter;
 use crate::{Result, Storage};
 
 #[cfg(feature = "encryption")]
@@ -33,7 +33,7 @@ pub fn backup_vault(storage: &Storage) -> Option<&Vault> {
 pub fn encrypts_backups(storage: &Storage) -> Result<bool> {
     #[cfg(feature = "encryption")]
     if let Some(vault) = storage.state.vault.as_ref() {
-        return Ok(vault.is_used()? || storage.catalog().requires_encryption()?);
+        return Ok(vault.has_encrypted_data()? || storage.catalog().requires_encryption()?);
     }
     Ok(false)
 }

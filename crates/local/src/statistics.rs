@@ -136,7 +136,7 @@ impl Storage {
     /// Records the time of a complete backup.
     #[doc(hidden)] // for servers, which find the backups of earlier processes
     #[cfg(feature = "backup")]
-    pub fn note_backup(&self, made_at: SystemTime) {
+    pub fn record_backup(&self, made_at: SystemTime) {
         let since = made_at.duration_since(UNIX_EPOCH).unwrap_or_default();
         let last = &self.state.last_backup_s;
         last.fetch_max(since.as_secs(), Ordering::Relaxed);

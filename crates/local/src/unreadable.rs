@@ -49,17 +49,17 @@ pub fn unreadable_documents(
     let mut documents = Vec::new();
     for snapshot in snapshots {
         for view in stored_views(snapshot)? {
-            let left_out = view.skipped(snapshot)?;
-            if left_out.is_empty() {
+            let skipped = view.skipped(snapshot)?;
+            if skipped.is_empty() {
                 continue;
             }
             let collection = &view.name.collection;
             let list = DatabaseAction::Document(DocumentAction::List);
             Needs::action(list, Resource::Collection(collection))
                 .check(storage.session(), database)?;
-            let key = Description::of_stored(snapshot, collection)?.map(|stored| stored.key);
-            let left_out = left_out.into_iter();
-            documents.extend(left_out.map(|(header, reason)| UnreadableDocument {
+            let key = Description::of_collection(snapshot, collection)?.map(|stored| stored.key);
+            let skipped = skipped.into_iter();
+            documents.extend(skipped.map(|(header, reason)| UnreadableDocument {
                 view: view.name.clone(),
                 id: json::from_id(key.as_ref(), &header.id),
                 header,
@@ -87,7 +87,7 @@ impl Database {
     pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>> {
         let snapshot = |part: &Self| {
             self.storage.catalog().check_local(&part.state.name)?;
-            Ok::<_, Error>(part.here()?.state.store.snapshot()?)
+            Ok::<_, Error>(part.current_replica()?.state.store.snapshot()?)
         };
         let mut snapshots = vec![snapshot(self)?];
         for shard in self.each_shard() {

@@ -46,7 +46,7 @@ impl Reducer {
             return empty.map(Some);
         };
         for next in partials {
-            match self.in_any_order(&total, &next) {
+            match self.combine_commutative(&total, &next) {
                 Some(value) if !may_be_empty(&next) || are_equal(&value, &total.value) => {
                     total.value = value;
                 }
@@ -57,7 +57,7 @@ impl Reducer {
     }
 
     /// Combines two results, unless their order makes a difference. A function may also fail because they are out of order.
-    pub fn in_any_order(&self, one: &Partial, other: &Partial) -> Option<Bytes> {
+    pub fn combine_commutative(&self, one: &Partial, other: &Partial) -> Option<Bytes> {
         let value = self.rereduce([one, other]).ok()?;
         if self.view().ok()?.is_approximate() {
             return Some(value);
@@ -115,9 +115,9 @@ fn has_concatenation(whole: &Value, one: &Value, other: &Value) -> bool {
             !one.is_empty() && !other.is_empty() && whole.strip_prefix(one) == Some(other)
         }
         (Value::Array(whole), Value::Array(one), Value::Array(other)) => {
-            let mut places = whole.iter().zip(one).zip(other);
+            let mut elements = whole.iter().zip(one).zip(other);
             (!one.is_empty() && !other.is_empty() && whole.iter().eq(one.iter().chain(other)))
-                || places.any(|((whole, one), other)| has_concatenation(whole, one, other))
+                || elements.any(|((whole, one), other)| has_concatenation(whole, one, other))
         }
         (Value::Object(whole), ..) => whole
             .iter()
@@ -183,7 +183,7 @@ mod tests {
                 .unwrap()
                 .into(),
         };
-        assert!(reducer.in_any_order(&partial, &partial).is_none());
+        assert!(reducer.combine_commutative(&partial, &partial).is_none());
     }
 
     /// Regression: almost every reduction to such a map scanned all mappings.

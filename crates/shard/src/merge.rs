@@ -106,25 +106,25 @@ impl AsyncPages for Merge {
                 .then_some(None)
                 .ok_or_else(|| bonsaidb_engine::Error::InternalCommunication.into());
         }
-        let (mut room, mut rows) = (PageCapacity::of(self.page_bytes), Vec::new());
+        let (mut capacity, mut rows) = (PageCapacity::of(self.page_bytes), Vec::new());
         while self.remaining > 0
             && let Some(front) = self
                 .front(&mut inputs)
                 .await
                 .inspect_err(|_| self.remaining = 0)?
-            && room.take(front[0].bytes())
+            && capacity.take(front[0].bytes())
         {
             rows.extend(front.pop_front());
             self.remaining -= 1;
         }
-        if room.is_full {
+        if capacity.is_full {
             self.inputs = inputs;
         } else {
             self.remaining = 0;
         }
         Ok(Some(Page {
             epoch: self.epoch.unwrap_or_default(),
-            has_more: room.is_full,
+            has_more: capacity.is_full,
             ..page_of(rows)
         }))
     }

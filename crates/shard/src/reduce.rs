@@ -76,7 +76,7 @@ impl Reduction<'_> {
             let combine = |reducer: Reducer| {
                 for mut group in groups {
                     if let Some(total) = totals.get(&group.key[..]) {
-                        group.value = reducer.in_any_order(total, &group)?;
+                        group.value = reducer.combine_commutative(total, &group)?;
                     }
                     totals.insert(group.key.to_vec(), group);
                 }

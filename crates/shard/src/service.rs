@@ -87,7 +87,7 @@ impl Sharded<'_> {
         let ids = operations.filter_map(Operation::document_id);
         let mut numbers = ids.map(|id| id.shard(self.0.count()));
         let Some(one) = numbers.next() else {
-            return Ok(self.id_for_pushes()?.shard(self.0.count()));
+            return Ok(self.routing_id()?.shard(self.0.count()));
         };
         numbers.find(|other| *other != one).map_or(Ok(one), |other| Err(Error::unsupported(format!(
             "the transaction has documents of shards {one} and {other} of database `{}`, which cannot commit together: \
@@ -98,7 +98,7 @@ impl Sharded<'_> {
 
     /// Returns an id that picks the shard for a transaction without ids. Only one shard records the idempotency token,
     /// so every retry must get the same id.
-    fn id_for_pushes(&self) -> Result<DocumentId> {
+    fn routing_id(&self) -> Result<DocumentId> {
         let Some(token) = self.0.token() else {
             return Ok(DocumentId::from_u64(RandomState::new().hash_one(())));
         };

@@ -97,7 +97,7 @@ fn back_up_if_due(
     repository.check_lineage()?;
     let last = repository.list()?.into_iter().rev().find_map(Result::ok);
     if let Some(last) = &last {
-        storage.note_backup(last.made_at);
+        storage.record_backup(last.made_at);
     }
     // A backup from the future predates a clock change.
     let age = last.and_then(|last| last.made_at.elapsed().ok());

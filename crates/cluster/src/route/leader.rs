@@ -90,13 +90,13 @@ async fn prepared(local: &LocalService) -> Result<LocalService, Error> {
     for _ in 0..2 {
         let replica = local.current().await?;
         let engine = replica.access().engine;
-        if !(engine.store.takes_writes() && engine.is_prepared()) {
+        if !(engine.store.takes_writes() && engine.is_migrated()) {
             engine.key_value.flush_async().await?; // Entries from before the database was replicated.
             let migration = replica.commit(false, |access| access.engine.submit_migration());
             let remote_writes = migration.await?;
             replica
                 .run(move |replica| {
-                    replica.access().engine.set_prepared(remote_writes);
+                    replica.access().engine.set_migrated(remote_writes);
                     Ok::<_, Error>(())
                 })
                 .await?;

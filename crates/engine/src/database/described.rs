@@ -20,11 +20,11 @@ const POT: &str = "pot";
 /// Builds a schema from the stored descriptions of collections and views.
 pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic> {
     let collections = stored_collections(snapshot).map(|(name, _)| {
-        let description = Description::of_stored(snapshot, &name)?;
+        let description = Description::of_collection(snapshot, &name)?;
         Ok(DescribedCollection {
             layout: layout(description.as_ref(), &name),
             format: format(description.as_ref()),
-            version: description.and_then(|of| of.documents).unwrap_or(1),
+            version: description.and_then(|of| of.document_version).unwrap_or(1),
             name,
         })
     });
@@ -66,7 +66,7 @@ struct View {
 }
 
 impl View {
-    fn unknown(&self) -> view::Error {
+    fn missing_functions(&self) -> view::Error {
         let text = format!(
             "the functions of `{}` are in the program that has the view",
             self.name
@@ -109,10 +109,10 @@ impl view::Serialized for View {
     }
 
     fn map(&self, _: &BorrowedDocument<'_>) -> Result<Vec<map::Serialized>, view::Error> {
-        Err(self.unknown())
+        Err(self.missing_functions())
     }
 
     fn reduce(&self, _: &[(&[u8], &[u8])], _: bool) -> Result<Vec<u8>, view::Error> {
-        Err(self.unknown())
+        Err(self.missing_functions())
     }
 }

@@ -56,8 +56,8 @@ impl Engine {
         options: EngineOptions,
         outdated: Option<&Self>,
     ) -> Result<Self> {
-        recovery_marker::refuse(name, &store.snapshot()?)?;
-        description::check_keys(name, &store.snapshot()?, &schematic)?;
+        recovery_marker::check_absent(name, &store.snapshot()?)?;
+        description::check_key_types(name, &store.snapshot()?, &schematic)?;
         let is_replica = store.is_replicated() && !options.read_only;
         if !is_replica && !options.read_only {
             update_tables(&store, &schematic)?;
@@ -74,7 +74,7 @@ impl Engine {
         let table = |name| replicated_table(&snapshot, name);
         let mut collections = BTreeMap::new();
         for name in schematic.collections() {
-            let is_followed = KINDS
+            let has_lazy_views = KINDS
                 .iter()
                 .any(|kind| kind.follows_changes(&schematic, name));
             let collection = Collection::open(
@@ -84,7 +84,7 @@ impl Engine {
                 options.compression,
                 options.id_filter.clone(),
                 store.memory().bytes(),
-                is_followed,
+                has_lazy_views,
             )?;
             collections.insert(name.clone(), collection);
         }
@@ -202,7 +202,7 @@ impl Engine {
     }
 
     /// Submits the migration of the tables to the schema of this node, which must lead. Its commit may leave the engine outdated, and
-    /// returns the argument for [`set_prepared`](Self::set_prepared).
+    /// returns the argument for [`set_migrated`](Self::set_migrated).
     pub fn submit_migration(&self) -> Result<PendingWrite<u64>> {
         if !self.store.takes_writes() {
             let database = self.name.clone();
@@ -218,9 +218,9 @@ impl Engine {
     }
 
     /// Records a committed migration, and starts the background work of a leader.
-    pub fn set_prepared(&self, remote_writes: u64) {
+    pub fn set_migrated(&self, remote_writes: u64) {
         // The successor of an outdated engine starts its own.
-        if self.replica.set_prepared(remote_writes) && !self.is_outdated() {
+        if self.replica.set_migrated(remote_writes) && !self.is_outdated() {
             self.housekeeper.start();
         }
     }
@@ -237,8 +237,8 @@ impl Engine {
     }
 
     /// Returns whether no other node has written since the last [migration](Self::submit_migration).
-    pub fn is_prepared(&self) -> bool {
-        self.replica.is_prepared(&self.store)
+    pub fn is_migrated(&self) -> bool {
+        self.replica.is_migrated(&self.store)
     }
 
     /// Returns the counters of all indexes, without opening the file of an idle database.

@@ -11,7 +11,7 @@ use bonsaidb_store::{self as store, Entry, Plan, Scope, TableId};
 
 use super::kinds::KINDS;
 use crate::documents::changes::ChangeList;
-use crate::tables::{changes_name, collection_of};
+use crate::tables::{change_log_table, collection_of};
 
 /// Adds the node-local rows to an entry from another leader.
 pub fn apply_remote_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error> {
@@ -22,7 +22,7 @@ pub fn apply_remote_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), stor
     });
     let tables = plan.tables().filter_map(|(name, table)| {
         let ids = changed.get(&table)?;
-        let change_log = plan.find_table(&changes_name(&collection_of(name)?), Scope::Node)?;
+        let change_log = plan.find_table(&change_log_table(&collection_of(name)?), Scope::Node)?;
         Some((change_log, ids))
     });
     for (change_log, ids) in tables.collect::<Vec<_>>() {

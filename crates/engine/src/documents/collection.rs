@@ -19,18 +19,19 @@ use crate::documents::Packing;
 use crate::documents::changes::{self, ChangePosition};
 use crate::documents::field_names::{FieldNames, field_names_table};
 use crate::tables::{
-    ABSENT, META_TABLE, changes_name, contents_name, drop_tables, has_rows, id_keys, table_name,
+    ABSENT, META_TABLE, change_log_table, drop_tables, has_rows, id_keys, overflow_table,
+    table_name,
 };
 use crate::user_code;
 
 /// The name prefix of the change logs of earlier versions.
-const FORMER_CHANGES_PREFIX: &str = "changes/";
+const LEGACY_CHANGES_PREFIX: &str = "changes/";
 
 /// Creates the missing collection tables of one scope, and drops obsolete change logs.
 pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Result<()> {
     let names: &[fn(&CollectionName) -> String] = match scope {
-        Scope::Replicated => &[table_name, contents_name, field_names_table],
-        Scope::Node => &[changes_name],
+        Scope::Replicated => &[table_name, overflow_table, field_names_table],
+        Scope::Node => &[change_log_table],
     };
     for collection in schematic.collections() {
         let tables = [
@@ -55,8 +56,8 @@ pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Resul
             FieldNames::new(collection, |name| plan.find_table(name, scope)).repair(plan);
         }
     }
-    let is_former = |name: &str, _| name.starts_with(FORMER_CHANGES_PREFIX);
-    drop_tables(plan, scope, is_former)
+    let is_legacy = |name: &str, _| name.starts_with(LEGACY_CHANGES_PREFIX);
+    drop_tables(plan, scope, is_legacy)
 }
 
 /// A collection of an open database.
@@ -111,10 +112,10 @@ impl Collection {
             meta: table(META_TABLE, Scope::Replicated),
             packing: Packing {
                 compression,
-                ..Packing::to_read(snapshot, name)
+                ..Packing::for_reading(snapshot, name)
             },
             batch_bytes: (memory_bytes / 128).clamp(256 << 10, 8 << 20),
-            changes: table(&changes_name(name), Scope::Node),
+            changes: table(&change_log_table(name), Scope::Node),
             has_lazy_views,
             encryption_key: schematic
                 .encryption_key_for_collection(name)

@@ -79,17 +79,17 @@ impl FieldNames {
         Ok(is_restored || self.load(reader)?.restore(stripped, length, contents))
     }
 
-    /// Returns the contents without field names, or `None` if they must be stored verbatim. `own` is the plan's private
+    /// Returns the contents without field names, or `None` if they must be stored verbatim. `uncommitted` is the plan's private
     /// dictionary, created at the first unknown name.
     pub fn strip(
         &self,
         store: &Database,
         plan: &mut Plan<'_>,
-        own: &mut Option<Dictionary>,
+        uncommitted: &mut Option<Dictionary>,
         contents: &[u8],
     ) -> Option<Vec<u8>> {
         let start = contents.len() - versions::split(contents).1.len();
-        if own.is_none() {
+        if uncommitted.is_none() {
             match read(&self.cached).strip(contents, start) {
                 Err(Unstripped::Unknown) if self.tables.len() == 2 => {}
                 stripped => return stripped.ok(),
@@ -108,11 +108,11 @@ impl FieldNames {
                 plan.guard(*table, &self.key);
             }
             // If the committed one is longer, the plan will conflict. Until then it must agree with the cache.
-            *own = [committed, self.load(plan).ok()?]
+            *uncommitted = [committed, self.load(plan).ok()?]
                 .into_iter()
                 .max_by_key(|one| one.as_bytes().len());
         }
-        let dictionary = own.as_mut()?;
+        let dictionary = uncommitted.as_mut()?;
         let before = dictionary.as_bytes().len();
         let stripped = dictionary.learn(contents, start);
         if dictionary.as_bytes().len() > before {

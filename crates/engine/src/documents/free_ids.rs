@@ -21,7 +21,7 @@ pub(super) struct Gap {
     /// The distance between the two marks.
     length: Vec<u8>,
     /// The lower mark, if any.
-    before: Option<DocumentId>,
+    lower_mark: Option<DocumentId>,
 }
 
 impl Gap {
@@ -37,7 +37,7 @@ impl Gap {
         };
         Some(Self {
             length,
-            before: greatest.cloned(),
+            lower_mark: greatest.cloned(),
         })
     }
 
@@ -53,17 +53,17 @@ impl Gap {
         let parts = row
             .split_first_chunk::<4>()
             .and_then(|(bytes, rest)| rest.split_at_checked(u32::from_be_bytes(*bytes) as usize));
-        let (length, before) = parts.ok_or_else(|| damaged(collection))?;
+        let (length, lower_mark) = parts.ok_or_else(|| damaged(collection))?;
         Ok(Self {
             length: length.to_vec(),
-            before: some_id(before)?,
+            lower_mark: optional_id(lower_mark)?,
         })
     }
 
     pub fn store(&self, plan: &mut Plan<'_>, collection: &Collection) {
         let bytes = u32::try_from(self.length.len()).unwrap_or(u32::MAX);
-        let before = self.before.as_deref().unwrap_or_default();
-        let row = [&bytes.to_be_bytes(), &self.length[..], before].concat();
+        let lower_mark = self.lower_mark.as_deref().unwrap_or_default();
+        let row = [&bytes.to_be_bytes(), &self.length[..], lower_mark].concat();
         plan.put(collection.meta, collection.gap_key.clone(), row);
     }
 }
@@ -72,26 +72,26 @@ impl Gap {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FreeIdCursor {
     /// The number of wrap-arounds.
-    round: u64,
+    wrap_count: u64,
     id: Option<DocumentId>,
 }
 
 impl FreeIdCursor {
     pub fn read(plan: &Plan<'_>, collection: &Collection) -> Result<Self> {
         let Some(row) = plan.get(collection.meta, &collection.free_id_key)? else {
-            let Gap { before: id, .. } = Gap::read(plan, collection)?;
-            return Ok(Self { round: 0, id });
+            let Gap { lower_mark: id, .. } = Gap::read(plan, collection)?;
+            return Ok(Self { wrap_count: 0, id });
         };
-        let (round, id) = row.split_first_chunk().ok_or_else(|| damaged(collection))?;
+        let (wrap_count, id) = row.split_first_chunk().ok_or_else(|| damaged(collection))?;
         Ok(Self {
-            round: u64::from_be_bytes(*round),
-            id: some_id(id)?,
+            wrap_count: u64::from_be_bytes(*wrap_count),
+            id: optional_id(id)?,
         })
     }
 
     pub fn store(&self, plan: &mut Plan<'_>, collection: &Collection) {
         let id = self.id.as_deref().unwrap_or_default();
-        let row = [&self.round.to_be_bytes(), id].concat();
+        let row = [&self.wrap_count.to_be_bytes(), id].concat();
         plan.merge_max(collection.meta, collection.free_id_key.clone(), row);
     }
 
@@ -102,16 +102,16 @@ impl FreeIdCursor {
         collection: &Collection,
     ) -> Result<Option<DocumentId>> {
         let end = Self {
-            round: self.round.saturating_add(1),
+            wrap_count: self.wrap_count.saturating_add(1),
             id: self.id.clone(),
         };
         loop {
             match collection.ids.id_after(self.id.clone()) {
                 // The successor of a user's key type need not be greater.
                 Ok(next) if self.id.as_ref() < Some(&next) => self.id = Some(next),
-                Ok(_) => self.restart(),
+                Ok(_) => self.wrap_around(),
                 Err(_) if self.id.is_none() => return Ok(None),
-                Err(error) if error.is_last_id() => self.restart(),
+                Err(error) if error.is_id_exhausted() => self.wrap_around(),
                 Err(error) => return Err(error),
             }
             if *self > end {
@@ -125,13 +125,13 @@ impl FreeIdCursor {
         }
     }
 
-    fn restart(&mut self) {
-        self.round = self.round.saturating_add(1);
+    fn wrap_around(&mut self) {
+        self.wrap_count = self.wrap_count.saturating_add(1);
         self.id = None;
     }
 }
 
-fn some_id(bytes: &[u8]) -> Result<Option<DocumentId>> {
+fn optional_id(bytes: &[u8]) -> Result<Option<DocumentId>> {
     let id = (!bytes.is_empty()).then(|| DocumentId::try_from(bytes));
     Ok(id.transpose()?)
 }
@@ -146,11 +146,11 @@ fn distance(low: &[u8], high: &[u8]) -> Option<Vec<u8>> {
     if low.cmp(high) != Ordering::Less {
         return None;
     }
-    let digit = |digits: &[u8], place: usize| digits.get(place).copied().unwrap_or(0);
+    let digit = |digits: &[u8], position: usize| digits.get(position).copied().unwrap_or(0);
     let mut length = vec![0; low.len().max(high.len())];
     let mut borrowed = false;
-    for (place, difference) in length.iter_mut().enumerate().rev() {
-        let (one, is_below) = digit(high, place).overflowing_sub(digit(low, place));
+    for (position, difference) in length.iter_mut().enumerate().rev() {
+        let (one, is_below) = digit(high, position).overflowing_sub(digit(low, position));
         let (one, is_zero) = one.overflowing_sub(u8::from(borrowed));
         *difference = one;
         borrowed = is_below || is_zero;

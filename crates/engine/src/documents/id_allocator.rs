@@ -34,7 +34,7 @@ pub struct IdAllocator {
     /// The greatest id that was planned without a reservation since then.
     unreserved: Latch<Option<DocumentId>>,
     /// Set once the key type is known to have no successors.
-    has_no_next: AtomicBool,
+    has_no_successors: AtomicBool,
 }
 
 core::debug_fields!(self => IdAllocator { last: self.last });
@@ -72,7 +72,7 @@ impl IdAllocator {
             filter: None,
             last: Latch::new(None),
             unreserved: Latch::new(None),
-            has_no_next: AtomicBool::new(false),
+            has_no_successors: AtomicBool::new(false),
         }
     }
 
@@ -82,13 +82,13 @@ impl IdAllocator {
 
     /// Whether `id` raises the high-water mark. It does not if the key type has no successors, or if `id` does not
     /// decode: programs may store documents under any bytes.
-    pub fn is_followed(&self, id: &DocumentId) -> bool {
-        if self.has_no_next.load(Ordering::Relaxed) {
+    pub fn is_sequential(&self, id: &DocumentId) -> bool {
+        if self.has_no_successors.load(Ordering::Relaxed) {
             return false;
         }
         match self.next_value(Some(id.clone())) {
             Err(Error::Core(core::Error::DocumentPush(_, NextValueError::Unsupported))) => {
-                self.has_no_next.store(true, Ordering::Relaxed);
+                self.has_no_successors.store(true, Ordering::Relaxed);
                 false
             }
             Ok(_) | Err(Error::Core(core::Error::DocumentPush(..))) => true,

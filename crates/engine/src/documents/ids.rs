@@ -66,9 +66,9 @@ impl IdAssigner {
         let count = self.pushes.saturating_sub(self.pushed);
         let greatest = self.attempt.high_water_mark(plan, collection)?;
         // A retry keeps its ids to leave no gap, except under replication, where another leader may have assigned them.
-        let kept = (self.is_retry && !is_replicated)
+        let reserved = (self.is_retry && !is_replicated)
             .then(|| collection.ids.next_reserved(&mut self.reservation));
-        let next = kept.flatten().map_or_else(
+        let next = reserved.flatten().map_or_else(
             || collection.ids.next(&mut self.reservation, count, greatest),
             Ok,
         );
@@ -77,7 +77,7 @@ impl IdAssigner {
                 self.attempt.greatest = self.attempt.greatest.take().max(Some(id.clone()));
                 id
             }
-            Err(error) if error.is_last_id() => {
+            Err(error) if error.is_id_exhausted() => {
                 let free = self.attempt.next_free(plan, collection)?;
                 free.inspect(|id| collection.ids.record_unreserved(id))
                     .ok_or(error)?
@@ -89,7 +89,7 @@ impl IdAssigner {
     }
 
     /// Records the id of a new document.
-    pub fn note(
+    pub fn record_insert(
         &mut self,
         plan: &mut Plan<'_>,
         collection: &Collection,
@@ -99,7 +99,7 @@ impl IdAssigner {
         if attempt.greatest.as_ref() != Some(id) {
             collection.ids.record_unreserved(id);
         }
-        if attempt.greatest.as_ref() >= Some(id) || !collection.ids.is_followed(id) {
+        if attempt.greatest.as_ref() >= Some(id) || !collection.ids.is_sequential(id) {
             return Ok(());
         }
         let greatest = attempt.high_water_mark(plan, collection)?.cloned();
@@ -133,7 +133,7 @@ impl Attempt {
             let stored = plan.get_for_max_merge(collection.meta, &collection.greatest_id_key)?;
             self.stored = match stored {
                 Some(id) => Some(DocumentId::try_from(&id[..])?),
-                None => last_followed(plan, collection)?,
+                None => last_sequential_id(plan, collection)?,
             };
             self.is_stored_read = true;
         }
@@ -180,9 +180,9 @@ impl Attempt {
 }
 
 /// Returns the last document's id, as the fallback for a high-water mark that was lost to damage.
-fn last_followed(plan: &Plan<'_>, collection: &Collection) -> Result<Option<DocumentId>> {
+fn last_sequential_id(plan: &Plan<'_>, collection: &Collection) -> Result<Option<DocumentId>> {
     let rows = plan.range(collection.documents, ALL_KEYS, Direction::Descending)?;
     let last = first_keys(rows, 1)?.pop();
     let last = last.as_deref().map(DocumentId::try_from).transpose()?;
-    Ok(last.filter(|id| collection.ids.is_followed(id)))
+    Ok(last.filter(|id| collection.ids.is_sequential(id)))
 }

@@ -75,7 +75,7 @@ pub(crate) fn is_intact(
     length: usize,
 ) -> Result<bool> {
     for number in 0..piece_count(length) {
-        if !matches!(find(reader, table, id, number)?, Piece::Whole) {
+        if !matches!(find(reader, table, id, number)?, Piece::Intact) {
             return Ok(false);
         }
     }
@@ -92,14 +92,14 @@ pub(crate) fn length_of_pieces(reader: &impl Read, table: TableId, id: &[u8]) ->
 }
 
 enum Piece {
-    Whole,
+    Intact,
     Damaged,
     Missing,
 }
 
 fn find(reader: &impl Read, table: TableId, id: &[u8], number: usize) -> Result<Piece> {
     match reader.visit_value(table, &key(id, number), &mut |_| ()) {
-        Ok(true) => Ok(Piece::Whole),
+        Ok(true) => Ok(Piece::Intact),
         Ok(false) => Ok(Piece::Missing),
         Err(store::Error::Damaged { .. }) => Ok(Piece::Damaged),
         Err(error) => Err(error.into()),

@@ -106,11 +106,11 @@ struct Parts<'b> {
 /// Parses a row. `id` is for the error.
 #[inline]
 fn split<'b>(bytes: &'b [u8], id: &[u8]) -> Result<Parts<'b>> {
-    split_form(bytes).ok_or_else(|| damaged(id))
+    try_split(bytes).ok_or_else(|| damaged(id))
 }
 
 #[inline]
-fn split_form(bytes: &[u8]) -> Option<Parts<'_>> {
+fn try_split(bytes: &[u8]) -> Option<Parts<'_>> {
     let (form, mut rest) = bytes.split_first()?;
     if form & (INLINE | OVERFLOW | STRIPPED) == INLINE | STRIPPED {
         let id = varint::split(&mut rest)?.try_into().ok()?;
@@ -166,7 +166,7 @@ pub(crate) fn length(bytes: &[u8], id: &[u8]) -> Result<usize> {
 
 /// Whether the second of two stored values is a later revision of a document, or a later state of a dictionary.
 pub fn is_newer(one: &[u8], other: &[u8]) -> bool {
-    let counter = |bytes| split_form(bytes).map(|parts| parts.revision.id);
+    let counter = |bytes| try_split(bytes).map(|parts| parts.revision.id);
     counter(one) < counter(other)
         || (other.starts_with(one) && bonsaidb_pot::Dictionary::from_bytes(other).is_some())
 }

@@ -12,7 +12,7 @@ use bonsaidb_store::{Scope, Snapshot, TableId};
 
 use super::field_names::FieldNames;
 use crate::compression::Compression;
-use crate::tables::{contents_name, replicated_table};
+use crate::tables::{overflow_table, replicated_table};
 use crate::{Error, Result, compression};
 
 /// The encoding bit of compressed bytes.
@@ -33,9 +33,9 @@ pub struct Packing {
 
 impl Packing {
     /// Returns a codec that reads a collection without its schema.
-    pub fn to_read(snapshot: &Snapshot, collection: &CollectionName) -> Self {
+    pub fn for_reading(snapshot: &Snapshot, collection: &CollectionName) -> Self {
         Self {
-            overflow: replicated_table(snapshot, &contents_name(collection)),
+            overflow: replicated_table(snapshot, &overflow_table(collection)),
             compression: None,
             names: FieldNames::new(collection, |name| {
                 snapshot.find_table(name, Scope::Replicated)
@@ -45,7 +45,7 @@ impl Packing {
 
     /// Encodes contents or one piece, and returns the encoding bits with the bytes.
     pub(super) fn encode<'b>(&self, bytes: &'b [u8]) -> (u8, Cow<'b, [u8]>) {
-        match self.compression.and_then(|how| how.compress(bytes)) {
+        match self.compression.and_then(|codec| codec.compress(bytes)) {
             Some(block) => (COMPRESSED, Cow::Owned(block)),
             None => (PLAIN, Cow::Borrowed(bytes)),
         }

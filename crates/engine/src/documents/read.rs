@@ -30,7 +30,7 @@ pub struct List {
     order: Sort,
     limit: usize,
     /// Whether a damaged page fails the scan, instead of appearing as one damaged document.
-    pub ends_at_damaged_pages: bool,
+    pub fails_at_damaged_pages: bool,
 }
 
 impl List {
@@ -41,12 +41,12 @@ impl List {
             ids,
             order,
             limit,
-            ends_at_damaged_pages: false,
+            fails_at_damaged_pages: false,
         }
     }
 
     /// Advances past `count` documents, to `next`.
-    fn pass(&mut self, count: usize, next: DocumentId) {
+    fn advance(&mut self, count: usize, next: DocumentId) {
         let next = connection::Bound::Included(next);
         match self.order {
             Sort::Ascending => self.ids.start = next,
@@ -67,7 +67,7 @@ impl<R: Read> Documents<'_, R> {
     }
 
     /// Returns the header and the decoded size of a document.
-    pub fn outline(&self, id: &DocumentId) -> Result<Option<(Header, usize)>> {
+    pub fn header_and_size(&self, id: &DocumentId) -> Result<Option<(Header, usize)>> {
         self.visit_value(id, |bytes, id| {
             let length = packed::length(bytes, &id)?;
             Ok((packed::header(bytes, id)?, length))
@@ -204,7 +204,7 @@ impl<R: Read> Documents<'_, R> {
             return Ok(());
         }
         let (ids, order) = (bounds(&list.ids), direction(list.order));
-        let mut entries = if list.ends_at_damaged_pages {
+        let mut entries = if list.fails_at_damaged_pages {
             self.reader.range(self.collection.documents, ids, order)?
         } else {
             self.reader
@@ -228,7 +228,7 @@ impl<R: Read> Documents<'_, R> {
             Ok(continue_if(found != list.limit))
         })?;
         if let Some(next) = next {
-            list.pass(found, next);
+            list.advance(found, next);
         }
         Ok(())
     }

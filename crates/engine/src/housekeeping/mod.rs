@@ -17,7 +17,7 @@ use crate::{Error, Result};
 /// A database without commits for this long is idle.
 const IDLE: Duration = Duration::from_secs(3);
 /// The longest time that a busy database postpones reclaiming space.
-const POSTPONED_MAX: Duration = Duration::from_secs(120);
+const RECLAIM_DELAY_MAX: Duration = Duration::from_secs(120);
 /// The backoff after a failure: each attempt to compact may fill the disk for a while.
 const BACKOFF: Duration = Duration::from_secs(60 * 60);
 /// The fewest changes after which an idle database is trimmed.
@@ -41,7 +41,7 @@ pub struct Housekeeper {
     /// The number of changed documents and keys.
     written: AtomicU64,
     /// Set while a job waits for the database to be idle.
-    is_due: AtomicBool,
+    is_scheduled: AtomicBool,
     /// The [number of changes](Context::change_count) from which garbage is removed again.
     trim_at: AtomicU64,
     /// The time of the last failed compaction.
@@ -49,7 +49,7 @@ pub struct Housekeeper {
 }
 
 impl ChangeObserver for Housekeeper {
-    fn written(self: Arc<Self>, count: u64) {
+    fn on_write(self: Arc<Self>, count: u64) {
         self.reclaim_when_idle();
         let before = self.written.fetch_add(count, Ordering::Relaxed);
         if before / TRIM_EVERY == (before + count) / TRIM_EVERY {
@@ -70,7 +70,7 @@ impl ChangeObserver for Housekeeper {
         });
     }
 
-    fn advanced(&self, change_count: u64) {
+    fn on_change_count(&self, change_count: u64) {
         self.indexes
             .release_before(change_count.saturating_sub(CHANGES_MAX));
     }
@@ -90,7 +90,7 @@ impl Housekeeper {
             current: previous.map_or_else(Arc::default, |previous| Arc::clone(&previous.current)),
             // The first write triggers a trim, so that short-lived programs trim too.
             written: AtomicU64::new(TRIM_EVERY - 1),
-            is_due: AtomicBool::new(false),
+            is_scheduled: AtomicBool::new(false),
             trim_at: AtomicU64::new(0),
             failed_at: Mutex::default(),
         });
@@ -151,20 +151,20 @@ impl Housekeeper {
 
     /// Schedules space reclamation for the next idle period.
     pub fn reclaim_when_idle(self: &Arc<Self>) {
-        let is_due = &self.is_due;
-        if !is_due.load(Ordering::Relaxed) && !is_due.swap(true, Ordering::Relaxed) {
-            self.wait_until_idle(Instant::now() + POSTPONED_MAX);
+        let is_scheduled = &self.is_scheduled;
+        if !is_scheduled.load(Ordering::Relaxed) && !is_scheduled.swap(true, Ordering::Relaxed) {
+            self.schedule_idle_check(Instant::now() + RECLAIM_DELAY_MAX);
         }
     }
 
-    fn wait_until_idle(self: &Arc<Self>, deadline: Instant) {
+    fn schedule_idle_check(self: &Arc<Self>, deadline: Instant) {
         let commits = self.context.store.commits();
-        self.after(IDLE, move |this| {
+        self.defer(IDLE, move |this| {
             if this.context.store.commits() != commits && Instant::now() < deadline {
-                return this.wait_until_idle(deadline);
+                return this.schedule_idle_check(deadline);
             }
-            let (is_due, trim_at) = (&this.is_due, &this.trim_at);
-            is_due.store(false, Ordering::Relaxed);
+            let (is_scheduled, trim_at) = (&this.is_scheduled, &this.trim_at);
+            is_scheduled.store(false, Ordering::Relaxed);
             let changes = this.context.change_count();
             let trims = changes >= trim_at.load(Ordering::Relaxed);
             this.reclaim_space(trims);
@@ -173,13 +173,13 @@ impl Housekeeper {
                 // The pages of a replaced index become free a little later.
                 this.reclaim_when_idle();
                 let recent = this.context.options.transactions_kept.recent;
-                this.after(recent.saturating_add(IDLE), |this| this.reclaim_space(true));
+                this.defer(recent.saturating_add(IDLE), |this| this.reclaim_space(true));
             }
         });
     }
 
     /// Runs a job after a delay, unless the database has been dropped.
-    fn after(self: &Arc<Self>, delay: Duration, job: impl FnOnce(&Arc<Self>) + Send + 'static) {
+    fn defer(self: &Arc<Self>, delay: Duration, job: impl FnOnce(&Arc<Self>) + Send + 'static) {
         let this = Arc::downgrade(self);
         if let Some(due) = Instant::now().checked_add(delay) {
             let job = move || this.upgrade().as_ref().map_or((), job);
@@ -204,7 +204,7 @@ impl Housekeeper {
         let reclaimed = match store.drop_tombstones().and_then(|()| store.sparse_bytes()) {
             Ok(Some(_)) if may_compact => this.compact().inspect_err(|_| {
                 *lock(&self.failed_at) = Some(Instant::now());
-                self.after(BACKOFF, Self::reclaim_when_idle);
+                self.defer(BACKOFF, Self::reclaim_when_idle);
             }),
             other => other.map(drop).map_err(Error::from),
         };

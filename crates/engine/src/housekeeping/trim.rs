@@ -101,9 +101,9 @@ impl Trimmer {
         let now_ms = retention::now_ms();
         let newest = self.context.store.snapshot()?.sequence().as_u64();
         let (log, meta) = (self.context.transaction_log.table, self.context.meta);
-        let (segments, rest_bytes) = self.measure(log, SEGMENTS, now_ms)?;
+        let (segments, tail_bytes) = self.measure(log, SEGMENTS, now_ms)?;
         let retention = self.context.options.transactions_kept;
-        let first = retention.first(&segments, rest_bytes, newest, now_ms);
+        let first = retention.first(&segments, tail_bytes, newest, now_ms);
         self.trim_range(log, &[], &first.to_be_bytes())?;
         // The segments are deleted last, so that the next trim finishes the work after a crash.
         self.trim_range(meta, SEGMENTS, &Segment::key_of(SEGMENTS, first))
@@ -114,7 +114,7 @@ impl Trimmer {
         let snapshot = self.context.store.snapshot()?;
         let mut segments = Segment::read_all(&snapshot, self.context.meta, prefix)?;
         let last = segments.last().map_or(0, |segment| segment.last);
-        let (added, rest_bytes) = Segment::measure(&snapshot, records, last, now_ms)?;
+        let (added, tail_bytes) = Segment::measure(&snapshot, records, last, now_ms)?;
         drop(snapshot);
         if !added.is_empty() {
             self.context.store.transact(|plan| {
@@ -126,7 +126,7 @@ impl Trimmer {
             })?;
             segments.extend(added);
         }
-        Ok((segments, rest_bytes))
+        Ok((segments, tail_bytes))
     }
 
     /// Deletes the history up to and including transaction `last`, once a backup holds it.
@@ -161,9 +161,9 @@ impl Trimmer {
         let Some(history) = self.context.transaction_log.history else {
             return Ok(0);
         };
-        let (segments, rest_bytes) =
+        let (segments, tail_bytes) =
             self.measure(history, HISTORY_SEGMENTS, retention::now_ms())?;
-        Ok(rest_bytes + segments.iter().map(|segment| segment.bytes).sum::<u64>())
+        Ok(tail_bytes + segments.iter().map(|segment| segment.bytes).sum::<u64>())
     }
 
     fn trim_range(&self, table: TableId, start: &[u8], end: &[u8]) -> Result<()> {

@@ -84,7 +84,7 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
     ) -> Result<()> {
         let end = self.next.as_mut().scan_from.clone();
         let end = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-        let mut gone = Vec::new();
+        let mut deleted = Vec::new();
         let rows = snapshot.range(emitted, (Bound::Included(from), end), Direction::Ascending)?;
         for (count, row) in rows.enumerate() {
             let (key, _) = row?;
@@ -96,10 +96,10 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
             }
             let found = self.documents.binary_search_by(|one| one.id().cmp(&id));
             if found.is_err() {
-                gone.push(Changed::Deleted(id));
+                deleted.push(Changed::Deleted(id));
             }
         }
-        self.documents.append(&mut gone);
+        self.documents.append(&mut deleted);
         self.documents
             .sort_by(|one, other| one.id().cmp(other.id()));
         Ok(())
@@ -108,33 +108,33 @@ impl<S: AsMut<IndexProgress>> Batch<S> {
     /// Reads the next documents of the change log, each once.
     fn changes(snapshot: &Snapshot, collection: &Collection, mut next: S) -> Result<Self> {
         let mut ids = BTreeSet::new();
-        let mut found = DocumentLoader::default();
+        let mut loader = DocumentLoader::default();
         let mut is_last = true;
         let from = next.as_mut().next_change;
         changes::visit(snapshot, collection.changes, from, |at, id| {
-            if found.is_full(collection) {
-                found.read(snapshot, collection)?;
+            if loader.is_full(collection) {
+                loader.read(snapshot, collection)?;
             }
-            if ids.len() >= documents_max(collection) || found.bytes >= collection.batch_bytes {
+            if ids.len() >= documents_max(collection) || loader.bytes >= collection.batch_bytes {
                 next.as_mut().next_change = at;
                 is_last = false;
                 return Ok(ControlFlow::Break(()));
             }
             let id = DocumentId::try_from(id)?;
             if ids.insert(id.clone()) {
-                found.ids.push(id);
+                loader.ids.push(id);
             }
             Ok(ControlFlow::Continue(()))
         })?;
-        found.read(snapshot, collection)?;
-        found
+        loader.read(snapshot, collection)?;
+        loader
             .documents
             .sort_by(|one, other| one.id().cmp(other.id()));
         if is_last {
             next.as_mut().next_change = ChangePosition::after(snapshot.index());
         }
         Ok(Self {
-            documents: found.documents,
+            documents: loader.documents,
             next,
             is_last,
         })
@@ -149,23 +149,23 @@ pub fn read_skipped(
     skipped: TableId,
     from: &[u8],
 ) -> Result<(Vec<Changed>, Option<Vec<u8>>)> {
-    let mut found = DocumentLoader::default();
+    let mut loader = DocumentLoader::default();
     let mut next = None;
     for row in snapshot.range_from(skipped, from)? {
         let (key, _) = row?;
-        if found.is_full(collection) {
-            found.read(snapshot, collection)?;
+        if loader.is_full(collection) {
+            loader.read(snapshot, collection)?;
         }
-        if found.documents.len() >= documents_max(collection)
-            || found.bytes >= collection.batch_bytes
+        if loader.documents.len() >= documents_max(collection)
+            || loader.bytes >= collection.batch_bytes
         {
             next = Some(key);
             break;
         }
-        found.ids.push(DocumentId::try_from(&key[..])?);
+        loader.ids.push(DocumentId::try_from(&key[..])?);
     }
-    found.read(snapshot, collection)?;
-    Ok((found.documents, next))
+    loader.read(snapshot, collection)?;
+    Ok((loader.documents, next))
 }
 
 /// A reader of documents by id, in sorted groups.
@@ -181,7 +181,7 @@ struct DocumentLoader {
 impl DocumentLoader {
     /// Whether the group must be read now, so that the batch stays near its size limit.
     fn is_full(&self, collection: &Collection) -> bool {
-        let at_once = match self.documents.len() {
+        let group_size = match self.documents.len() {
             0 => MULTI_GET_MIN,
             count => {
                 let average = self.bytes / count + 1;
@@ -189,7 +189,7 @@ impl DocumentLoader {
                     .clamp(1, MULTI_GET_MAX)
             }
         };
-        self.ids.len() >= at_once
+        self.ids.len() >= group_size
     }
 
     fn read(&mut self, snapshot: &Snapshot, collection: &Collection) -> Result<()> {

@@ -21,13 +21,13 @@ pub fn values(
     if let [first, .., last] = keys {
         let range = (Bound::Included(&first[..]), Bound::Included(&last[..]));
         let mut rows = reader.range(table, range, Direction::Ascending)?;
-        let (mut row, mut passed) = (rows.next().transpose()?, 0);
+        let (mut row, mut skipped) = (rows.next().transpose()?, 0);
         while let Some(key) = keys.get(values.len())
-            && passed <= SKIPPED_MAX + values.len()
+            && skipped <= SKIPPED_MAX + values.len()
         {
             match row.take_if(|(at, _)| at[..] <= key[..]) {
                 Some((at, value)) if at == key[..] => values.push(Some(value)),
-                Some(_) => passed += 1,
+                Some(_) => skipped += 1,
                 None => {
                     values.push(None);
                     continue;

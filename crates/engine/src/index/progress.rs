@@ -5,7 +5,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{LogIndex, Read, Scope, Snapshot};
 
 use crate::documents::changes::{self, ChangePosition};
-use crate::tables::{changes_name, continue_if, table_name};
+use crate::tables::{change_log_table, continue_if, table_name};
 use crate::{Error, Result, varint};
 
 /// The progress of an index.
@@ -41,10 +41,10 @@ impl IndexProgress {
         is_lazy: bool,
         limit: u64,
     ) -> Result<u64> {
-        let mut behind = 0;
+        let mut lag = 0;
         let mut add = |count| {
-            behind += count;
-            Ok::<_, Error>(continue_if(behind < limit))
+            lag += count;
+            Ok::<_, Error>(continue_if(lag < limit))
         };
         if let Some(from) = &self.scan_from
             && let Some(documents) = snapshot.find_table(&table_name(collection), Scope::Replicated)
@@ -53,12 +53,14 @@ impl IndexProgress {
                 .range_from(documents, from)?
                 .visit_all(|_, _| add(1))?;
         }
-        if is_lazy && let Some(log) = snapshot.find_table(&changes_name(collection), Scope::Node) {
+        if is_lazy
+            && let Some(log) = snapshot.find_table(&change_log_table(collection), Scope::Node)
+        {
             changes::visit(snapshot, log, self.next_change, |_, id| {
                 add(u64::from(self.has_scanned(id)))
             })?;
         }
-        Ok(behind.min(limit))
+        Ok(lag.min(limit))
     }
 
     /// Appends the stored form: the length of the scan position + 1, or 0 without one (varint), the position, and the next change (16 bytes).

@@ -5,7 +5,7 @@
 //! Invariants:
 //! 1. A cached entry reflects the last operation on it.
 //! 2. An uncached entry is current in the latest snapshot.
-//! 3. `changed` lists each `Changed` entry once, in the order of first change.
+//! 3. `dirty` lists each `Dirty` entry once, in the order of first change.
 //! 4. `clean` lists each `Clean` entry once, and may list others.
 //! 5. Only the holder of a key's lock changes its entry.
 //! 6. Only a `Clean` or `Loading` entry loses its slot.
@@ -24,7 +24,7 @@ use foldhash::fast::RandomState;
 use super::entry::Entry;
 
 /// The divisor of the memory budget that gives the size of all key-value caches together.
-const SHARE: usize = 4;
+const BUDGET_DIVISOR: usize = 4;
 /// The guaranteed cache size of each database.
 const BYTES_MIN: usize = 64 << 10;
 /// The overhead of an entry, beyond its key and value.
@@ -44,8 +44,8 @@ pub(super) struct Cache {
     entries: Vec<Option<CacheEntry>>,
     /// Slots without an entry.
     free: Vec<Slot>,
-    changed: VecDeque<Slot>,
-    changed_bytes: usize,
+    dirty: VecDeque<Slot>,
+    dirty_bytes: usize,
     clean: VecDeque<Slot>,
     clean_bytes: usize,
     reservation: Reservation,
@@ -60,7 +60,7 @@ pub(super) struct Cache {
     /// The number of admitted batches that are not known to be durable.
     in_flight: usize,
     /// The store's rollback count when those batches were planned.
-    undos: u64,
+    rollbacks: u64,
     /// The number of locked keys.
     locked: usize,
     /// Whether the last flush failed.
@@ -79,8 +79,8 @@ impl Cache {
             slots: HashMap::default(),
             entries: Vec::new(),
             free: Vec::new(),
-            changed: VecDeque::new(),
-            changed_bytes: 0,
+            dirty: VecDeque::new(),
+            dirty_bytes: 0,
             clean: VecDeque::new(),
             clean_bytes: 0,
             changes: 0,
@@ -88,7 +88,7 @@ impl Cache {
             last_flush: Instant::now(),
             scheduled_at: BTreeSet::new(),
             in_flight: 0,
-            undos: 0,
+            rollbacks: 0,
             locked: 0,
             is_failing: false,
             is_closed: false,
@@ -98,17 +98,17 @@ impl Cache {
     }
 
     /// Returns the size limit of dirty entries.
-    fn changed_bytes_max(&self) -> usize {
-        self.bytes_max(SHARE)
+    fn dirty_bytes_max(&self) -> usize {
+        self.bytes_max(BUDGET_DIVISOR)
     }
 
-    /// Updates the reservation, and returns half of what other databases leave of `budget / share`.
-    fn bytes_max(&self, share: usize) -> usize {
-        let own = self.changed_bytes + self.clean_bytes;
+    /// Updates the reservation, and returns half of what other databases leave of `budget / divisor`.
+    fn bytes_max(&self, divisor: usize) -> usize {
+        let own = self.dirty_bytes + self.clean_bytes;
         let budget = self.reservation.budget();
         self.reservation.resize(own);
         let of_others = budget.reserved_bytes(Usage::Entries).saturating_sub(own);
-        (budget.bytes() / share)
+        (budget.bytes() / divisor)
             .saturating_sub(of_others)
             .max(BYTES_MIN)
             / 2
@@ -117,7 +117,7 @@ impl Cache {
     /// Returns the size limit of clean entries. Idle databases keep theirs, so half of the share is left for dirty
     /// ones.
     pub fn clean_bytes_max(&self) -> usize {
-        self.bytes_max(2 * SHARE)
+        self.bytes_max(2 * BUDGET_DIVISOR)
     }
 }
 
@@ -129,7 +129,7 @@ struct CacheEntry {
     /// The expiration of the stored entry, which has a row in the expiration index.
     stored_expiration: Option<Timestamp>,
     /// The reference bit of the CLOCK algorithm.
-    was_used: bool,
+    is_referenced: bool,
     /// Whether `clean` has the entry.
     is_queued: bool,
     /// Whether a transaction has locked the key.
@@ -142,14 +142,14 @@ enum Status {
     Loading,
     /// Equal to the stored entry.
     Clean,
-    Changed,
+    Dirty,
     /// Part of a batch that is being written.
-    Writing(u64),
+    Flushing(u64),
 }
 
 /// The result of a cache lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Presence {
+pub(super) enum Lookup {
     Cached(Slot),
     /// Another thread is loading it.
     Loading,
@@ -163,7 +163,7 @@ pub(super) enum Presence {
 pub(super) struct Batch {
     pub number: u64,
     /// The number of dirty entries, which come first.
-    changed: usize,
+    dirty: usize,
     /// The number of changes that they contain.
     changes: usize,
     pub entries: Vec<BatchEntry>,
@@ -203,22 +203,22 @@ impl CacheEntry {
     }
 
     /// Marks the entry as part of a batch.
-    fn begin_writing(&mut self, batch: u64, written: &BatchEntry) {
-        self.status = Status::Writing(batch);
+    fn begin_flush(&mut self, batch: u64, written: &BatchEntry) {
+        self.status = Status::Flushing(batch);
         self.stored_expiration = written.entry.as_ref().and_then(|entry| entry.expiration);
     }
 }
 
 impl Cache {
     /// Looks a key up.
-    pub fn presence(&self, key: &[u8]) -> Presence {
+    pub fn lookup(&self, key: &[u8]) -> Lookup {
         let Some(slot) = self.slots.get(key) else {
-            return Presence::Missing;
+            return Lookup::Missing;
         };
         match self.cached(*slot) {
-            Some(cached) if cached.is_locked => Presence::Locked,
-            Some(cached) if cached.status != Status::Loading => Presence::Cached(*slot),
-            _ => Presence::Loading,
+            Some(cached) if cached.is_locked => Lookup::Locked,
+            Some(cached) if cached.status != Status::Loading => Lookup::Cached(*slot),
+            _ => Lookup::Loading,
         }
     }
 
@@ -237,7 +237,7 @@ impl Cache {
             entry: None,
             status: Status::Loading,
             stored_expiration: None,
-            was_used: true,
+            is_referenced: true,
             is_queued: false,
             is_locked: false,
         });
@@ -251,7 +251,7 @@ impl Cache {
     }
 
     /// Stores a loaded entry.
-    pub fn loaded(&mut self, slot: Slot, entry: Option<Entry>) {
+    pub fn finish_loading(&mut self, slot: Slot, entry: Option<Entry>) {
         self.evict(self.clean_bytes_max()); // Evict first, so that the new entry stays.
         if let Some(cached) = self.cached_mut(slot) {
             cached.stored_expiration = entry.as_ref().and_then(|entry| entry.expiration);
@@ -264,13 +264,13 @@ impl Cache {
     pub fn shrink(&mut self) {
         let is_cached = |one: &CacheEntry| one.status == Status::Clean && !one.is_locked;
         if self.free.len() > 2 * self.slots.len() + 64
-            && self.changed.is_empty()
+            && self.dirty.is_empty()
             && self.in_flight == 0
             && !self.is_planning
             && self.entries.iter().flatten().all(is_cached)
         {
             (self.slots, self.entries, self.free) = Default::default();
-            (self.changed, self.clean, self.clean_bytes) = Default::default();
+            (self.dirty, self.clean, self.clean_bytes) = Default::default();
             self.reservation.resize(0);
         }
     }
@@ -298,7 +298,7 @@ impl Cache {
     /// Returns an entry, and sets its reference bit.
     pub fn get(&mut self, slot: Slot) -> Option<&Entry> {
         let cached = self.cached_mut(slot)?;
-        cached.was_used = true;
+        cached.is_referenced = true;
         cached.entry.as_ref()
     }
 
@@ -327,15 +327,15 @@ impl Cache {
         };
         let (before, status) = (cached.bytes(), cached.status);
         cached.entry = entry;
-        cached.status = Status::Changed;
+        cached.status = Status::Dirty;
         match status {
             Status::Clean => self.clean_bytes -= before,
-            Status::Changed => self.changed_bytes -= before,
-            Status::Writing(_) | Status::Loading => {}
+            Status::Dirty => self.dirty_bytes -= before,
+            Status::Flushing(_) | Status::Loading => {}
         }
-        self.changed_bytes += cached.bytes();
-        if status != Status::Changed {
-            self.changed.push_back(slot);
+        self.dirty_bytes += cached.bytes();
+        if status != Status::Dirty {
+            self.dirty.push_back(slot);
         }
         self.changes += 1;
     }
@@ -358,42 +358,42 @@ impl Cache {
 
     /// Whether further writes must wait for a flush: the dirty limit is exceeded, or the last flush failed.
     pub fn needs_flush(&self) -> bool {
-        self.changed_bytes > self.changed_bytes_max() || self.is_failing && !self.is_stored()
+        self.dirty_bytes > self.dirty_bytes_max() || self.is_failing && !self.is_flushed()
     }
 
     /// Whether dirty entries exceed half of their limit.
     pub fn is_half_full(&self) -> bool {
-        self.changed_bytes > self.changed_bytes_max() / 2
+        self.dirty_bytes > self.dirty_bytes_max() / 2
     }
 
     /// Whether everything is known to be durable.
-    pub fn is_stored(&self) -> bool {
-        self.changed.is_empty() && !self.is_planning && self.in_flight == 0
+    pub fn is_flushed(&self) -> bool {
+        self.dirty.is_empty() && !self.is_planning && self.in_flight == 0
     }
 
     /// Whether locked keys are being committed while the cache still has their old entries.
-    pub fn is_writing_locked(&self) -> bool {
+    pub fn is_flushing_locked(&self) -> bool {
         let mut entries = self.entries.iter().flatten();
         self.locked > 0
-            && entries.any(|one| one.is_locked && matches!(one.status, Status::Writing(_)))
+            && entries.any(|one| one.is_locked && matches!(one.status, Status::Flushing(_)))
     }
 
     /// Whether a batch may start, given the store's rollback count (invariant 7).
-    pub fn admit_batch(&mut self, undos: u64) -> bool {
+    pub fn admit_batch(&mut self, rollbacks: u64) -> bool {
         if self.in_flight == 0 {
-            self.undos = undos;
+            self.rollbacks = rollbacks;
         }
-        self.undos == undos
+        self.rollbacks == rollbacks
     }
 
     /// Takes all dirty entries, plus the `changes` of locked keys. No other batch starts until this one is
-    /// [submitted](Self::submitted) or [withdrawn](Self::withdrawn).
+    /// [admitted](Self::on_admitted) or [rejected](Self::on_rejected).
     ///
     /// A partial flush could tear a transaction.
     pub fn take_batch(&mut self, changes: &Changes, now: Timestamp) -> Batch {
         self.batches += 1;
         let number = self.batches;
-        let slots = std::mem::take(&mut self.changed);
+        let slots = std::mem::take(&mut self.dirty);
         let mut entries = Vec::with_capacity(slots.len() + changes.len());
         for slot in slots {
             if let Some(cached) = self.cached_mut(slot) {
@@ -401,27 +401,27 @@ impl Cache {
                 let locked = cached.is_locked.then(|| changes.get(&cached.key));
                 let entry = locked.flatten().unwrap_or(&cached.entry);
                 let written = cached.to_write(slot, entry.as_ref(), now);
-                cached.begin_writing(number, &written);
+                cached.begin_flush(number, &written);
                 if written.entry.is_none() && !cached.is_locked {
                     cached.entry = None; // An expired entry must not reappear.
                 }
                 entries.push(written);
             }
         }
-        let from_memory = entries.len();
+        let dirty_count = entries.len();
         for (key, entry) in changes {
             if let Some(slot) = self.slots.get(key)
                 && let Some(cached) = self.cached(*slot)
-                && cached.status != Status::Writing(number)
+                && cached.status != Status::Flushing(number)
             {
                 entries.push(cached.to_write(*slot, entry.as_ref(), now));
             }
         }
-        self.changed_bytes = 0;
+        self.dirty_bytes = 0;
         self.is_planning = true;
         Batch {
             number,
-            changed: from_memory,
+            dirty: dirty_count,
             changes: self.changes,
             entries,
             journaled: self.journal.as_ref().and_then(Journal::uncommitted),
@@ -429,13 +429,13 @@ impl Cache {
     }
 
     /// Records that a batch is admitted.
-    pub fn submitted(&mut self, batch: &mut Batch) {
+    pub fn on_admitted(&mut self, batch: &mut Batch) {
         self.is_planning = false;
         self.in_flight += 1;
         self.changes -= batch.changes.min(self.changes);
         self.last_flush = Instant::now();
         // An earlier batch may have been writing these until now.
-        for written in &mut batch.entries[batch.changed..] {
+        for written in &mut batch.entries[batch.dirty..] {
             if let Some(cached) = self
                 .entries
                 .get_mut(written.slot.0)
@@ -445,21 +445,21 @@ impl Cache {
                     self.clean_bytes -= cached.bytes();
                     written.was_clean = true;
                 }
-                cached.begin_writing(batch.number, written);
+                cached.begin_flush(batch.number, written);
             }
         }
     }
 
     /// Requeues a batch that was not admitted.
-    pub fn withdrawn(&mut self, batch: &Batch) {
+    pub fn on_rejected(&mut self, batch: &Batch) {
         self.is_planning = false;
         let changes = self.changes;
-        self.requeue(batch, batch.changed);
+        self.requeue(batch, batch.dirty);
         self.changes = changes; // The changes were never subtracted from this count.
     }
 
     /// Records that a batch is durable, and applies the `changes` of locked keys.
-    pub fn applied(&mut self, batch: &Batch, changes: Changes) {
+    pub fn on_committed(&mut self, batch: &Batch, changes: Changes) {
         if let Some((journal, number)) = self.journal.as_mut().zip(batch.journaled) {
             journal.set_committed(number);
         }
@@ -475,16 +475,16 @@ impl Cache {
     }
 
     /// Marks durable entries as clean, unless they have changed again.
-    pub fn written(&mut self, batch: u64, entries: &[BatchEntry]) {
+    pub fn mark_clean(&mut self, batch: u64, entries: &[BatchEntry]) {
         for written in entries {
-            if self.is_writing(written.slot, batch) {
+            if self.is_flushing(written.slot, batch) {
                 self.set_clean(written.slot);
             }
         }
     }
 
     /// Requeues a batch whose commit failed.
-    pub fn failed(&mut self, batch: &Batch, retry_at: Instant) {
+    pub fn on_failed(&mut self, batch: &Batch, retry_at: Instant) {
         self.in_flight = self.in_flight.saturating_sub(1);
         self.last_flush = retry_at; // Delays the next flush.
         self.is_failing = true;
@@ -493,7 +493,7 @@ impl Cache {
 
     fn requeue(&mut self, batch: &Batch, entries: usize) {
         for failed in batch.entries[..entries].iter().rev() {
-            let is_unchanged = self.is_writing(failed.slot, batch.number);
+            let is_unchanged = self.is_flushing(failed.slot, batch.number);
             let cached = self.entries.get_mut(failed.slot.0);
             let Some(cached) = cached.and_then(Option::as_mut) else {
                 continue;
@@ -504,9 +504,9 @@ impl Cache {
             cached.stored_expiration = failed.stored_expiration;
             // The earlier batch with this entry may have failed too.
             if is_unchanged && !failed.was_clean {
-                cached.status = Status::Changed;
-                self.changed_bytes += cached.bytes();
-                self.changed.push_front(failed.slot);
+                cached.status = Status::Dirty;
+                self.dirty_bytes += cached.bytes();
+                self.dirty.push_front(failed.slot);
                 self.changes += 1;
             } else if is_unchanged {
                 self.set_clean(failed.slot);
@@ -523,14 +523,14 @@ impl Cache {
     pub fn lock_key(&mut self, slot: Slot) -> Option<Entry> {
         let cached = self.cached_mut(slot)?;
         cached.is_locked = true;
-        cached.was_used = true;
+        cached.is_referenced = true;
         let entry = cached.entry.clone();
         self.locked += 1;
         entry
     }
 
     /// Unlocks a key.
-    pub fn release(&mut self, key: &[u8]) {
+    pub fn unlock_key(&mut self, key: &[u8]) {
         if let Some(slot) = self.slots.get(key).copied()
             && let Some(cached) = self.cached_mut(slot)
         {
@@ -542,14 +542,13 @@ impl Cache {
     /// Returns the entries that may differ from the stored ones.
     pub fn dirty(&self) -> impl Iterator<Item = (&Key, Option<&Entry>)> {
         let entries = self.entries.iter().flatten();
-        let dirty =
-            entries.filter(|one| matches!(one.status, Status::Changed | Status::Writing(_)));
+        let dirty = entries.filter(|one| matches!(one.status, Status::Dirty | Status::Flushing(_)));
         dirty.map(|cached| (&cached.key, cached.entry.as_ref()))
     }
 
-    fn is_writing(&self, slot: Slot, batch: u64) -> bool {
+    fn is_flushing(&self, slot: Slot, batch: u64) -> bool {
         let status = self.cached(slot).map(|cached| cached.status);
-        status == Some(Status::Writing(batch))
+        status == Some(Status::Flushing(batch))
     }
 
     fn set_clean(&mut self, slot: Slot) {
@@ -564,7 +563,7 @@ impl Cache {
     }
 
     /// Returns the length of the eviction queue.
-    pub fn clean(&self) -> usize {
+    pub fn eviction_queue_len(&self) -> usize {
         self.clean.len()
     }
 
@@ -572,8 +571,7 @@ impl Cache {
     pub fn evict(&mut self, bytes_max: usize) -> bool {
         for _ in 0..STEP {
             if self.clean_bytes <= bytes_max {
-                self.reservation
-                    .resize(self.changed_bytes + self.clean_bytes);
+                self.reservation.resize(self.dirty_bytes + self.clean_bytes);
                 return false;
             }
             let Some(slot) = self.clean.pop_front() else {
@@ -586,7 +584,7 @@ impl Cache {
             if cached.status != Status::Clean {
                 continue;
             }
-            if cached.is_locked || bytes_max > 0 && std::mem::take(&mut cached.was_used) {
+            if cached.is_locked || bytes_max > 0 && std::mem::take(&mut cached.is_referenced) {
                 cached.is_queued = true;
                 self.clean.push_back(slot);
                 continue;

@@ -59,10 +59,10 @@ pub(super) fn execute(
             (Output::Value(value), change)
         }
         Command::Increment { amount, saturating } => {
-            count(before, |number| number.incremented_by(&amount, saturating))?
+            update_counter(before, |number| number.incremented_by(&amount, saturating))?
         }
         Command::Decrement { amount, saturating } => {
-            count(before, |number| number.decremented_by(&amount, saturating))?
+            update_counter(before, |number| number.decremented_by(&amount, saturating))?
         }
         Command::Delete if before.is_some() => (Output::Status(KeyStatus::Deleted), Change::Remove),
         Command::Delete => (Output::Status(KeyStatus::NotChanged), Change::None),
@@ -87,7 +87,7 @@ fn execute_set(before: Option<&Entry>, set: SetCommand) -> Result<(Output, Chang
     }
     let expiration = match before {
         Some(entry) if set.keep_existing_expiration => entry.expiration,
-        _ => set.expiration.map(normal),
+        _ => set.expiration.map(normalize),
     };
     let output = match before {
         before if set.return_previous_value => {
@@ -100,7 +100,7 @@ fn execute_set(before: Option<&Entry>, set: SetCommand) -> Result<(Output, Chang
 }
 
 /// Carries excess nanoseconds into seconds, because timestamps are compared field by field.
-fn normal(time: Timestamp) -> Timestamp {
+fn normalize(time: Timestamp) -> Timestamp {
     let start = Timestamp {
         seconds: time.seconds,
         nanos: 0,
@@ -108,7 +108,7 @@ fn normal(time: Timestamp) -> Timestamp {
     start + std::time::Duration::from_nanos(u64::from(time.nanos))
 }
 
-fn count(
+fn update_counter(
     before: Option<&Entry>,
     change: impl FnOnce(&Numeric) -> core::Result<Numeric>,
 ) -> Result<(Output, Change)> {

@@ -98,7 +98,7 @@ impl Entry {
     /// Returns the row value.
     pub fn encode(&self, compression: Option<Compression>) -> Vec<u8> {
         let block = match &self.value {
-            Value::Bytes(value) => compression.and_then(|how| how.compress(value)),
+            Value::Bytes(value) => compression.and_then(|codec| codec.compress(value)),
             Value::Numeric(_) => None,
         };
         let (kind, number) = match &self.value {

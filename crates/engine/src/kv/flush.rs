@@ -10,7 +10,7 @@ use bonsaidb_store::{self as store, Plan};
 use super::cache::{Batch, Changes, STEP};
 use super::entry::Entry;
 use super::store::{KeyValueStore, damaged, now};
-use super::tables::{EXPIRED_ROWS, Row};
+use super::tables::{EXPIRY_BATCH, Row};
 use crate::Result;
 use crate::changeset;
 use crate::context::Context;
@@ -41,7 +41,7 @@ impl PlannedBatch<'_> {
     /// Records that the store has admitted the batch, and lets the next one start.
     pub(super) fn admitted(mut self) -> Option<SubmittedBatch> {
         let mut taken = self.taken.take()?;
-        self.store.cache.lock().submitted(&mut taken.batch);
+        self.store.cache.lock().on_admitted(&mut taken.batch);
         Some(taken)
     }
 }
@@ -49,7 +49,7 @@ impl PlannedBatch<'_> {
 impl Drop for PlannedBatch<'_> {
     fn drop(&mut self) {
         if let Some(taken) = &self.taken {
-            self.store.cache.lock().withdrawn(&taken.batch);
+            self.store.cache.lock().on_rejected(&taken.batch);
         }
     }
 }
@@ -60,7 +60,7 @@ impl KeyValueStore {
         self.context.store.check_process()?;
         let _writing = lock(&self.flushing);
         // One batch suffices. Waiting for later changes too might never end.
-        if self.cache.lock().is_stored() {
+        if self.cache.lock().is_flushed() {
             return Ok(());
         }
         let store = &self.context.store;
@@ -75,7 +75,7 @@ impl KeyValueStore {
     /// Awaits a [`flush`](Self::flush) by the background thread.
     #[cfg(feature = "async")]
     pub async fn flush_async(self: &Arc<Self>) -> Result<()> {
-        if self.cache.lock().is_stored() {
+        if self.cache.lock().is_flushed() {
             return Ok(());
         }
         let (sender, result) = bonsaidb_core::circulate::flume::bounded(1);
@@ -116,8 +116,8 @@ impl KeyValueStore {
         let committed = read_counter(&store.snapshot()?, *meta, COMMITTED_KEY)?;
         let salt = crc32fast::hash(&self.context.transaction_log.epoch.to_le_bytes());
         let (records, replayed) = store::Journal::open(store, salt, committed)?;
-        let is_used = self.context.options.key_value_persistence.is_immediate();
-        self.cache.lock().journal = Some(Journal::new(records, committed, is_used));
+        let is_enabled = self.context.options.key_value_persistence.is_immediate();
+        self.cache.lock().journal = Some(Journal::new(records, committed, is_enabled));
         for record in &replayed {
             self.replay(record)?;
         }
@@ -134,13 +134,13 @@ impl KeyValueStore {
     fn replay(&self, mut record: &[u8]) -> Result<()> {
         let mut key = Vec::new();
         while !record.is_empty() {
-            let value = changeset::take(&mut record, &mut key).ok_or_else(damaged)?;
+            let value = changeset::decode_next(&mut record, &mut key).ok_or_else(damaged)?;
             let entry = value.map(|value| Entry::decode(&key, value)).transpose()?;
             let read = |key: &[u8]| match self.tables.read(key) {
                 Err(error) if error.is_damaged_value() => Ok(None),
                 entry => entry,
             };
-            let (mut cache, slot) = self.with_entry_read(&key, WaitPolicy::Block, read)?;
+            let (mut cache, slot) = self.load_entry_with(&key, WaitPolicy::Block, read)?;
             cache.change(slot, entry);
         }
         Ok(())
@@ -161,9 +161,9 @@ impl KeyValueStore {
         changes: Changes,
     ) -> Result<PlannedBatch<'a>> {
         let planning = lock(&self.planning);
-        let undos = self.context.store.rollbacks();
+        let rollbacks = self.context.store.rollbacks();
         let mut cache = self.cache.lock();
-        while !cache.admit_batch(undos) {
+        while !cache.admit_batch(rollbacks) {
             cache = cache.wait(&self.released);
         }
         let batch = cache.take_batch(&changes, now());
@@ -198,15 +198,15 @@ impl KeyValueStore {
         };
         if !is_written {
             let retry_at = Instant::now() + RETRY_AFTER;
-            self.cache.lock().failed(&batch, retry_at);
+            self.cache.lock().on_failed(&batch, retry_at);
             self.released.notify_all();
             return self.schedule(retry_at);
         }
         let entries = batch.entries.iter().filter_map(|one| one.entry.as_ref());
         let expiration = entries.filter_map(|entry| entry.expiration).min();
-        self.cache.lock().applied(&batch, changes);
+        self.cache.lock().on_committed(&batch, changes);
         for entries in batch.entries.chunks(STEP) {
-            self.cache.lock().written(batch.number, entries);
+            self.cache.lock().mark_clean(batch.number, entries);
         }
         self.released.notify_all();
         // Locked keys have changed, and others may have expired.
@@ -232,7 +232,7 @@ impl KeyValueStore {
         for done in [written.map(|()| None), expired] {
             match done {
                 Ok(next) => next.into_iter().for_each(|next| self.schedule(next)),
-                Err(error) if self.context.check_open().is_err() || error.is_final() => return,
+                Err(error) if self.context.check_open().is_err() || error.is_closed() => return,
                 Err(error) => {
                     tracing::warn!(db.namespace = %self.context.name, %error, "key-value flush or expiry failed");
                     self.schedule(now + RETRY_AFTER);
@@ -253,10 +253,10 @@ impl KeyValueStore {
         loop {
             let now = now();
             let (rows, next) = self.tables.expired(&self.context.store.snapshot()?, now)?;
-            let is_last = rows.len() < EXPIRED_ROWS;
+            let is_last = rows.len() < EXPIRY_BATCH;
             let mut orphans = Vec::new();
             for (time, key) in rows {
-                let (mut cache, slot) = self.with_entry(&key, WaitPolicy::Block)?;
+                let (mut cache, slot) = self.load_entry(&key, WaitPolicy::Block)?;
                 if cache.get(slot).is_some_and(|entry| entry.has_expired(now)) {
                     cache.change(slot, None);
                 } else if cache.stored_expiration(slot) != Some(time) {

@@ -23,15 +23,15 @@ pub(super) struct Journal {
     /// The number of the last record that is known to be durable in the database.
     committed: u64,
     /// Whether changes are appended. Lazy persistence only replays an existing journal.
-    is_used: bool,
+    is_enabled: bool,
 }
 
 impl Journal {
-    pub const fn new(records: store::Journal, committed: u64, is_used: bool) -> Self {
+    pub const fn new(records: store::Journal, committed: u64, is_enabled: bool) -> Self {
         Self {
             records,
             committed,
-            is_used,
+            is_enabled,
         }
     }
 
@@ -44,7 +44,7 @@ impl Journal {
         &mut self,
         changes: impl IntoIterator<Item = (&'a [u8], Option<&'a Entry>)>,
     ) -> Result<()> {
-        if !self.is_used {
+        if !self.is_enabled {
             return Ok(());
         }
         Ok(self.records.append(self.committed, |bytes| {

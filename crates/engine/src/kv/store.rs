@@ -10,7 +10,7 @@ use bonsaidb_core::circulate::flume;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, Numeric, Output, Timestamp, Value};
 use bonsaidb_store::{self as store, Snapshot};
 
-use super::cache::{Cache, Key, Presence, STEP, Slot};
+use super::cache::{Cache, Key, Lookup, STEP, Slot};
 use super::command::{self, Change};
 use super::entry::{Entry, SHORT_KEY_BYTES, row_key, row_key_of, short_row_key};
 use super::snapshot::KvSnapshot;
@@ -55,7 +55,7 @@ pub(super) fn now() -> Timestamp {
 impl KeyValueStore {
     /// Returns the expiration time of the key of `get`.
     pub fn expiration(&self, get: &KeyOperation, wait: WaitPolicy) -> Result<Option<Timestamp>> {
-        let (mut cache, slot) = self.with_entry(&row_key(get)?, wait)?;
+        let (mut cache, slot) = self.load_entry(&row_key(get)?, wait)?;
         Ok(cache.get(slot).and_then(|entry| entry.expiration))
     }
 
@@ -106,11 +106,11 @@ impl KeyValueStore {
         if !matches!(operation.command, Command::Get { delete: false }) {
             self.apply_back_pressure(wait)?;
         }
-        let (mut cache, slot) = match self.with_entry(key, wait) {
+        let (mut cache, slot) = match self.load_entry(key, wait) {
             Err(error)
                 if error.is_damaged_value() && command::is_unconditional(&operation.command) =>
             {
-                return self.replace(key, operation.command.clone(), wait);
+                return self.overwrite(key, operation.command.clone(), wait);
             }
             found => found?,
         };
@@ -137,24 +137,29 @@ impl KeyValueStore {
             cache.journal([(key, after.as_ref())])?;
         }
         cache.change(slot, after);
-        self.changed(cache);
+        self.on_change(cache);
         Ok(output)
     }
 
     /// Executes an unconditional command on a key whose entry is damaged.
-    fn replace(self: &Arc<Self>, key: &[u8], command: Command, wait: WaitPolicy) -> Result<Output> {
+    fn overwrite(
+        self: &Arc<Self>,
+        key: &[u8],
+        command: Command,
+        wait: WaitPolicy,
+    ) -> Result<Output> {
         let (output, change) = command::execute(Some(&DAMAGED), command, now)?;
         if !self.is_writable() {
             return Err(store::Error::ReadOnly.into());
         }
-        let (mut cache, slot) = self.with_entry_read(key, wait, |_| Ok(None))?;
+        let (mut cache, slot) = self.load_entry_with(key, wait, |_| Ok(None))?;
         let after = change.into_entry();
         if let Err(error) = cache.journal([(key, after.as_ref())]) {
             cache.remove_if_clean(slot); // The damaged entry must not be cached as absent.
             return Err(error);
         }
         cache.change(slot, after);
-        self.changed(cache);
+        self.on_change(cache);
         Ok(output)
     }
 
@@ -196,7 +201,7 @@ impl KeyValueStore {
     }
 
     /// Notifies waiters of a change, and schedules its flush.
-    pub(super) fn changed(self: &Arc<Self>, cache: LatchGuard<'_, Cache>) {
+    pub(super) fn on_change(self: &Arc<Self>, cache: LatchGuard<'_, Cache>) {
         let due = self.next_flush(&cache);
         drop(cache);
         self.changes.notify();
@@ -231,16 +236,16 @@ impl KeyValueStore {
     }
 
     /// Loads the entry of `key`, and returns the latched cache and the slot.
-    pub(super) fn with_entry(
+    pub(super) fn load_entry(
         &self,
         key: &[u8],
         wait: WaitPolicy,
     ) -> Result<(LatchGuard<'_, Cache>, Slot)> {
-        self.with_entry_read(key, wait, |key| self.tables.read(key))
+        self.load_entry_with(key, wait, |key| self.tables.read(key))
     }
 
-    /// Like [`with_entry`](Self::with_entry), with `read` as the loader.
-    pub(super) fn with_entry_read(
+    /// Like [`load_entry`](Self::load_entry), with `read` as the loader.
+    pub(super) fn load_entry_with(
         &self,
         key: &[u8],
         wait: WaitPolicy,
@@ -255,11 +260,11 @@ impl KeyValueStore {
                 self.context.store.snapshot()?;
                 return Err(store::Error::Closed.into());
             }
-            match cache.presence(key) {
-                Presence::Cached(slot) => return Ok((cache, slot)),
-                Presence::Locked if wait != WaitPolicy::Block => return Err(Error::KeyLocked),
-                Presence::Locked | Presence::Loading => cache = cache.wait(&self.released),
-                Presence::Missing => break,
+            match cache.lookup(key) {
+                Lookup::Cached(slot) => return Ok((cache, slot)),
+                Lookup::Locked if wait != WaitPolicy::Block => return Err(Error::KeyLocked),
+                Lookup::Locked | Lookup::Loading => cache = cache.wait(&self.released),
+                Lookup::Missing => break,
             }
         }
         let key = Key::from(key);
@@ -270,7 +275,7 @@ impl KeyValueStore {
         self.released.notify_all();
         match read {
             Ok(entry) => {
-                cache.loaded(slot, entry);
+                cache.finish_loading(slot, entry);
                 Ok((cache, slot))
             }
             Err(error) => {
@@ -352,7 +357,7 @@ impl KeyValueStore {
         // ones.
         let _planning = lock(&self.planning);
         let mut cache = self.cache.lock();
-        while cache.is_writing_locked() {
+        while cache.is_flushing_locked() {
             cache = cache.wait(&self.released);
         }
         drop(cache);
@@ -370,7 +375,7 @@ impl KeyValueStore {
     /// Evicts clean entries down to `bytes_max`, releasing the latch between steps.
     pub(super) fn evict(&self, bytes_max: usize) {
         // CLOCK visits each entry at most twice.
-        let mut visits = 2 * self.cache.lock().clean();
+        let mut visits = 2 * self.cache.lock().eviction_queue_len();
         while self.cache.lock().evict(bytes_max) && visits > 0 {
             visits = visits.saturating_sub(STEP);
         }

@@ -28,7 +28,7 @@ pub const KEYS_TABLE: &str = "keys";
 pub const EXPIRATIONS_TABLE: &str = "expirations";
 
 /// The most expired entries deleted in one batch.
-pub(super) const EXPIRED_ROWS: usize = 1_024;
+pub(super) const EXPIRY_BATCH: usize = 1_024;
 
 /// An expiration time and a row key.
 type ExpirationRow = (Timestamp, Vec<u8>);
@@ -63,15 +63,15 @@ impl KvTables {
         rows: impl Iterator<Item = Row<'r>>,
     ) -> Result<()> {
         let mut record = KeyRecord::default();
-        let mut former = Changeset::default();
-        let mut is_any = false;
+        let mut before_images = Changeset::default();
+        let mut has_rows = false;
         for written in rows {
-            is_any = true;
+            has_rows = true;
             if self.context.transaction_log.history.is_some() {
                 // In the read set, because a transaction that waited for the key's lock may have an older snapshot.
-                let before = self.guarded(plan, written.key);
+                let before = self.read_guarded(plan, written.key);
                 let before = before.map(|entry| entry.map(|entry| entry.encode(None)));
-                history::note(&mut former, &key_of(KEYS, written.key), before)?;
+                history::record(&mut before_images, &key_of(KEYS, written.key), before)?;
             }
             let row = |time| expiration_row(time, written.key);
             let expiration = written.entry.and_then(|entry| entry.expiration);
@@ -95,10 +95,10 @@ impl KvTables {
             }
             record.push(written.key, written.entry.is_none());
         }
-        if is_any {
+        if has_rows {
             record.append_to(plan, self.context.transaction_log.table);
             if let Some(history) = self.context.transaction_log.history {
-                history::append(plan, history, &former.bytes);
+                history::append(plan, history, &before_images.bytes);
             }
         }
         Ok(())
@@ -115,7 +115,7 @@ impl KvTables {
         rows.visit(|row, _| {
             let (time, key) = row.split_first_chunk().ok_or_else(damaged)?;
             let time = decode_time(time);
-            if time > now || expired.len() == EXPIRED_ROWS {
+            if time > now || expired.len() == EXPIRY_BATCH {
                 next = Some(time);
                 return Ok::<_, Error>(ControlFlow::Break(()));
             }
@@ -152,7 +152,7 @@ impl KvTables {
             && matches!(&transaction.operations[..], [only] if is_unconditional(&only.command));
         let mut stored = Changes::new();
         for key in row_keys(transaction)? {
-            let entry = match self.guarded(plan, &key) {
+            let entry = match self.read_guarded(plan, &key) {
                 Err(error) if replaces && error.is_damaged_value() => Some(DAMAGED),
                 entry => entry?,
             };
@@ -166,7 +166,7 @@ impl KvTables {
         Ok(Some(outputs))
     }
 
-    fn guarded(&self, plan: &mut Plan<'_>, key: &[u8]) -> Result<Option<Entry>> {
+    fn read_guarded(&self, plan: &mut Plan<'_>, key: &[u8]) -> Result<Option<Entry>> {
         let stored = plan.get_guarded(self.keys, key)?;
         stored.map(|value| Entry::decode(key, &value)).transpose()
     }
@@ -207,7 +207,7 @@ impl KvTables {
                 let mut stored = Changes::new();
                 for (time, key) in &rows {
                     plan.delete(self.expirations, expiration_row(*time, key));
-                    stored.insert(Key::from(&key[..]), self.guarded(plan, key)?);
+                    stored.insert(Key::from(&key[..]), self.read_guarded(plan, key)?);
                 }
                 self.plan_changes(plan, &stored, &Changes::new(), now)
             })?;

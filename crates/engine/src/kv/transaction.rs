@@ -11,7 +11,7 @@ use bonsaidb_core::keyvalue::Command;
 use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp, Value};
 use bonsaidb_store::{self as store, Plan};
 
-use super::cache::{Changes, Key, Presence};
+use super::cache::{Changes, Key, Lookup};
 use super::command::{self, Change};
 use super::entry::{Entry, VALUE_BYTES_MAX, row_key, row_key_of};
 use super::flush::PlannedBatch;
@@ -30,7 +30,7 @@ impl Drop for KeyLocks {
     fn drop(&mut self) {
         let mut cache = self.store.cache.lock();
         for key in self.entries.keys() {
-            cache.release(key);
+            cache.unlock_key(key);
         }
         drop(cache);
         self.store.released.notify_all();
@@ -80,7 +80,7 @@ impl KeyValueStore {
     /// Fails with [`Error::KeyLocked`] if a key of the transaction is locked. This saves a futile plan.
     pub fn check_unlocked(&self, transaction: &KeyTransaction) -> Result<()> {
         let (keys, cache) = (row_keys(transaction)?, self.cache.lock());
-        let is_locked = |key: &Vec<u8>| cache.presence(key) == Presence::Locked;
+        let is_locked = |key: &Vec<u8>| cache.lookup(key) == Lookup::Locked;
         if keys.iter().any(is_locked) {
             return Err(Error::KeyLocked);
         }
@@ -111,7 +111,7 @@ impl KeyValueStore {
         }
         drop(cache);
         drop(locks);
-        self.changed(self.cache.lock());
+        self.on_change(self.cache.lock());
         Ok(Some(outputs))
     }
 
@@ -123,7 +123,7 @@ impl KeyValueStore {
             entries: Changes::new(),
         };
         for key in keys {
-            let (mut cache, slot) = self.with_entry(&key, wait)?;
+            let (mut cache, slot) = self.load_entry(&key, wait)?;
             let entry = cache.lock_key(slot);
             drop(cache);
             locks.entries.insert(Key::from(key), entry);

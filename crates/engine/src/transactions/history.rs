@@ -21,12 +21,12 @@ pub const HISTORY_TABLE: &str = "history";
 const DAMAGED: &str = "~damaged";
 
 /// Creates the table if history is enabled, and otherwise drops it.
-pub fn update(plan: &mut Plan<'_>, is_kept: bool) -> Result<()> {
-    if plan.find_table(HISTORY_TABLE, Scope::Replicated).is_some() == is_kept {
+pub fn update(plan: &mut Plan<'_>, is_enabled: bool) -> Result<()> {
+    if plan.find_table(HISTORY_TABLE, Scope::Replicated).is_some() == is_enabled {
         return Ok(());
     }
     let table = plan.table(HISTORY_TABLE, Scope::Replicated)?;
-    if is_kept {
+    if is_enabled {
         return Ok(());
     }
     let meta = plan.table(META_TABLE, Scope::Replicated)?;
@@ -42,14 +42,14 @@ pub fn find(snapshot: &Snapshot) -> Option<TableId> {
 }
 
 /// Adds the before-image of a key, or a marker that it is damaged.
-pub fn note<T: AsRef<[u8]>>(
-    former: &mut Changeset,
+pub fn record<T: AsRef<[u8]>>(
+    before_images: &mut Changeset,
     key: &[u8],
     before: Result<Option<T>>,
 ) -> Result<()> {
     match before {
-        Err(error) if error.is_damaged_value() => former.push(&key_of(DAMAGED, key), None),
-        before => former.push(key, before?.as_ref().map(T::as_ref)),
+        Err(error) if error.is_damaged_value() => before_images.push(&key_of(DAMAGED, key), None),
+        before => before_images.push(key, before?.as_ref().map(T::as_ref)),
     }
     Ok(())
 }
@@ -99,7 +99,7 @@ pub fn read(mut changes: &[u8]) -> Result<Vec<BeforeImage<'_>>> {
     let mut read = Vec::new();
     let mut key = Vec::new();
     while !changes.is_empty() {
-        let before = changeset::take(&mut changes, &mut key).ok_or_else(damaged)?;
+        let before = changeset::decode_next(&mut changes, &mut key).ok_or_else(damaged)?;
         read.push(match (split_key(&key), before) {
             (Some((DAMAGED, key)), _) => (key.to_vec(), State::Damaged),
             _ => (key.clone(), before.into()),

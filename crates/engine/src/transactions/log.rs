@@ -12,7 +12,7 @@ use bonsaidb_core::transaction::{Changes, Executed};
 use bonsaidb_store::{Read, Snapshot, TableId};
 
 use super::notifier::Notifier;
-use super::{NUMBERS_BYTES, changes, collections, next_record};
+use super::{OVERHEAD_BYTES, changes, collections, next_record};
 use crate::Result;
 use crate::tables::ABSENT;
 
@@ -98,7 +98,7 @@ pub fn list(
             changed
                 .documents
                 .iter()
-                .map(|one| NUMBERS_BYTES + one.id.len())
+                .map(|one| OVERHEAD_BYTES + one.id.len())
                 .sum()
         });
         listed.push(Executed { id, changes });

@@ -41,7 +41,7 @@ const RUN_MAX: u64 = 16_383;
 const KEYS: u8 = 2;
 
 /// The typical overhead of a changed document, beyond its id.
-const NUMBERS_BYTES: usize = 2;
+const OVERHEAD_BYTES: usize = 2;
 
 /// The length of a piece, with which a row takes eight pages of the file.
 const PIECE_BYTES: usize = 32_000;
@@ -75,7 +75,7 @@ impl Record {
             return;
         }
         self.end_run();
-        self.documents.reserve(NUMBERS_BYTES + id.len());
+        self.documents.reserve(OVERHEAD_BYTES + id.len());
         varint::push(kind, &mut self.documents);
         varint::push_bytes(id, &mut self.documents);
     }

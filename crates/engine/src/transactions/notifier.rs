@@ -10,35 +10,35 @@ use crate::sync::lock;
 /// The waiters for the next commit or change.
 #[derive(Debug, Default)]
 pub struct Notifier {
-    has_waiting: AtomicBool,
-    waiting: Mutex<Vec<Sender<()>>>,
+    has_waiters: AtomicBool,
+    waiters: Mutex<Vec<Sender<()>>>,
 }
 
 impl Notifier {
     /// Returns a receiver that fires at the next notification. Subscribe first and then read, to miss no change.
     pub fn next(&self) -> Receiver<()> {
         let (sender, receiver) = flume::bounded(1);
-        let mut waiting = lock(&self.waiting);
-        if waiting.len().is_power_of_two() {
-            waiting.retain(|sender: &Sender<()>| !sender.is_disconnected());
+        let mut waiters = lock(&self.waiters);
+        if waiters.len().is_power_of_two() {
+            waiters.retain(|sender: &Sender<()>| !sender.is_disconnected());
         }
-        waiting.push(sender);
+        waiters.push(sender);
         // A lock of the store orders this flag: the subscriber's read and the commit both take it.
-        self.has_waiting.store(true, Ordering::Release);
+        self.has_waiters.store(true, Ordering::Release);
         receiver
     }
 
     /// Wakes all waiters. The change must be visible already.
     pub fn notify(&self) {
-        if !self.has_waiting.load(Ordering::Acquire) {
+        if !self.has_waiters.load(Ordering::Acquire) {
             return;
         }
-        let waiting = {
-            let mut waiting = lock(&self.waiting);
-            self.has_waiting.store(false, Ordering::Release);
-            std::mem::take(&mut *waiting)
+        let waiters = {
+            let mut waiters = lock(&self.waiters);
+            self.has_waiters.store(false, Ordering::Release);
+            std::mem::take(&mut *waiters)
         };
-        for sender in waiting {
+        for sender in waiters {
             let _ = sender.try_send(()); // The receiver may have been dropped.
         }
     }

@@ -43,10 +43,10 @@ pub struct Segment {
 }
 
 impl Retention {
-    /// Returns the first id to retain. `rest_bytes` is the size of the records after the last segment, and `newest` is
+    /// Returns the first id to retain. `tail_bytes` is the size of the records after the last segment, and `newest` is
     /// the last id.
-    pub fn first(&self, segments: &[Segment], rest_bytes: u64, newest: u64, now_ms: u64) -> u64 {
-        let mut bytes = rest_bytes + segments.iter().map(|segment| segment.bytes).sum::<u64>();
+    pub fn first(&self, segments: &[Segment], tail_bytes: u64, newest: u64, now_ms: u64) -> u64 {
+        let mut bytes = tail_bytes + segments.iter().map(|segment| segment.bytes).sum::<u64>();
         let mut first = (newest + 1).saturating_sub(self.count);
         for segment in segments {
             let age = Duration::from_millis(now_ms.saturating_sub(segment.measured_at_ms));

@@ -18,14 +18,14 @@ use crate::index::Batch;
 use crate::tables::has_rows_from;
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
-use crate::views::mapping::{Emissions, map_all, map_shares};
+use crate::views::mapping::{Emissions, map_all, map_chunks};
 use crate::views::update::Indexer;
 use crate::views::write::EntryWriter;
 use crate::views::{State, ViewIndex, emitted, skipped};
 use crate::{Error, Result};
 
 /// The fewest documents that justify the syncs of a bulk load.
-pub(super) const IMPORTED_MIN: usize = 1_024;
+pub(super) const BULK_LOAD_MIN: usize = 1_024;
 /// The divisor of the memory budget that gives the buffer size of all builds together.
 const BUFFER_DIVISOR: usize = 5;
 
@@ -34,19 +34,19 @@ impl Indexer<'_> {
     pub fn build_step(&mut self, snapshot: Snapshot, state: State) -> Result<()> {
         let tables = self.index.tables()?;
         let scan_from = state.cursor.scan_from.clone().unwrap_or_default();
-        let is_left_over = has_rows_from(&snapshot, tables.emitted, &scan_from)?;
+        let has_stale_rows = has_rows_from(&snapshot, tables.emitted, &scan_from)?;
         let is_tracking = self.index.dirty_log()?.is_tracking(&snapshot)?;
         let mut batch = Batch::read(&snapshot, self.collection, state)?;
-        if is_left_over {
+        if has_stale_rows {
             batch.add_deleted(&snapshot, tables.emitted, &scan_from)?;
         }
         let is_small =
-            batch.next.cursor.scan_from.is_none() && batch.documents.len() < IMPORTED_MIN;
+            batch.next.cursor.scan_from.is_none() && batch.documents.len() < BULK_LOAD_MIN;
         // A bulk load is not replicated.
         let is_replicated = self.index.policy.is_eager() && self.context.store.is_replicated();
-        if is_left_over || is_tracking || is_small || is_replicated {
+        if has_stale_rows || is_tracking || is_small || is_replicated {
             drop(snapshot);
-            return self.write(&batch, is_left_over);
+            return self.write(&batch, has_stale_rows);
         }
         let (done, outcome) = self.import(tables, snapshot, batch)?;
         if let Some(state) = done {
@@ -57,19 +57,19 @@ impl Indexer<'_> {
     }
 
     /// Commits the entries of one batch together with the state.
-    fn write(&mut self, batch: &Batch<State>, is_left_over: bool) -> Result<()> {
+    fn write(&mut self, batch: &Batch<State>, has_stale_rows: bool) -> Result<()> {
         let mapped = map_all(self.index, self.context, &batch.documents)?;
         self.write_state(&batch.next, |plan| {
             let mut changes = EntryWriter::new(self.index, plan)?;
-            if is_left_over {
-                changes.rewrites = batch.next.format != super::state::EntryFormat::Compared;
+            if has_stale_rows {
+                changes.rewrites = batch.next.format != super::state::EntryFormat::Revalidating;
                 changes.stale_from = batch.next.cursor.scan_from.as_deref();
                 changes.replace_all(plan, &mapped)
             } else {
                 changes.add_all(plan, &mapped)
             }
         })?;
-        self.built(batch.documents.len() as u64);
+        self.record_progress(batch.documents.len() as u64);
         Ok(())
     }
 
@@ -92,30 +92,30 @@ impl Indexer<'_> {
             if !self.index.policy.is_eager() {
                 snapshot = self.context.store.snapshot()?;
             }
-            let (state, following) = match self.gather(tables, &mut rows, &snapshot, batch) {
-                Ok(gathered) => gathered,
+            let (state, next_batch) = match self.map_batch(tables, &mut rows, &snapshot, batch) {
+                Ok(mapped) => mapped,
                 // Keep the batches before the failure, so that they are not mapped again.
                 Err(error) => break Err(error),
             };
             done = Some(state);
             reservation.resize(rows.bytes());
             let has_room = memory.reserved_bytes(Usage::Imports) < memory.bytes() / BUFFER_DIVISOR;
-            match following {
-                Some(following) if has_room && jobs.check_open().is_ok() => {
-                    batch = following;
+            match next_batch {
+                Some(next_batch) if has_room && jobs.check_open().is_ok() => {
+                    batch = next_batch;
                 }
                 _ => break Ok(()),
             }
         };
         drop(snapshot);
         match self.context.store.import(&mut rows)? {
-            Some(taken) => Err(self.violation(&self.context.store.snapshot()?, &taken)),
+            Some(duplicate) => Err(self.violation(&self.context.store.snapshot()?, &duplicate)),
             None => Ok((done, outcome)),
         }
     }
 
     /// Maps a batch into `rows` while it reads the next one. Returns the state after the batch, and the next batch.
-    fn gather(
+    fn map_batch(
         &mut self,
         tables: Tables,
         rows: &mut Import,
@@ -133,27 +133,27 @@ impl Indexer<'_> {
             has_more.then(|| Batch::read(snapshot, collection, next.clone()))
         };
         let map = || {
-            map_shares(view, index, &documents, threads, |rows, id, emissions| {
+            map_chunks(view, index, &documents, threads, |rows, id, emissions| {
                 put_rows(rows, tables, index, &id, &emissions);
             })
         };
         // This thread reads, because cached pages outlive the map threads and should not be in their allocator arenas.
-        let (shares, following) = thread::scope(|scope| {
+        let (chunks, next_batch) = thread::scope(|scope| {
             if threads == 1 {
                 return (map(), read());
             }
-            let (mapping, following) = (scope.spawn(map), read());
+            let (mapping, next_batch) = (scope.spawn(map), read());
             (
                 mapping.join().unwrap_or(Err(Error::InternalCommunication)),
-                following,
+                next_batch,
             )
         });
-        let (shares, following) = (shares?, following.transpose()?);
-        for share in shares {
-            rows.append(share);
+        let (chunks, next_batch) = (chunks?, next_batch.transpose()?);
+        for chunk in chunks {
+            rows.append(chunk);
         }
-        self.built(count);
-        Ok((next, following))
+        self.record_progress(count);
+        Ok((next, next_batch))
     }
 
     pub fn write_state(
@@ -175,17 +175,17 @@ impl Indexer<'_> {
     }
 
     /// Returns the error for a duplicate key in a bulk load, normally a unique key violation.
-    fn violation(&self, snapshot: &Snapshot, taken: &DuplicateKey) -> Error {
+    fn violation(&self, snapshot: &Snapshot, duplicate: &DuplicateKey) -> Error {
         let layout = self.index.layout;
         let is_entry = self
             .index
             .tables()
-            .is_ok_and(|tables| tables.entries == taken.table);
+            .is_ok_and(|tables| tables.entries == duplicate.table);
         if layout == Layout::NonUnique || !is_entry {
             return self.index.damaged_entry();
         }
-        let source = |value: &[u8]| layout.source(&taken.key, value);
-        match (source(&taken.first), source(&taken.second)) {
+        let source = |value: &[u8]| layout.source(&duplicate.key, value);
+        match (source(&duplicate.first), source(&duplicate.second)) {
             (Some(first), Some(second)) => self.index.unique_violation(snapshot, &second, &first),
             _ => self.index.damaged_entry(),
         }

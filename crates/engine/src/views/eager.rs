@@ -119,7 +119,7 @@ fn emissions(
     let view = context.schematic.view_by_name(&index.name)?;
     let mapped = map(view, &index.name, document);
     let emissions = mapped.inspect_err(|_| index.counters.add_error())?;
-    if let Some(reason) = emissions.excess(index.layout, &document.header.id) {
+    if let Some(reason) = emissions.key_limit_error(index.layout, &document.header.id) {
         let reason = format!("view `{}`: {reason}", index.name);
         return Err(bonsaidb_core::Error::limit_exceeded(reason).into());
     }
@@ -152,7 +152,7 @@ fn plan_end_state(
         // An unreadable document may have any of the keys.
         index
             .skipped
-            .expect_complete(plan, changes.tables, |_| true)?;
+            .check_complete(plan, changes.tables, |_| true)?;
     }
     changes.put_all_entries(plan, &mapped, &before)
 }

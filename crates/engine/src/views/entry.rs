@@ -99,7 +99,7 @@ impl Layout {
         let (mapping, is_list) = (&mappings[0], mappings.len() > 1);
         let block = compression
             .filter(|_| !is_list)
-            .and_then(|how| how.compress(&mapping.value));
+            .and_then(|codec| codec.compress(&mapping.value));
         if is_list || block.is_some() {
             bytes.extend_from_slice(&COMPRESSED);
         }

@@ -57,7 +57,7 @@ pub struct ViewIndex {
     /// Serializes all writers of the reduce tree, and of entries outside of transactions.
     pub(super) updates: SingleFlight,
     /// The last consistent snapshot of a lazy view.
-    pub(super) last: PinnedSnapshot,
+    pub(super) pinned: PinnedSnapshot,
     /// Set while a background refresh is queued.
     pub(super) is_queued: AtomicBool,
     /// The number of background catch-ups left until the next query.
@@ -149,7 +149,7 @@ impl ViewIndex {
             rebuilt: Latch::default(),
             current_before: AtomicU64::new(0),
             updates: SingleFlight::default(),
-            last: PinnedSnapshot::default(),
+            pinned: PinnedSnapshot::default(),
             is_queued: AtomicBool::new(false),
             catch_ups_left: AtomicU8::new(0),
             complete: AtomicBool::new(false),
@@ -214,15 +214,15 @@ impl ViewIndex {
     }
 
     /// Returns the oldest generation of tables that exists. A newer one is still being built.
-    pub(super) fn tables_where(&self, is_there: impl Fn(TableId) -> bool) -> Result<Tables> {
+    pub(super) fn tables_where(&self, exists: impl Fn(TableId) -> bool) -> Result<Tables> {
         let first = self
             .tables
             .ok_or_else(|| Error::from(store::Error::ReadOnly))?;
-        if self.policy.is_eager() || is_there(first.entries) {
+        if self.policy.is_eager() || exists(first.entries) {
             return Ok(first);
         }
         let rebuilt = self.rebuilt.lock();
-        let found = rebuilt.iter().find(|tables| is_there(tables.entries));
+        let found = rebuilt.iter().find(|tables| exists(tables.entries));
         Ok(found.copied().unwrap_or(first))
     }
 

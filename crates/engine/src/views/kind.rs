@@ -60,7 +60,7 @@ impl IndexKind for MapReduce {
                 Some(state)
                     if state.version == view.version()
                         && state.policy == policy
-                        && Description::of_view(view, schematic).reads_stored(
+                        && Description::of_view(view, schematic).matches_stored(
                             snapshot,
                             states,
                             &view_row(&key),
@@ -97,7 +97,7 @@ impl IndexKind for MapReduce {
         });
         for (entries, dirty_log) in pairs.collect::<Vec<_>>() {
             if plan
-                .get_guarded(dirty_log, &super::reduce_tree::MARK)?
+                .get_guarded(dirty_log, &super::reduce_tree::TRACKING_MARK)?
                 .is_some()
             {
                 entry.visit(|table, key, _| {

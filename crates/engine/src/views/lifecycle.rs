@@ -12,7 +12,7 @@ use crate::documents::changes::ChangePosition;
 use crate::index::Index;
 use crate::statistics::{BEHIND_MAX, ViewStatistics};
 use crate::tables::{count_rows, has_at_most};
-use crate::views::build::IMPORTED_MIN;
+use crate::views::build::BULK_LOAD_MIN;
 use crate::views::{ViewIndex, reduce, rescan};
 use crate::{Result, user_code};
 
@@ -32,7 +32,7 @@ impl Index for ViewIndex {
             && state.is_some_and(|state| {
                 state.cursor.scan_from.is_some() || state.format.is_outdated(self.kind)
             })
-            && !has_at_most(&snapshot, self.documents(context)?, IMPORTED_MIN)?)
+            && !has_at_most(&snapshot, self.documents(context)?, BULK_LOAD_MIN)?)
     }
 
     fn is_mostly_deleted(&self, context: &Context) -> Result<bool> {
@@ -45,10 +45,8 @@ impl Index for ViewIndex {
             return Ok(false);
         }
         let indexed = count_rows(&snapshot, self.tables()?.emitted, usize::MAX)?;
-        Ok(
-            indexed > IMPORTED_MIN
-                && has_at_most(&snapshot, self.documents(context)?, indexed / 2)?,
-        )
+        Ok(indexed > BULK_LOAD_MIN
+            && has_at_most(&snapshot, self.documents(context)?, indexed / 2)?)
     }
 
     fn catch_up(&self, context: &Context) -> Result<()> {
@@ -66,11 +64,11 @@ impl Index for ViewIndex {
     }
 
     fn release_before(&self, change_count: u64) {
-        self.last.release_before(change_count);
+        self.pinned.release_before(change_count);
     }
 
     fn close(&self) {
-        self.last.close();
+        self.pinned.close();
     }
 
     fn first_change_needed(&self, context: &Context) -> Result<Option<ChangePosition>> {
@@ -113,7 +111,7 @@ impl Index for ViewIndex {
     }
 
     fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics {
-        let behind = |snapshot| match self.state(snapshot)? {
+        let lag = |snapshot| match self.state(snapshot)? {
             Some(state) => state.cursor.documents_behind(
                 snapshot,
                 &self.name.collection,
@@ -123,9 +121,7 @@ impl Index for ViewIndex {
             None => Ok(0),
         };
         // Queries report read errors.
-        self.counters.statistics(
-            &self.name,
-            snapshot.and_then(|snapshot| behind(snapshot).ok()),
-        )
+        self.counters
+            .statistics(&self.name, snapshot.and_then(|snapshot| lag(snapshot).ok()))
     }
 }

@@ -20,9 +20,9 @@ use crate::views::{State, StoredView};
 /// The number of documents sampled at each end of the collection.
 const SAMPLES_PER_END: usize = 64;
 /// The number of evenly spaced samples between the ends.
-const SPREAD: u128 = 32;
+const INTERVALS: u128 = 32;
 /// The number of view keys whose first document is sampled, to catch rare enum variants.
-const KEYS: usize = 32;
+const SAMPLED_KEYS: usize = 32;
 
 impl Indexer<'_> {
     /// Compares the index with the map function, once after opening. Schedules a rescan and returns true if they
@@ -33,7 +33,7 @@ impl Indexer<'_> {
         if index.is_map_checked.load(Ordering::Acquire) || is_follower {
             return Ok(false);
         }
-        let (snapshot, state) = self.next()?;
+        let (snapshot, state) = self.read_state()?;
         let is_stale = (state.format.is_outdated(index.kind) && !context.options.read_only)
             || self.sample_differs(&snapshot, &state)?;
         if is_stale {
@@ -57,7 +57,7 @@ impl Indexer<'_> {
             description: None,
         };
         let compare = || {
-            let mut ids = spread_ids(snapshot, self.collection.documents)?;
+            let mut ids = sample_ids(snapshot, self.collection.documents)?;
             ids.extend(first_ids_of_keys(
                 snapshot,
                 index.tables()?.entries,
@@ -74,7 +74,7 @@ impl Indexer<'_> {
 }
 
 /// Returns the ids at both ends of a collection, and some between them.
-fn spread_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8>>> {
+fn sample_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8>>> {
     let take = |from: &[u8], direction, count| {
         let range = entry::bounds(from, None);
         first_keys(snapshot.range(documents, range, direction)?, count)
@@ -97,8 +97,8 @@ fn points_between(first: &[u8], last: &[u8]) -> Vec<Vec<u8>> {
             id.get(common + at).copied().unwrap_or(0)
         }))
     };
-    let (low, step) = (number(first), (number(last) - number(first)) / SPREAD);
-    (1..SPREAD)
+    let (low, step) = (number(first), (number(last) - number(first)) / INTERVALS);
+    (1..INTERVALS)
         .map(|n| [&first[..common], &(low + n * step).to_be_bytes()].concat())
         .collect()
 }
@@ -110,7 +110,7 @@ fn first_ids_of_keys(
     layout: Layout,
 ) -> Result<Vec<Vec<u8>>> {
     let (mut ids, mut from) = (Vec::new(), Vec::new());
-    while ids.len() < KEYS
+    while ids.len() < SAMPLED_KEYS
         && let Some(row) = snapshot.range_from(entries, &from)?.next()
     {
         let (key, value) = row?;

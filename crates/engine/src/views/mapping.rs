@@ -47,7 +47,7 @@ impl Emissions {
     }
 
     /// Returns a message if a key is too long to be indexed.
-    pub fn excess(&self, layout: Layout, id: &DocumentId) -> Option<String> {
+    pub fn key_limit_error(&self, layout: Layout, id: &DocumentId) -> Option<String> {
         let is_too_long = |key: &&[u8]| {
             key.len() > LONG_KEY_BYTES && layout.entry_key(key, id).len() > KEY_BYTES_MAX
         };
@@ -122,22 +122,22 @@ pub fn map_all(
     let view = context.schematic.view_by_name(&index.name)?;
     let threads = context.options.parallelization;
     let push = |mapped: &mut Vec<_>, id, emissions| mapped.push((id, emissions));
-    let shares = map_shares(view, index, documents, threads, push)?;
-    Ok(shares.into_iter().flatten().collect())
+    let chunks = map_chunks(view, index, documents, threads, push)?;
+    Ok(chunks.into_iter().flatten().collect())
 }
 
 /// Maps `documents` on up to `threads` threads, each with its own accumulator. Returns the accumulators in document
 /// order. The documents are borrowed, because freeing them on other threads would contend for the allocator.
-pub fn map_shares<T: Default + Send>(
+pub fn map_chunks<T: Default + Send>(
     view: &dyn view::Serialized,
     index: &ViewIndex,
     documents: &[Changed],
     threads: usize,
     add: impl Fn(&mut T, DocumentId, Emissions) + Sync,
 ) -> Result<Vec<T>> {
-    let map_share = |share: &[Changed]| {
+    let map_chunk = |chunk: &[Changed]| {
         let mut mapped = T::default();
-        for document in share {
+        for document in chunk {
             let emissions = map_changed(view, index, document)?;
             add(&mut mapped, document.id().clone(), emissions);
         }
@@ -147,14 +147,14 @@ pub fn map_shares<T: Default + Send>(
         .min(documents.len() / DOCUMENTS_PER_THREAD_MIN)
         .max(1);
     if threads == 1 {
-        return Ok(vec![map_share(documents)?]);
+        return Ok(vec![map_chunk(documents)?]);
     }
-    let share = documents.len().div_ceil(threads);
+    let chunk = documents.len().div_ceil(threads);
     thread::scope(|scope| {
-        let spawn = |share| scope.spawn(move || map_share(share));
-        let running = documents.chunks(share).map(spawn).collect::<Vec<_>>();
-        let join = |share: thread::ScopedJoinHandle<'_, _>| {
-            share.join().map_err(|_| Error::InternalCommunication)?
+        let spawn = |chunk| scope.spawn(move || map_chunk(chunk));
+        let running = documents.chunks(chunk).map(spawn).collect::<Vec<_>>();
+        let join = |chunk: thread::ScopedJoinHandle<'_, _>| {
+            chunk.join().map_err(|_| Error::InternalCommunication)?
         };
         running.into_iter().map(join).collect()
     })
@@ -177,7 +177,7 @@ fn map_changed(
                 contents: contents[..].into(),
             };
             match map(view, &index.name, &document) {
-                Ok(emissions) => match emissions.excess(index.layout, &header.id) {
+                Ok(emissions) => match emissions.key_limit_error(index.layout, &header.id) {
                     // One document must not block the indexing of all others.
                     Some(reason) => (header, Ok(reason)),
                     None => return Ok(emissions),

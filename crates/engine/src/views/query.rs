@@ -37,9 +37,9 @@ pub struct Query {
     order: Sort,
     limit: usize,
     /// Whether each range is a point lookup of its start key.
-    is_of_single_entries: bool,
+    is_point_lookup: bool,
     /// The entry at which a continued query resumes, and the number of its mappings to skip.
-    passed: Option<(Vec<u8>, u32)>,
+    resume_at: Option<(Vec<u8>, u32)>,
 }
 
 impl Query {
@@ -52,7 +52,7 @@ impl Query {
                 }
                 range.start.clone_from(&entry);
                 let has_more = range.end.as_ref().is_none_or(|end| *end > entry);
-                has_more && !self.is_of_single_entries
+                has_more && !self.is_point_lookup
             }),
             Sort::Descending => {
                 let end = [&entry[..], &[0]].concat(); // The smallest greater key.
@@ -64,17 +64,17 @@ impl Query {
                 });
             }
         }
-        self.passed = Some((entry, taken));
+        self.resume_at = Some((entry, taken));
     }
 
     /// Advances past `count` mappings, to the entry `next` in the first range.
-    fn pass(&mut self, count: usize, mut next: Vec<u8>) {
+    fn advance(&mut self, count: usize, mut next: Vec<u8>) {
         self.limit -= count;
         let Some(range) = self.ranges.front_mut() else {
             return;
         };
         match self.order {
-            Sort::Descending if !self.is_of_single_entries => {
+            Sort::Descending if !self.is_point_lookup => {
                 next.push(0); // The smallest greater key.
                 range.end = Some(next);
             }
@@ -105,8 +105,8 @@ impl ViewIndex {
             ranges: ranges.into(),
             order,
             limit: limit.map_or(usize::MAX, |limit| limit as usize),
-            is_of_single_entries: is_of_keys && self.layout == Layout::Unique,
-            passed: None,
+            is_point_lookup: is_of_keys && self.layout == Layout::Unique,
+            resume_at: None,
         })
     }
 
@@ -134,14 +134,14 @@ impl ViewIndex {
         }
         let mut next = None;
         self.visit(index, query, |mut mapping| {
-            if let Some(besides) = measure(&mut mapping)? {
+            if let Some(extra_bytes) = measure(&mut mapping)? {
                 // A page ends between entries, never within one.
                 let is_repeated = || {
                     found.last().is_some_and(|last: &Serialized| {
                         last.source.id == mapping.source.id && last.key == mapping.key
                     })
                 };
-                let bytes = length(&mapping) + besides;
+                let bytes = length(&mapping) + extra_bytes;
                 let fits = capacity.take(bytes) || (is_repeated() && capacity.force_take());
                 if !fits {
                     next = Some(self.layout.entry_key(&mapping.key, &mapping.source.id));
@@ -152,7 +152,7 @@ impl ViewIndex {
             Ok(continue_if(found.len() != limit))
         })?;
         if let Some(next) = next {
-            query.pass(found.len(), next);
+            query.advance(found.len(), next);
         }
         Ok(found)
     }
@@ -169,11 +169,11 @@ impl ViewIndex {
         let reader = &snapshot.documents;
         let documents = Documents { reader, collection };
         self.mappings(&snapshot.index, query, capacity, |mapping| {
-            let is_behind = mapping.source.revision == UNKNOWN
+            let may_be_stale = mapping.source.revision == UNKNOWN
                 && !snapshot.is_consistent
                 && !context.options.read_only;
             // A stale mapping gets no revision, so that a write which relies on it conflicts.
-            if is_behind
+            if may_be_stale
                 && let Ok(Some(document)) = documents.get(&mapping.source.id)
                 && !self.still_emits(context, &snapshot.index, document, mapping)?
             {
@@ -265,9 +265,9 @@ impl ViewIndex {
         query: &mut Query,
         mut each: impl FnMut(Serialized) -> Result<ControlFlow<()>>,
     ) -> Result<()> {
-        let (order, passed) = (query.order, query.passed.as_ref());
+        let (order, resume_at) = (query.order, query.resume_at.as_ref());
         let mut each = |key: &[u8], value: &[u8]| {
-            let mut skipped = passed
+            let mut skipped = resume_at
                 .filter(|(entry, _)| entry == key)
                 .map_or(0, |(_, taken)| *taken);
             self.layout
@@ -282,7 +282,7 @@ impl ViewIndex {
         let direction = direction(query.order);
         while let Some(range) = query.ranges.front_mut() {
             let mut flow = ControlFlow::Continue(());
-            if query.is_of_single_entries {
+            if query.is_point_lookup {
                 let key = mem::take(&mut range.start);
                 if let Some(value) = index.get(query.entries, &key)? {
                     flow = each(&key, &value)?;

@@ -9,7 +9,7 @@ use crate::Result;
 use crate::index::Batch;
 use crate::tables::{has_at_most, has_rows};
 use crate::views::State;
-use crate::views::build::IMPORTED_MIN;
+use crate::views::build::BULK_LOAD_MIN;
 use crate::views::index::Tables;
 use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
@@ -18,8 +18,8 @@ impl Indexer<'_> {
     /// Whether to rebuild in new tables: the index is not empty, and has or had many documents.
     pub(super) fn needs_shadow_build(&self, snapshot: &Snapshot) -> Result<bool> {
         Ok(has_rows(snapshot, self.index.tables()?.emitted)?
-            && !(has_at_most(snapshot, self.collection.documents, IMPORTED_MIN)?
-                && has_at_most(snapshot, self.index.tables()?.emitted, IMPORTED_MIN)?))
+            && !(has_at_most(snapshot, self.collection.documents, BULK_LOAD_MIN)?
+                && has_at_most(snapshot, self.index.tables()?.emitted, BULK_LOAD_MIN)?))
     }
 
     /// Rebuilds the index from a restarted `state`. Changes nothing if the disk cannot hold both generations.

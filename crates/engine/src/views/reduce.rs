@@ -73,7 +73,7 @@ impl<'a> Reduction<'a> {
             let _flight = self.index.updates.begin();
             maintainer(self.index, self.context)?
                 .discard(&self.context.store)
-                .map_err(|error| self.index.explain(error))?;
+                .map_err(|error| self.index.map_read_only(error))?;
             is_checked.store(true, Ordering::Release);
         }
     }
@@ -82,18 +82,18 @@ impl<'a> Reduction<'a> {
         let (maintainer, policy) = (maintainer(self.index, self.context)?, request.access_policy);
         let (index, reads) = (self.index, Reads::ReduceTree(&maintainer));
         index.with_snapshot(self.context, request, reads, |snapshot| {
-            let then = maintainer.of(self.index.tables_at(&snapshot.index)?);
+            let at_snapshot = maintainer.using(self.index.tables_at(&snapshot.index)?);
             if index.kind == ViewKind::Custom && index.reduce_state.checks.is_due() {
-                then.check_rereduce(&snapshot.index)?;
+                at_snapshot.check_rereduce(&snapshot.index)?;
             }
-            if let Some(reader) = then.reader(&snapshot.index)? {
+            if let Some(reader) = at_snapshot.reader(&snapshot.index)? {
                 return query(&reader);
             }
             let output = match self.query_in_plan(policy, &maintainer, query) {
                 Err(error) if error.is_refused_write() => None,
                 output => output?,
             };
-            output.map_or_else(|| query(&then.scanner(&snapshot.index)), Ok)
+            output.map_or_else(|| query(&at_snapshot.scanner(&snapshot.index)), Ok)
         })
     }
 
@@ -115,7 +115,7 @@ impl<'a> Reduction<'a> {
         }
         match self.index.updates.try_begin() {
             Some(_flight) => {
-                apply_dirty(self.context, &maintainer.of(self.index.tables()?), query).map(Some)
+                apply_dirty(self.context, &maintainer.using(self.index.tables()?), query).map(Some)
             }
             None => self.query_in_dry_run(maintainer, query),
         }
@@ -130,7 +130,7 @@ impl<'a> Reduction<'a> {
         let mut result = None;
         let aborted = self.context.store.derive::<(), Error>(|plan| {
             let maintainer =
-                maintainer.of(self.index.tables_where(|table| plan.has_table(table))?);
+                maintainer.using(self.index.tables_where(|table| plan.has_table(table))?);
             result = None;
             if maintainer.is_one_step_behind(plan)?
                 && maintainer.step(plan)?

@@ -17,6 +17,6 @@ pub(super) fn fill(reader: &impl Read, documents: TableId, source: &mut Header) 
     let read = &mut |stored: &[u8]| *revision = packed::revision(stored, id).unwrap_or(UNKNOWN);
     match reader.visit_value(documents, id, read).map_err(Error::from) {
         Err(error) if error.is_damaged_data() => Ok(true),
-        is_there => is_there,
+        exists => exists,
     }
 }

@@ -33,10 +33,10 @@ pub struct FlightGuard<'a> {
 }
 
 impl SingleFlight {
-    /// Runs `work`, or waits for the current flight and shares its result if `serves` accepts it.
+    /// Runs `work`, or waits for the current flight and shares its result if `is_fresh` accepts it.
     pub fn share(
         &self,
-        serves: impl Fn(&ViewSnapshot) -> bool,
+        is_fresh: impl Fn(&ViewSnapshot) -> bool,
         work: impl FnOnce() -> Result<ViewSnapshot>,
     ) -> Result<ViewSnapshot> {
         let mut flight = loop {
@@ -56,7 +56,7 @@ impl SingleFlight {
             }
             drop(state);
             match outcome {
-                Some(Ok(snapshot)) if serves(&snapshot) => return Ok(snapshot),
+                Some(Ok(snapshot)) if is_fresh(&snapshot) => return Ok(snapshot),
                 Some(Err(error)) => return Err(Error::Job(error)),
                 _ => {} // The result is too old, or the flight did other work.
             }

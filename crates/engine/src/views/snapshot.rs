@@ -22,7 +22,7 @@ use crate::views::ViewIndex;
 use crate::views::reduce_tree::TreeMaintainer;
 
 /// The number of background catch-ups of an `#[index]` after a query. For a longer bulk write, one rebuild is cheaper.
-const FOLLOWS: u8 = 16;
+const CATCH_UPS_MAX: u8 = 16;
 
 /// A snapshot of documents, and one of their index.
 #[derive(Clone, Debug)]
@@ -77,8 +77,8 @@ impl PinnedSnapshot {
             State::Pinned(last, _) => last.documents.index() <= snapshot.documents.index(),
         };
         if is_newer {
-            let kept = State::Pinned(snapshot.clone(), context.change_count());
-            let before = std::mem::replace(&mut *state, kept);
+            let pinned = State::Pinned(snapshot.clone(), context.change_count());
+            let before = std::mem::replace(&mut *state, pinned);
             drop(state); // Dropping a snapshot can be slow.
             drop(before);
         }
@@ -87,7 +87,7 @@ impl PinnedSnapshot {
     /// Releases the snapshot if it was pinned before `change_count`.
     pub fn release_before(&self, change_count: u64) {
         let mut state = self.0.lock();
-        if matches!(*state, State::Pinned(_, kept) if kept < change_count) {
+        if matches!(*state, State::Pinned(_, pinned) if pinned < change_count) {
             let before = std::mem::replace(&mut *state, State::None);
             drop(state);
             drop(before);
@@ -115,7 +115,7 @@ impl ViewIndex {
         let checked = if query.skip_unreadable {
             Ok(())
         } else {
-            self.skipped.expect_complete_at(self, context, &snapshot)
+            self.skipped.check_complete_at(self, context, &snapshot)
         };
         let output = checked.and_then(|()| run_query(&snapshot));
         drop(snapshot);
@@ -128,9 +128,9 @@ impl ViewIndex {
     fn record_query(&self) {
         if self.kind != ViewKind::Custom
             && !self.policy.is_eager()
-            && self.catch_ups_left.load(Ordering::Relaxed) != FOLLOWS
+            && self.catch_ups_left.load(Ordering::Relaxed) != CATCH_UPS_MAX
         {
-            self.catch_ups_left.store(FOLLOWS, Ordering::Relaxed);
+            self.catch_ups_left.store(CATCH_UPS_MAX, Ordering::Relaxed);
         }
     }
 
@@ -157,12 +157,12 @@ impl ViewIndex {
     /// Returns the current snapshot if it is consistent, and otherwise the pinned one. Without either, `UpdateAfter`
     /// refreshes first.
     fn last_consistent(&self, context: &Context, policy: AccessPolicy) -> Result<ViewSnapshot> {
-        let now = self.now(context)?;
+        let now = self.current_snapshot(context)?;
         if now.is_consistent {
-            self.last.replace(&now, context);
+            self.pinned.replace(&now, context);
             return Ok(now);
         }
-        if let Some(last) = self.last.get() {
+        if let Some(last) = self.pinned.get() {
             return Ok(last);
         }
         // If the refresh fails, the query still gets a stale result.
@@ -176,7 +176,7 @@ impl ViewIndex {
     }
 
     /// Returns the current snapshot of a lazy view.
-    pub(super) fn now(&self, context: &Context) -> Result<ViewSnapshot> {
+    pub(super) fn current_snapshot(&self, context: &Context) -> Result<ViewSnapshot> {
         // Loaded first, so that the snapshot contains the update that set it.
         let current_before = self.current_before.load(Ordering::Acquire);
         let snapshot = context.store.snapshot()?;
@@ -278,7 +278,7 @@ mod tests {
         }
 
         fn keeps(&self) -> bool {
-            self.view.last.get().is_some()
+            self.view.pinned.get().is_some()
         }
     }
 
@@ -361,13 +361,13 @@ mod tests {
     fn a_snapshot_from_before_a_refresh_is_not_current() {
         let world = world();
         let (context, view) = (&world.db, &world.view);
-        assert!(view.now(context).unwrap().is_consistent);
+        assert!(view.current_snapshot(context).unwrap().is_consistent);
         let is_sequence_the_same = |pushed: usize| {
             world.db.push([Note(1)]);
             let current_before = view.current_before.load(Ordering::Acquire);
             let before = context.store.snapshot().unwrap();
             assert_eq!(world.count_with(AccessPolicy::UpdateBefore), 1 + pushed);
-            let after = view.now(context).unwrap();
+            let after = view.current_snapshot(context).unwrap();
             assert!(after.is_consistent);
             assert!(!view.is_current(context, &before, current_before).unwrap());
             before.index() == after.index.index()
@@ -383,8 +383,8 @@ mod tests {
         let older = ViewSnapshot::of(context.store.snapshot().unwrap(), true);
         world.db.push([Note(1)]);
         assert_eq!(world.count_with(AccessPolicy::UpdateBefore), 2);
-        world.view.last.replace(&older, context);
-        let kept = world.view.last.get().unwrap();
-        assert!(kept.documents.index() > older.documents.index());
+        world.view.pinned.replace(&older, context);
+        let pinned = world.view.pinned.get().unwrap();
+        assert!(pinned.documents.index() > older.documents.index());
     }
 }

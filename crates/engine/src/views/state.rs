@@ -26,16 +26,16 @@ pub const LAZY_VIEWS_TABLE: &str = "views/lazy";
 pub const EAGER_VIEWS_TABLE: &str = "views/strict";
 
 const FORMAT: u8 = 6;
-const COMPARED: u8 = 7;
+const REVALIDATING: u8 = 7;
 const WITH_REVISIONS: u8 = 5;
 /// With one value for each key of a document.
 const DEDUPLICATED: u8 = 3;
 /// With skipped documents that are not listed.
 const UNLISTED: u8 = 4;
 /// With a position in an obsolete change log.
-const FORMER: u8 = 2;
+const OLD_LOG: u8 = 2;
 /// With table ids as well.
-const FIRST: u8 = 1;
+const WITH_TABLE_IDS: u8 = 1;
 
 /// The state of one view's index.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub enum EntryFormat {
     WithRevisions,
     Current,
     /// The current format, during a comparison with a new document version. Only differences are written.
-    Compared,
+    Revalidating,
 }
 
 impl EntryFormat {
@@ -104,7 +104,7 @@ impl State {
             EntryFormat::Deduplicated => DEDUPLICATED,
             EntryFormat::WithRevisions => WITH_REVISIONS,
             EntryFormat::Current => FORMAT,
-            EntryFormat::Compared => COMPARED,
+            EntryFormat::Revalidating => REVALIDATING,
         }];
         bytes.extend_from_slice(&self.version.to_le_bytes());
         bytes.push(match self.policy {
@@ -123,8 +123,8 @@ impl State {
         let (policy, rest) = rest.split_first()?;
         let (generation, rest) = rest.split_first_chunk()?;
         let mut rest = match *format {
-            FORMAT | COMPARED | WITH_REVISIONS | DEDUPLICATED | UNLISTED | FORMER => rest,
-            FIRST => rest.get(16..)?,
+            FORMAT | REVALIDATING | WITH_REVISIONS | DEDUPLICATED | UNLISTED | OLD_LOG => rest,
+            WITH_TABLE_IDS => rest.get(16..)?,
             _ => return None,
         };
         let mut scan_from = IndexProgress::split_scan_position(&mut rest)?;
@@ -134,7 +134,7 @@ impl State {
             2 => ViewUpdatePolicy::Unique,
             _ => return None,
         };
-        let next_change = if *format > FORMER {
+        let next_change = if *format > OLD_LOG {
             if *format == UNLISTED {
                 scan_from = Some(Vec::new());
             }
@@ -155,8 +155,8 @@ impl State {
                 next_change,
             },
             format: match *format {
-                COMPARED if is_scanning => EntryFormat::Compared,
-                FORMAT | COMPARED => EntryFormat::Current,
+                REVALIDATING if is_scanning => EntryFormat::Revalidating,
+                FORMAT | REVALIDATING => EntryFormat::Current,
                 WITH_REVISIONS => EntryFormat::WithRevisions,
                 _ => EntryFormat::Deduplicated,
             },
@@ -204,9 +204,9 @@ mod tests {
             };
             let bytes_before = [&[UNLISTED], &bytes[1..]].concat();
             assert_eq!(State::decode(&bytes_before).unwrap(), unlisted);
-            let former = [&[FORMER], &bytes[1..bytes.len() - 8]].concat();
+            let former = [&[OLD_LOG], &bytes[1..bytes.len() - 8]].concat();
             assert_eq!(State::decode(&former).unwrap(), state);
-            let first = [&[FIRST], &former[1..14], &[7; 16], &former[14..]].concat();
+            let first = [&[WITH_TABLE_IDS], &former[1..14], &[7; 16], &former[14..]].concat();
             assert_eq!(State::decode(&first).unwrap(), state);
         }
     }
@@ -224,7 +224,7 @@ mod tests {
             format: EntryFormat::Deduplicated,
         };
         let bytes = state.encode();
-        let former = [&[FORMER], &bytes[1..bytes.len() - 8], b"id"].concat();
+        let former = [&[OLD_LOG], &bytes[1..bytes.len() - 8], b"id"].concat();
         assert_eq!(
             State::decode(&former).unwrap().cursor.scan_from,
             Some(Vec::new())

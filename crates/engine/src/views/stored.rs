@@ -10,7 +10,7 @@ use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 
 use crate::Result;
-use crate::description::{Description, show_ids, view_row};
+use crate::description::{Description, format_ids, view_row};
 use crate::index::StoredIndex;
 use crate::tables::{scan, table_name};
 use crate::views::entry::Layout;
@@ -133,7 +133,7 @@ impl StoredIndex for StoredView {
         let found = self.differences(snapshot, schematic, progress)?;
         let collection = &self.name.collection;
         for (difference, (count, first)) in found.documents {
-            let id = show_ids(snapshot, collection, &first, count);
+            let id = format_ids(snapshot, collection, &first, count);
             let what = match difference {
                 Difference::Unreadable => {
                     format!("the emitted keys of document {id} cannot be read")
@@ -147,7 +147,7 @@ impl StoredIndex for StoredView {
                 Difference::Deleted => {
                     format!("there are entries of document {id}, which is deleted")
                 }
-                Difference::Mapped => {
+                Difference::MapMismatch => {
                     format!("the map function emits something else for document {id}")
                 }
             };
@@ -160,7 +160,7 @@ impl StoredIndex for StoredView {
             problems.push(detail.to_owned());
         }
         for (header, _) in self.skipped(snapshot)? {
-            let id = show_ids(snapshot, collection, &header.id, 1);
+            let id = format_ids(snapshot, collection, &header.id, 1);
             problems.push(format!("document {id} cannot be read, and is left out; `unreadable_documents` has the reason"));
         }
         Ok(())

@@ -81,7 +81,7 @@ pub struct ViewDefinition {
     policy: ViewUpdatePolicy,
     description: Description,
     /// Whether a new document version updates the entries in place. Followers would not notice that for an eager view.
-    is_compared: bool,
+    updates_in_place: bool,
 }
 
 impl ViewDefinition {
@@ -93,7 +93,7 @@ impl ViewDefinition {
             version: view.version(),
             policy: view.update_policy(),
             description: Description::of_view(view, schematic),
-            is_compared: view.kind() != ViewKind::Custom
+            updates_in_place: view.kind() != ViewKind::Custom
                 && !(is_replicated && view.update_policy().is_eager()),
         });
         views
@@ -106,23 +106,23 @@ impl ViewDefinition {
         let generation = match stored {
             Some(state) if state.version == self.version && state.policy == self.policy => {
                 let row = view_row(&State::key(&self.name));
-                if self.description.reads_stored(plan, states, &row)? {
+                if self.description.matches_stored(plan, states, &row)? {
                     return Ok(state);
                 }
-                let documents =
-                    Description::read(plan, states, &row)?.and_then(|stored| stored.documents);
-                let otherwise = Description {
-                    documents,
+                let document_version = Description::read(plan, states, &row)?
+                    .and_then(|stored| stored.document_version);
+                let with_old_version = Description {
+                    document_version,
                     ..self.description.clone()
                 };
-                if self.is_compared
+                if self.updates_in_place
                     && state.format == EntryFormat::Current
                     && state.cursor.scan_from.is_none()
-                    && otherwise.reads_stored(plan, states, &row)?
+                    && with_old_version.matches_stored(plan, states, &row)?
                 {
                     return Ok(State {
                         cursor: IndexProgress::restart(plan.index()),
-                        format: EntryFormat::Compared,
+                        format: EntryFormat::Revalidating,
                         ..state
                     });
                 }
@@ -164,8 +164,8 @@ pub fn update(plan: &mut Plan<'_>, views: &[ViewDefinition], scope: Scope) -> Re
     let mut wanted_tables = HashSet::new();
     for view in views {
         let key = State::key(&view.name);
-        let is_here = view.policy.is_eager() == (scope == Scope::Replicated);
-        let state = if is_here {
+        let is_in_scope = view.policy.is_eager() == (scope == Scope::Replicated);
+        let state = if is_in_scope {
             let stored = State::read(plan, states, &key)?;
             let state = view.state(plan, states, stored.clone())?;
             if stored.as_ref() != Some(&state) {

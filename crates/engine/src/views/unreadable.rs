@@ -112,8 +112,8 @@ impl SkippedDocuments {
         context: &Context,
         snapshot: &Snapshot,
     ) -> Result<bool> {
-        let is_the_leaders = index.policy.is_eager() && !context.store.takes_writes();
-        if context.options.read_only || is_the_leaders || self.was_retried.load(Ordering::Acquire) {
+        let is_follower = index.policy.is_eager() && !context.store.takes_writes();
+        if context.options.read_only || is_follower || self.was_retried.load(Ordering::Acquire) {
             return Ok(false);
         }
         let has_any = has_rows(snapshot, index.tables_at(snapshot)?.skipped)?;
@@ -124,25 +124,25 @@ impl SkippedDocuments {
         Ok(has_any)
     }
 
-    fn is_certain(&self) -> bool {
+    fn is_known_empty(&self) -> bool {
         self.was_empty.load(Ordering::Acquire) && !self.has_skipped.load(Ordering::Acquire)
     }
 
     /// Fails with [`core::Error::IncompleteView`] if the index of `snapshot` lacks documents.
-    pub(super) fn expect_complete_at(
+    pub(super) fn check_complete_at(
         &self,
         index: &ViewIndex,
         context: &Context,
         snapshot: &ViewSnapshot,
     ) -> Result<()> {
-        if self.is_certain() {
+        if self.is_known_empty() {
             return Ok(());
         }
         let documents = index.documents(context)?;
         let mut is_empty = true;
         // A stale index may list documents that have been repaired since.
         let tables = index.tables_at(&snapshot.index)?;
-        self.expect_complete(&snapshot.index, tables, |header| {
+        self.check_complete(&snapshot.index, tables, |header| {
             is_empty = false;
             snapshot.is_consistent || skipped::is_unchanged(&snapshot.documents, documents, header)
         })?;
@@ -153,13 +153,13 @@ impl SkippedDocuments {
     }
 
     /// Fails if `reader` lists a skipped document for which `counts` is true.
-    pub(super) fn expect_complete(
+    pub(super) fn check_complete(
         &self,
         reader: &impl Read,
         tables: Tables,
         mut counts: impl FnMut(&Header) -> bool,
     ) -> Result<()> {
-        if self.is_certain() || tables.skipped == ABSENT {
+        if self.is_known_empty() || tables.skipped == ABSENT {
             return Ok(());
         }
         let (mut count, mut documents) = (0, Vec::new());
@@ -200,7 +200,7 @@ impl Indexer<'_> {
         let (index, context) = (self.index, self.context);
         let mut from = Some(Vec::new());
         while let Some(first) = from {
-            let (snapshot, state) = self.next()?;
+            let (snapshot, state) = self.read_state()?;
             if !index.skipped.needs_retry(index, context, &snapshot)? {
                 return Ok(());
             }

@@ -56,7 +56,7 @@ impl<'a> Indexer<'a> {
 
     /// Builds an eager view.
     fn build(mut self) -> Result<()> {
-        let (snapshot, state) = self.next()?;
+        let (snapshot, state) = self.read_state()?;
         let store = &self.context.store;
         if state.cursor.scan_from.is_some()
             && !self.context.options.read_only
@@ -77,7 +77,7 @@ impl<'a> Indexer<'a> {
         drop(snapshot);
         self.retry_skipped()?;
         loop {
-            let (snapshot, state) = self.next()?;
+            let (snapshot, state) = self.read_state()?;
             if state.cursor.scan_from.is_some() {
                 self.build_step(snapshot, state)?;
             } else if !self.rescan_if_stale()? {
@@ -119,12 +119,13 @@ impl<'a> Indexer<'a> {
         self.retry_skipped()?;
         let mut is_first = true;
         loop {
-            let (snapshot, state) = self.next()?;
+            let (snapshot, state) = self.read_state()?;
             let collection = self.collection;
-            let may_renew = std::mem::take(&mut is_first);
+            let may_rebuild = std::mem::take(&mut is_first);
             if let Some(from) = &state.cursor.scan_from {
-                let may_renew = may_renew && state.format != super::state::EntryFormat::Compared;
-                if may_renew && from.is_empty() && self.needs_shadow_build(&snapshot)? {
+                let may_rebuild =
+                    may_rebuild && state.format != super::state::EntryFormat::Revalidating;
+                if may_rebuild && from.is_empty() && self.needs_shadow_build(&snapshot)? {
                     drop(snapshot); // The snapshot would pin disk space.
                     self.rebuild(state)?;
                 } else {
@@ -133,7 +134,7 @@ impl<'a> Indexer<'a> {
                 continue;
             }
             let batch = Batch::read(&snapshot, collection, state.clone())?;
-            if may_renew && !batch.is_last && is_rebuild_cheaper(&snapshot, collection, &state)? {
+            if may_rebuild && !batch.is_last && is_rebuild_cheaper(&snapshot, collection, &state)? {
                 drop(batch);
                 let state = state.rescan(&snapshot);
                 if self.needs_shadow_build(&snapshot)? {
@@ -158,7 +159,7 @@ impl<'a> Indexer<'a> {
     }
 
     /// Returns the snapshot and state for the next batch. Fails if the storage is closing.
-    pub fn next(&self) -> Result<(Snapshot, State)> {
+    pub fn read_state(&self) -> Result<(Snapshot, State)> {
         self.context.check_open()?;
         let snapshot = self.context.store.snapshot()?;
         let state = self.index.state(&snapshot)?;
@@ -186,7 +187,7 @@ impl<'a> Indexer<'a> {
         let with_reduce_tree = maintainer.is_some_and(|maintainer| {
             let written = context.store.derive(|plan| {
                 write(plan)?;
-                maintainer.of(tables).advance(plan)
+                maintainer.using(tables).advance(plan)
             });
             written.is_ok()
         });
@@ -202,7 +203,7 @@ impl<'a> Indexer<'a> {
     }
 
     /// Counts and reports documents indexed by a build.
-    pub fn built(&mut self, documents: u64) {
+    pub fn record_progress(&mut self, documents: u64) {
         self.context.count_changes(documents);
         self.documents += documents;
         self.report(false);
@@ -241,12 +242,12 @@ impl ViewIndex {
     ) -> Result<ViewSnapshot> {
         let has_reduce_tree = |snapshot: &ViewSnapshot| match maintainer {
             Some(maintainer) => {
-                let maintainer = maintainer.of(self.tables_at(&snapshot.index)?);
+                let maintainer = maintainer.using(self.tables_at(&snapshot.index)?);
                 Ok::<_, Error>(maintainer.reader(&snapshot.index)?.is_some())
             }
             None => Ok(true),
         };
-        let now = self.now(context)?;
+        let now = self.current_snapshot(context)?;
         if now.is_consistent
             && self.is_map_checked.load(Ordering::Acquire)
             && has_reduce_tree(&now)?
@@ -262,19 +263,22 @@ impl ViewIndex {
         let refreshed = self.updates.share(
             |other| other.documents.index() >= needed && has_reduce_tree(other).unwrap_or(false),
             || {
-                let now = was_consistent.then(|| self.now(context)).transpose()?;
+                let now = was_consistent
+                    .then(|| self.current_snapshot(context))
+                    .transpose()?;
                 let mut snapshot = Indexer::new(self, context, &mut reporter)
                     .and_then(|indexer| {
                         indexer.refresh(now.filter(|now| now.is_consistent), maintainer)
                     })
-                    .map_err(|error| self.explain(error))?;
+                    .map_err(|error| self.map_read_only(error))?;
                 if let Some(maintainer) = maintainer
                     && !has_reduce_tree(&snapshot)?
                 {
-                    tree_result = apply_dirty(context, &maintainer.of(self.tables()?), &|_| Ok(()));
+                    tree_result =
+                        apply_dirty(context, &maintainer.using(self.tables()?), &|_| Ok(()));
                     snapshot.index = context.store.snapshot()?;
                 }
-                self.last.replace(&snapshot, context);
+                self.pinned.replace(&snapshot, context);
                 Ok(snapshot)
             },
         )?;
@@ -312,7 +316,7 @@ impl ViewIndex {
             return Ok(());
         }
         let built = Indexer::new(self, context, &mut reporter).and_then(Indexer::build);
-        built.map_err(|error| self.explain(error))
+        built.map_err(|error| self.map_read_only(error))
     }
 
     /// Blocks builds of an eager view. Returns `None` if one is running.
@@ -326,7 +330,7 @@ impl ViewIndex {
     }
 
     /// Maps a read-only error to [`Error::OutdatedView`].
-    pub(super) fn explain(&self, error: Error) -> Error {
+    pub(super) fn map_read_only(&self, error: Error) -> Error {
         match error {
             Error::Store(store::Error::ReadOnly) => Error::OutdatedView {
                 view: self.name.clone(),

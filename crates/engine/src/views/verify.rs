@@ -17,7 +17,7 @@ use bonsaidb_store::{self as store, Read, Scope, Snapshot, TableId};
 
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{Packing, changes, packed};
-use crate::tables::{changes_name, continue_if, scan, table_name};
+use crate::tables::{change_log_table, continue_if, scan, table_name};
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map};
@@ -57,7 +57,7 @@ pub enum Difference {
     /// It is deleted, but has entries.
     Deleted,
     /// The map function emits something else.
-    Mapped,
+    MapMismatch,
 }
 
 impl Differences {
@@ -90,14 +90,14 @@ impl StoredView {
         read: &mut dyn FnMut(u64),
     ) -> Result<Differences> {
         let mut verifier = self.verifier(snapshot)?;
-        verifier.emitted(read)?;
+        verifier.check_emitted(read)?;
         let view = schematic.and_then(|schematic| schematic.view_by_name(&self.name).ok());
         let view = view.filter(|view| {
             view.version() == self.state.version && view.update_policy() == self.state.policy
         });
         if let Some(view) = view {
-            verifier.mapped(view, read)?;
-            verifier.reduce_tree(view)?;
+            verifier.remap_all(view, read)?;
+            verifier.check_reduce_tree(view)?;
         }
         Ok(verifier.found)
     }
@@ -110,17 +110,17 @@ impl StoredView {
         ids: &BTreeSet<Vec<u8>>,
     ) -> Result<bool> {
         let mut verifier = self.verifier(snapshot)?;
-        let packing = Packing::to_read(snapshot, &self.name.collection);
+        let packing = Packing::for_reading(snapshot, &self.name.collection);
         let mut bytes = 0;
         for id in ids {
             if bytes < BYTES_MAX
-                && verifier.is_done(id)
+                && verifier.is_scanned(id)
                 && let Some(value) = snapshot.get(verifier.documents, id)?
             {
                 let document =
                     packed::document(snapshot, &packing, &value, DocumentId::try_from(&id[..])?)?;
                 bytes += document.contents.len();
-                verifier.map(view, document)?;
+                verifier.remap(view, document)?;
             }
         }
         Ok(!verifier.found.documents.is_empty())
@@ -146,11 +146,11 @@ impl StoredView {
         })
     }
 
-    /// Calls `look` with each indexed id. Does nothing for a stale index, which may list deleted documents.
-    pub fn each_document(
+    /// Calls `visit` with each indexed id. Does nothing for a stale index, which may list deleted documents.
+    pub fn visit_indexed_ids(
         &self,
         snapshot: &Snapshot,
-        look: &mut dyn FnMut(&[u8]) -> Result<()>,
+        visit: &mut dyn FnMut(&[u8]) -> Result<()>,
     ) -> Result<()> {
         let Some(tables) = Tables::find(snapshot, &self.name, &self.state) else {
             return Ok(());
@@ -159,12 +159,12 @@ impl StoredView {
             return Ok(());
         }
         let mut rows = scan(snapshot, tables.emitted)?;
-        rows.visit(|id, _| look(id).map(ControlFlow::Continue))
+        rows.visit(|id, _| visit(id).map(ControlFlow::Continue))
     }
 
     /// Returns up to [`CHANGED_MAX`] documents that have changed since they were indexed.
     fn changed(&self, snapshot: &Snapshot) -> Result<BTreeSet<Vec<u8>>> {
-        let table = snapshot.find_table(&changes_name(&self.name.collection), Scope::Node);
+        let table = snapshot.find_table(&change_log_table(&self.name.collection), Scope::Node);
         let mut changed = BTreeSet::new();
         if let Some(table) = table.filter(|_| !self.state.policy.is_eager()) {
             changes::visit(snapshot, table, self.state.cursor.next_change, |_, id| {
@@ -178,32 +178,32 @@ impl StoredView {
 
 impl Verifier<'_> {
     /// Whether a document with this id is indexed, if the view is being built.
-    fn is_done(&self, id: &[u8]) -> bool {
+    fn is_scanned(&self, id: &[u8]) -> bool {
         self.view.state.cursor.has_scanned(id)
     }
 
     /// Compares the reverse index with the entries and the documents.
-    fn emitted(&mut self, read: &mut dyn FnMut(u64)) -> Result<()> {
+    fn check_emitted(&mut self, read: &mut dyn FnMut(u64)) -> Result<()> {
         let mut count = 0;
         let mut rows = scan(self.snapshot, self.tables.emitted)?;
         rows.visit_all(|id, row| {
             read(1);
             // The checksum pass reports damaged rows.
             if let Ok(row) = row
-                && self.is_done(id)
+                && self.is_scanned(id)
             {
-                count += self.emitted_row(id, row)?;
+                count += self.check_emitted_row(id, row)?;
             }
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
         if self.view.state.cursor.scan_from.is_none() {
-            self.surplus(count, read)?;
+            self.check_surplus(count, read)?;
         }
         Ok(())
     }
 
     /// Returns the number of the document's entries.
-    fn emitted_row(&mut self, id: &[u8], row: &[u8]) -> Result<u64> {
+    fn check_emitted_row(&mut self, id: &[u8], row: &[u8]) -> Result<u64> {
         let document = DocumentId::try_from(id)?;
         let Some(keys) = emitted::decode(row) else {
             self.found.add(Difference::Unreadable, id)?;
@@ -248,7 +248,7 @@ impl Verifier<'_> {
     }
 
     /// Looks for entries that no document emitted, if there are more than `expected`.
-    fn surplus(&mut self, expected: u64, read: &mut dyn FnMut(u64)) -> Result<()> {
+    fn check_surplus(&mut self, expected: u64, read: &mut dyn FnMut(u64)) -> Result<()> {
         let mut count = 0;
         let mut entries = scan(self.snapshot, self.tables.entries)?;
         entries.visit_all(|_, _| {
@@ -279,10 +279,10 @@ impl Verifier<'_> {
     }
 
     /// Compares the index with the output of the map function.
-    fn mapped(&mut self, view: &dyn view::Serialized, read: &mut dyn FnMut(u64)) -> Result<()> {
-        let packing = Packing::to_read(self.snapshot, &self.view.name.collection);
+    fn remap_all(&mut self, view: &dyn view::Serialized, read: &mut dyn FnMut(u64)) -> Result<()> {
+        let packing = Packing::for_reading(self.snapshot, &self.view.name.collection);
         scan(self.snapshot, self.documents)?.visit_all(|id, value| {
-            if !self.is_done(id) {
+            if !self.is_scanned(id) {
                 return Ok(ControlFlow::Break(()));
             }
             let document = value
@@ -290,13 +290,13 @@ impl Verifier<'_> {
                 .and_then(|value| packed::document(self.snapshot, &packing, value, id.try_into()?));
             if !document.as_ref().is_err_and(Error::is_damaged_value) {
                 read(1);
-                self.map(view, document?)?;
+                self.remap(view, document?)?;
             }
             Ok(ControlFlow::Continue(()))
         })
     }
 
-    fn map(&mut self, view: &dyn view::Serialized, document: OwnedDocument) -> Result<()> {
+    fn remap(&mut self, view: &dyn view::Serialized, document: OwnedDocument) -> Result<()> {
         let document = BorrowedDocument {
             header: document.header,
             contents: document.contents.into(),
@@ -348,8 +348,8 @@ impl Verifier<'_> {
                 map(view, &self.view.name, &document).is_ok_and(|again| values(&again) != first)
             });
         }
-        if !is_same && (self.changed.is_empty() || self.is_of(&document, &keys)) {
-            self.found.add(Difference::Mapped, id)?;
+        if !is_same && (self.changed.is_empty() || self.indexes_revision(&document, &keys)) {
+            self.found.add(Difference::MapMismatch, id)?;
         }
         Ok(())
     }
@@ -363,7 +363,7 @@ impl Verifier<'_> {
     }
 
     /// Whether the entries under `keys` are of this revision of the document.
-    fn is_of(&self, document: &BorrowedDocument<'_>, keys: &[&[u8]]) -> bool {
+    fn indexes_revision(&self, document: &BorrowedDocument<'_>, keys: &[&[u8]]) -> bool {
         let id = &document.header.id;
         keys.first().is_some_and(|key| {
             let entry = self.layout.entry_key(key, id);
@@ -373,7 +373,7 @@ impl Verifier<'_> {
         })
     }
 
-    fn reduce_tree(&mut self, view: &dyn view::Serialized) -> Result<()> {
+    fn check_reduce_tree(&mut self, view: &dyn view::Serialized) -> Result<()> {
         let dirty_log = DirtyLog {
             tables: self.tables,
             is_eager: self.view.state.policy.is_eager(),

@@ -166,7 +166,7 @@ impl<'a> EntryWriter<'a> {
             let is_compared = !is_new
                 && (self.rewrites
                     || kind != ViewKind::Custom
-                    || self.tracking != Tracking::Nothing);
+                    || self.tracking != Tracking::Disabled);
             let stored = match is_compared.then(|| plan.get(self.tables.entries, &entry.key)) {
                 None | Some(Err(store::Error::Damaged { .. })) => None,
                 Some(stored) => stored?,
@@ -188,7 +188,7 @@ impl<'a> EntryWriter<'a> {
                         .unique_violation(plan, &mappings[0].source, &holder));
                 }
             }
-            if self.tracking != Tracking::Nothing {
+            if self.tracking != Tracking::Disabled {
                 // A new revision with the same value changes no reduction.
 
                 let values = stored
@@ -209,7 +209,7 @@ impl<'a> EntryWriter<'a> {
     fn record_dirty(&mut self, plan: &mut Plan<'_>, entry: &[u8], delta: i64) {
         if let Tracking::Counted(_) = self.tracking {
             self.counts.add(entry, delta);
-        } else if self.tracking != Tracking::Nothing {
+        } else if self.tracking != Tracking::Disabled {
             self.dirty_log.record(plan, self.tracking, entry);
             self.dirty_count += 1;
         }

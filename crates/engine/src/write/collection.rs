@@ -100,17 +100,17 @@ impl<'a> CollectionPlanner<'a> {
                             .next(plan, self.collection, self.context.store.is_replicated())?
                     }
                 };
-                match self.stored(plan, &id)? {
+                match self.read_row(plan, &id)? {
                     Some(stored) => Err(self.conflict(id, &stored)?),
                     None => self.insert(plan, id, first()?, contents),
                 }
             }
             Command::Update { header, contents } => {
-                let stored = self.stored_or_missing(plan, &header.id)?;
-                self.expect_revision(&header.id, &stored, &header.revision)?;
+                let stored = self.read_existing(plan, &header.id)?;
+                self.check_revision(&header.id, &stored, &header.revision)?;
                 self.replace(plan, header.id.clone(), &stored, first()?, contents)
             }
-            Command::Overwrite { id, contents } => match self.stored(plan, id) {
+            Command::Overwrite { id, contents } => match self.read_row(plan, id) {
                 Err(error) if error.is_damaged_value() => {
                     self.record_before_image(plan, id, Err(error))?;
                     let overflow = self.collection.packing.overflow;
@@ -123,8 +123,8 @@ impl<'a> CollectionPlanner<'a> {
                 },
             },
             Command::Delete { header } => {
-                let stored = self.stored_or_missing(plan, &header.id)?;
-                self.expect_revision(&header.id, &stored, &header.revision)?;
+                let stored = self.read_existing(plan, &header.id)?;
+                self.check_revision(&header.id, &stored, &header.revision)?;
                 self.delete(plan, &header.id, &stored)?;
                 Ok(OperationResult::DocumentDeleted {
                     collection: self.collection.name.clone(),
@@ -132,9 +132,9 @@ impl<'a> CollectionPlanner<'a> {
                 })
             }
             Command::Check { id, revision } => {
-                let stored = self.stored_or_missing(plan, id)?;
+                let stored = self.read_existing(plan, id)?;
                 if let Some(revision) = revision {
-                    self.expect_revision(id, &stored, revision)?;
+                    self.check_revision(id, &stored, revision)?;
                 }
                 Ok(OperationResult::Success)
             }
@@ -151,8 +151,8 @@ impl<'a> CollectionPlanner<'a> {
         let Some(seen) = snapshot.get(self.collection.documents, id)? else {
             return Ok(false);
         };
-        let stored = self.stored_or_missing(plan, id)?;
-        self.expect_revision(id, &stored, &packed::revision(&seen, id)?)?;
+        let stored = self.read_existing(plan, id)?;
+        self.check_revision(id, &stored, &packed::revision(&seen, id)?)?;
         self.delete(plan, id, &stored)?;
         Ok(true)
     }
@@ -173,18 +173,18 @@ impl<'a> CollectionPlanner<'a> {
     }
 
     /// Reads a document row, and adds it to the read set.
-    fn stored(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Option<Vec<u8>>> {
+    fn read_row(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Option<Vec<u8>>> {
         Ok(plan.get_guarded(self.collection.documents, id)?)
     }
 
-    fn stored_or_missing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Vec<u8>> {
-        self.stored(plan, id)?.ok_or_else(|| {
+    fn read_existing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Vec<u8>> {
+        self.read_row(plan, id)?.ok_or_else(|| {
             let collection = self.collection.name.clone();
             core::Error::DocumentNotFound(collection, Box::new(id.clone())).into()
         })
     }
 
-    fn expect_revision(&self, id: &DocumentId, stored: &[u8], expected: &Revision) -> Result<()> {
+    fn check_revision(&self, id: &DocumentId, stored: &[u8], expected: &Revision) -> Result<()> {
         if packed::revision(stored, id)? == *expected {
             Ok(())
         } else {
@@ -207,7 +207,7 @@ impl<'a> CollectionPlanner<'a> {
         first: Revision,
         contents: &[u8],
     ) -> Result<OperationResult> {
-        self.ids.note(plan, self.collection, &id)?;
+        self.ids.record_insert(plan, self.collection, &id)?;
         self.record_before_image(plan, &id, Ok(None))?;
         self.store(plan, id, first, contents, 0)
     }
@@ -295,7 +295,7 @@ impl<'a> CollectionPlanner<'a> {
             Ok(document.transpose()?.map(|found| found.contents.into_vec()))
         });
         let key = key_of(&self.collection.name.encoded(), id);
-        history::note(before_images, &key, contents)
+        history::record(before_images, &key, contents)
     }
 
     /// Adds the document to the change log.

@@ -84,8 +84,8 @@ impl<'a> TransactionPlanner<'a> {
 
     /// Returns the position of a collection in this transaction, adding it if needed.
     fn position(&mut self, name: &CollectionName) -> Result<u32> {
-        let is_it = |one: &CollectionPlanner<'_>| one.collection.name == *name;
-        let position = if let Some(position) = self.collections.iter().rposition(is_it) {
+        let has_name = |one: &CollectionPlanner<'_>| one.collection.name == *name;
+        let position = if let Some(position) = self.collections.iter().rposition(has_name) {
             position
         } else {
             let collection = self.writer.context.collection(name)?;
@@ -105,7 +105,7 @@ impl<'a> TransactionPlanner<'a> {
     }
 
     /// Adds a changed document to the log record.
-    fn note(&mut self, collection: u32, id: &DocumentId, is_deleted: bool) {
+    fn record_change(&mut self, collection: u32, id: &DocumentId, is_deleted: bool) {
         let documents = self.collections[collection as usize].collection.documents;
         self.record.push(documents, id, is_deleted);
         self.changed += 1;
@@ -135,10 +135,10 @@ impl<'a> TransactionPlanner<'a> {
                         }
                         .into());
                     }
-                    self.note(step.collection, &header.id, false);
+                    self.record_change(step.collection, &header.id, false);
                 }
                 OperationResult::DocumentDeleted { id, .. } => {
-                    self.note(step.collection, id, true);
+                    self.record_change(step.collection, id, true);
                 }
             }
             results.push(result);
@@ -157,7 +157,7 @@ impl<'a> TransactionPlanner<'a> {
         self.submit(Some(&[]), WaitPolicy::Block, |writes, plan| {
             for id in ids {
                 if writes.collections[position as usize].delete_as_of(plan, snapshot, id)? {
-                    writes.note(position, id, true);
+                    writes.record_change(position, id, true);
                 }
             }
             writes.finish(plan)?;
@@ -183,14 +183,14 @@ impl<'a> TransactionPlanner<'a> {
             plan_all(&mut self, plan)
         })?;
         Ok(pending.map(|planned| match planned {
-            Ok((answer, index)) => {
+            Ok((output, index)) => {
                 if let Some(index) = index {
                     for one in &self.collections {
                         one.collection.record_change(index);
                     }
                 }
                 self.writer.context.count_writes(self.changed);
-                Ok(answer)
+                Ok(output)
             }
             Err(error) => {
                 for one in self.collections {

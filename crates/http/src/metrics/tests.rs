@@ -117,7 +117,7 @@ fn check_histogram(metric: &Parsed) {
 fn printed() -> BTreeMap<String, Parsed> {
     let folder = tempfile::tempdir().unwrap();
     let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
-    storage.note_backup(SystemTime::now());
+    storage.record_backup(SystemTime::now());
     let metrics = Metrics::default();
     metrics.begin(Protocol::Http, "GET /db").end(Outcome::Ok);
     metrics.begin(Protocol::Quic, "\"\\\n").end(Outcome::Failed);

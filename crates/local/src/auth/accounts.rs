@@ -19,7 +19,7 @@ use super::{Auth, Proof};
 use crate::host::Host;
 
 /// The longest chain of assumed identities. Each link is rechecked whenever accounts change.
-const ASSUMED_MAX: usize = 16;
+const ASSUME_DEPTH_MAX: usize = 16;
 
 /// A user, group or role, by name or id.
 type Reference<'a> = NamedReference<'a, u64>;
@@ -85,9 +85,9 @@ impl<H: Host> Accounts<'_, H> {
                 proof.assumed_by.push(assumer);
             }
         }
-        if proof.assumed_by.len() > ASSUMED_MAX {
+        if proof.assumed_by.len() > ASSUME_DEPTH_MAX {
             return Err(core::Error::limit_exceeded(format!(
-                "at most {ASSUMED_MAX} identities can assume each other in a row"
+                "at most {ASSUME_DEPTH_MAX} identities can assume each other in a row"
             )));
         }
         Ok(self

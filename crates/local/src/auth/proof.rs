@@ -96,7 +96,7 @@ impl Proof {
             let token = AuthenticationToken::get(&id, admin)?;
             return Ok(token
                 .is_some_and(|token| fingerprint(&token.contents.verifier()) == self.verifier)
-                && !has_passed(self.expiry));
+                && !has_expired(self.expiry));
         }
         let Some(Password { user, hash, next }) = self.password else {
             return Ok(true);
@@ -108,7 +108,7 @@ impl Proof {
 }
 
 /// Whether there is an expiry, and the clock has reached it.
-pub(crate) fn has_passed(expiry: Option<Duration>) -> bool {
+pub(crate) fn has_expired(expiry: Option<Duration>) -> bool {
     expiry.is_some_and(|expiry| UNIX_EPOCH.elapsed().is_ok_and(|now| now >= expiry))
 }
 

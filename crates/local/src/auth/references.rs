@@ -40,9 +40,9 @@ where
         } else {
             found.tokens = AuthenticationToken::all_async(admin).query().await?;
         }
-        let transaction = found.without(deleted)?;
+        let transaction = found.deletion(deleted)?;
         match admin.apply_transaction(transaction).await {
-            Err(error) if is_outdated(&error) && retries.next().is_some() => {}
+            Err(error) if is_conflict(&error) && retries.next().is_some() => {}
             applied => return applied.map(drop),
         }
     }
@@ -58,7 +58,7 @@ struct References {
 
 impl References {
     /// Returns the transaction that removes `deleted` and all references to it.
-    fn without<C>(self, deleted: &CollectionDocument<C>) -> Result<Transaction>
+    fn deletion<C>(self, deleted: &CollectionDocument<C>) -> Result<Transaction>
     where
         C: SerializedCollection<PrimaryKey = u64>,
     {
@@ -95,7 +95,7 @@ fn is<C: Collection, Other: Collection>() -> bool {
     C::collection_name() == Other::collection_name()
 }
 
-const fn is_outdated(error: &Error) -> bool {
+const fn is_conflict(error: &Error) -> bool {
     matches!(
         error,
         Error::DocumentConflict(..) | Error::DocumentNotFound(..)

@@ -18,7 +18,7 @@ use bonsaidb_core::permissions::Permissions;
 
 use super::Proof;
 use super::grants::Grants;
-use super::proof::has_passed;
+use super::proof::has_expired;
 use super::subscriptions::{SessionSubscriber, Subscriptions};
 use crate::registry::OpenDatabase;
 use crate::sync::lock;
@@ -39,21 +39,21 @@ pub trait AccountStore: Send + Sync {
 
 /// The live sessions that have an id.
 pub struct Sessions {
-    live: Arc<Mutex<Live>>,
+    live: Arc<Mutex<SessionTable>>,
     storage: Weak<dyn AccountStore>,
     /// The permissions of every authenticated session.
     pub baseline: Permissions,
     subscriptions: Arc<Subscriptions>,
 }
 
-type Live = HashMap<SessionId, Weak<Registration>>;
+type SessionTable = HashMap<SessionId, Weak<Registration>>;
 
 /// A registered session, which lives as long as any of its handles.
 struct Registration {
     id: SessionId,
     authentication: SessionAuthentication,
     proof: Arc<Mutex<Proof>>,
-    sessions: Arc<Mutex<Live>>,
+    sessions: Arc<Mutex<SessionTable>>,
     /// Whether the session's token challenge was used, successfully or not.
     #[cfg(feature = "token-authentication")]
     is_challenge_used: AtomicBool,
@@ -93,7 +93,7 @@ struct GrantSource {
     /// The expiry of the proof's token, since the Unix epoch.
     expiry: Option<Duration>,
     /// Whether the program has added permissions of its own.
-    has_given_permissions: bool,
+    has_extra_permissions: bool,
     /// Permissions in addition to the identity's grants.
     additional: Permissions,
     /// The commit count of the admin database when the grants were last read.
@@ -198,7 +198,7 @@ impl SessionHandle {
             storage: Weak::clone(&sessions.storage),
             proof: Arc::clone(&registration.proof),
             expiry: proof.expiry,
-            has_given_permissions: *permissions != Permissions::default(),
+            has_extra_permissions: *permissions != Permissions::default(),
             additional,
             admin_commits: AtomicU64::new(admin_commits),
             grants: Mutex::new(grants),
@@ -247,27 +247,27 @@ impl SessionHandle {
 
     /// Binds a subscriber to the lifetime and the permissions of the session.
     pub fn add_subscriber(&self, sessions: &Sessions, open: &OpenDatabase, subscriber: u64) {
-        let listener = Arc::new(SessionSubscriber {
+        let entry = Arc::new(SessionSubscriber {
             principal: Arc::clone(&self.principal),
             database: open.name.clone(),
             relay: Relay::clone(&open.relay),
             subscriber,
         });
         if self.principal.source.is_some() {
-            sessions.subscriptions.add(&listener);
+            sessions.subscriptions.add(&entry);
         }
         let mut subscribers = lock(&self.subscribers);
         if subscribers.len().is_power_of_two() {
             subscribers.retain(|one| one.relay.is_connected(one.subscriber));
         }
-        subscribers.push(listener);
+        subscribers.push(entry);
     }
 }
 
 impl Drop for SessionHandle {
     fn drop(&mut self) {
-        for listener in lock(&self.subscribers).drain(..) {
-            listener.relay.disconnect(listener.subscriber);
+        for entry in lock(&self.subscribers).drain(..) {
+            entry.relay.disconnect(entry.subscriber);
         }
     }
 }
@@ -282,7 +282,7 @@ impl Principal {
         let Some(storage) = source
             .storage
             .upgrade()
-            .filter(|_| !has_passed(source.expiry))
+            .filter(|_| !has_expired(source.expiry))
         else {
             return &source.denied;
         };
@@ -316,14 +316,14 @@ impl Principal {
     pub fn has_only_grants(&self) -> bool {
         self.source
             .as_ref()
-            .is_some_and(|source| !source.has_given_permissions)
+            .is_some_and(|source| !source.has_extra_permissions)
     }
 
     pub fn is_revoked(&self) -> bool {
         self.session(); // It reads the grants again, if they may have changed.
         self.source
             .as_ref()
-            .is_some_and(|source| has_passed(source.expiry) || lock(&source.grants).are_revoked())
+            .is_some_and(|source| has_expired(source.expiry) || lock(&source.grants).are_revoked())
     }
 
     fn newest(&self) -> &Version {

@@ -9,14 +9,14 @@ use bonsaidb_core::permissions::bonsai::PubSubAction;
 use bonsaidb_core::request::Needs;
 
 use super::Principal;
-use super::proof::has_passed;
+use super::proof::has_expired;
 use crate::jobs::Jobs;
 use crate::sync::lock;
 
 /// The subscribers whose permissions can change.
 pub struct Subscriptions {
-    listeners: Mutex<Vec<Weak<SessionSubscriber>>>,
-    /// Whether a check for expired tokens is scheduled. It changes under the lock of `listeners`.
+    subscribers: Mutex<Vec<Weak<SessionSubscriber>>>,
+    /// Whether a check for expired tokens is scheduled. It changes under the lock of `subscribers`.
     is_checking_expiries: AtomicBool,
     jobs: Arc<Jobs>,
 }
@@ -48,19 +48,19 @@ impl SessionSubscriber {
 impl Subscriptions {
     pub fn new(jobs: Arc<Jobs>) -> Self {
         Self {
-            listeners: Mutex::default(),
+            subscribers: Mutex::default(),
             is_checking_expiries: AtomicBool::new(false),
             jobs,
         }
     }
 
-    pub(super) fn add(self: &Arc<Self>, listener: &Arc<SessionSubscriber>) {
-        let mut listeners = lock(&self.listeners);
-        if listeners.len().is_power_of_two() {
-            listeners.retain(|listener| listener.strong_count() > 0);
+    pub(super) fn add(self: &Arc<Self>, entry: &Arc<SessionSubscriber>) {
+        let mut subscribers = lock(&self.subscribers);
+        if subscribers.len().is_power_of_two() {
+            subscribers.retain(|entry| entry.strong_count() > 0);
         }
-        listeners.push(Arc::downgrade(listener));
-        if listener.principal.expiry().is_some()
+        subscribers.push(Arc::downgrade(entry));
+        if entry.principal.expiry().is_some()
             && !self.is_checking_expiries.swap(true, Ordering::Relaxed)
         {
             Arc::clone(self).check_expiries();
@@ -70,18 +70,18 @@ impl Subscriptions {
     /// Ends the subscriptions of expired tokens each second, for as long as a subscriber has a token that will expire.
     fn check_expiries(self: Arc<Self>) {
         Arc::clone(&self.jobs).spawn_at(Instant::now() + Duration::from_secs(1), move || {
-            let listeners = lock(&self.listeners);
-            let expiring = listeners
+            let subscribers = lock(&self.subscribers);
+            let expiring = subscribers
                 .iter()
                 .filter_map(Weak::upgrade)
-                .filter(|listener| listener.principal.expiry().is_some());
+                .filter(|entry| entry.principal.expiry().is_some());
             let (expired, waiting) =
-                expiring.partition::<Vec<_>, _>(|listener| has_passed(listener.principal.expiry()));
+                expiring.partition::<Vec<_>, _>(|entry| has_expired(entry.principal.expiry()));
             self.is_checking_expiries
                 .store(!waiting.is_empty(), Ordering::Relaxed);
-            drop(listeners);
-            for listener in expired {
-                listener.check();
+            drop(subscribers);
+            for entry in expired {
+                entry.check();
             }
             if !waiting.is_empty() {
                 self.check_expiries();
@@ -91,12 +91,12 @@ impl Subscriptions {
 
     /// Rechecks all subscribers in the background, after a change of users, groups or roles.
     pub fn changed(&self) {
-        let listeners = lock(&self.listeners);
-        if !listeners.is_empty() {
-            let listeners = listeners.clone();
+        let subscribers = lock(&self.subscribers);
+        if !subscribers.is_empty() {
+            let subscribers = subscribers.clone();
             self.jobs.spawn(move || {
-                for listener in listeners.iter().filter_map(Weak::upgrade) {
-                    listener.check();
+                for entry in subscribers.iter().filter_map(Weak::upgrade) {
+                    entry.check();
                 }
             });
         }

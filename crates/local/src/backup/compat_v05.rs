@@ -36,8 +36,8 @@ struct StoredEntry {
 /// Returns the name of a document's object. `layout` is that of the collection's ids.
 pub(super) fn document_name(layout: &KeyLayout, id: &DocumentId) -> Result<String> {
     // An id need not be a valid key of the collection's type.
-    let published = layout.to_v05(id);
-    let mut name = match &published {
+    let v05_id = layout.to_v05(id);
+    let mut name = match &v05_id {
         Some(bytes) => DocumentId::try_from(&bytes[..])?.to_string(),
         None => id.to_string(),
     };
@@ -82,8 +82,8 @@ pub(super) fn key_name(row: &[u8]) -> Option<String> {
     let (namespace, key) = split_row_key(row)?;
     let name = [namespace, SEPARATOR, key].concat();
     // The namespace may contain the separator, or end with a part of it.
-    let is_read = row_key(&name).is_some_and(|read| read == row);
-    Some(if is_read { name } else { hex::encode(row) })
+    let round_trips = row_key(&name).is_some_and(|read| read == row);
+    Some(if round_trips { name } else { hex::encode(row) })
 }
 
 /// Parses an object name as the row key of an entry.

@@ -26,7 +26,7 @@ pub(super) type CatalogEntry = (SchemaName, String);
 
 /// The decoded list of a complete backup.
 #[derive(Debug, Default)]
-pub(super) struct Contents {
+pub(super) struct Manifest {
     pub databases: Vec<CatalogEntry>,
     /// The epoch of the storage, if it is known.
     pub epoch: Option<u64>,
@@ -69,7 +69,7 @@ impl<'a> DatabaseList<'a> {
     }
 
     /// Commits the backup. `contents` must list at least one database.
-    pub fn finish(&self, contents: &Contents) -> Result<()> {
+    pub fn finish(&self, contents: &Manifest) -> Result<()> {
         let databases = contents
             .databases
             .iter()
@@ -86,9 +86,9 @@ impl<'a> DatabaseList<'a> {
     }
 
     /// Returns the databases of a backup.
-    pub fn read(&self) -> Result<Contents> {
+    pub fn read(&self) -> Result<Manifest> {
         if !self.objects.contains(self.at(), NAME)? {
-            return self.find();
+            return self.discover();
         }
         let object = self.objects.load(self.at(), NAME)?;
         if object.is_empty() {
@@ -101,39 +101,40 @@ impl<'a> DatabaseList<'a> {
     }
 
     /// Returns the complete backup in the location, if there is one.
-    pub fn earlier(&self) -> Result<Option<Contents>> {
+    pub fn previous(&self) -> Result<Option<Manifest>> {
         // A location may be unable to list a folder that does not exist yet.
         if !self.objects.contains(self.at(), NAME).unwrap_or(false) {
-            return Ok(self.find().ok());
+            return Ok(self.discover().ok());
         }
         let object = self.objects.load(self.at(), NAME)?;
         Ok(parse(&object).filter(|contents| !contents.databases.is_empty()))
     }
 
     /// Lists the databases that have any objects.
-    fn find(&self) -> Result<Contents> {
+    fn discover(&self) -> Result<Manifest> {
         let mut found = Vec::new();
         for schema in self.objects.schemas()? {
             let databases = self.objects.databases(&schema)?.into_iter();
             found.extend(databases.map(|database| (schema.clone(), database)));
         }
         // The location may be an unrelated folder.
-        let is_ours =
-            |name: &str| name == ADMIN_DATABASE_NAME || is_database_name(shards::name::plain(name));
+        let is_ours = |name: &str| {
+            name == ADMIN_DATABASE_NAME || is_database_name(shards::name::base_name(name))
+        };
         if found.is_empty() || !found.iter().all(|(_, name)| is_ours(name)) {
             return Err(Error::NoBackup);
         }
         found.sort_unstable();
-        Ok(Contents {
+        Ok(Manifest {
             databases: found,
             is_v05: true,
-            ..Contents::default()
+            ..Manifest::default()
         })
     }
 }
 
-fn parse(object: &[u8]) -> Option<Contents> {
-    let mut contents = Contents::default();
+fn parse(object: &[u8]) -> Option<Manifest> {
+    let mut contents = Manifest::default();
     for line in std::str::from_utf8(object).ok()?.lines() {
         if let Some((schema, name)) = line.split_once('/') {
             contents

@@ -1,18 +1,18 @@
 //! The reversible escaping of backup object names, such as document ids and keys, into valid file names.
 //!
 //! 1. A valid file name encodes as itself.
-//! 2. All other encodings begin with [`MARK`], which starts no document id.
+//! 2. All other encodings begin with [`HEX_PREFIX`], which starts no document id.
 
 use bonsaidb_core::document::Revision;
 use bonsaidb_core::hex;
 
 /// The prefix of a hex-encoded name.
-const MARK: &str = "$$";
+const HEX_PREFIX: &str = "$$";
 /// The prefix of the hash of an overlong name. A sidecar file holds the name itself.
-const LONG: &str = "$$long-";
+const HASH_PREFIX: &str = "$$long-";
 const SIDECAR_SUFFIX: &str = "-name";
 /// The temporary name of a file that is being written.
-pub(super) const UNFINISHED: &str = "$$new";
+pub(super) const TEMPORARY: &str = "$$new";
 
 /// The name limit of most file systems.
 const BYTES_MAX: usize = 255;
@@ -33,11 +33,11 @@ impl FileName {
             let (file, sidecar) = (name.to_owned(), None);
             return Self { file, sidecar };
         }
-        if name.len() <= (BYTES_MAX - MARK.len()) / 2 {
-            let (file, sidecar) = (MARK.to_owned() + &hex::encode(name.as_bytes()), None);
+        if name.len() <= (BYTES_MAX - HEX_PREFIX.len()) / 2 {
+            let (file, sidecar) = (HEX_PREFIX.to_owned() + &hex::encode(name.as_bytes()), None);
             return Self { file, sidecar };
         }
-        let file = LONG.to_owned() + &hex::encode(&Revision::new(name.as_bytes()).sha256);
+        let file = HASH_PREFIX.to_owned() + &hex::encode(&Revision::new(name.as_bytes()).sha256);
         let sidecar = Some(file.clone() + SIDECAR_SUFFIX);
         Self { file, sidecar }
     }
@@ -51,11 +51,11 @@ impl FileName {
         file: &str,
         read: impl FnOnce(&str) -> Result<Vec<u8>, E>,
     ) -> Result<Option<String>, E> {
-        if !file.starts_with(MARK) {
+        if !file.starts_with(HEX_PREFIX) {
             return Ok(Some(file.to_owned()));
         }
-        let name = if !file.starts_with(LONG) {
-            hex::decode(&file[MARK.len()..])
+        let name = if !file.starts_with(HASH_PREFIX) {
+            hex::decode(&file[HEX_PREFIX.len()..])
         } else if file.ends_with(SIDECAR_SUFFIX) {
             None
         } else {
@@ -71,7 +71,7 @@ fn is_file_name(name: &str) -> bool {
     (1..=BYTES_MAX).contains(&name.len())
         && name != "."
         && name != ".."
-        && !name.starts_with(MARK)
+        && !name.starts_with(HEX_PREFIX)
         && !name.contains(['/', '\0'])
 }
 
@@ -91,7 +91,7 @@ mod tests {
         for (place, name) in names.into_iter().enumerate() {
             let file = FileName::of(name);
             assert_eq!(file.file == name, place < 7, "{name}");
-            assert!(is_file_name(&file.file) || file.file.starts_with(MARK));
+            assert!(is_file_name(&file.file) || file.file.starts_with(HEX_PREFIX));
             assert!(file.file.len() <= BYTES_MAX && !file.file.contains('/'));
             let read = |sidecar: &str| {
                 assert_eq!(file.sidecar.as_deref(), Some(sidecar));
@@ -104,7 +104,7 @@ mod tests {
         }
         let none = |_: &str| Ok::<_, Infallible>(Vec::new());
         for foreign in [
-            UNFINISHED,
+            TEMPORARY,
             "$$long-12",
             "$$1",
             "$$61",

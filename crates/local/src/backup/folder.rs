@@ -14,7 +14,7 @@ use std::path::{self, Path, PathBuf};
 use bonsaidb_core::schema::{Qualified, SchemaName};
 
 use super::BackupLocation;
-use super::file_name::{FileName, UNFINISHED};
+use super::file_name::{FileName, TEMPORARY};
 
 /// Existing files up to this size are compared, and not rewritten if they are equal.
 const COMPARE_BYTES_MAX: usize = 1 << 20;
@@ -34,16 +34,16 @@ macro_rules! implement {
             ) -> io::Result<()> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
                 let file = folder.file(name)?;
-                if folder.has(&file, object) {
+                if folder.is_unchanged(&file, object) {
                     return Ok(());
                 }
-                folder.write(UNFINISHED, object)?;
+                folder.write(TEMPORARY, object)?;
                 folder.finish(&file)
             }
 
             fn list_schemas(&self) -> io::Result<Vec<SchemaName>> {
                 // A missing backup must not look like an empty one.
-                fs::metadata(self).map_err(|error| at(self, &error))?;
+                fs::metadata(self).map_err(|error| with_path(self, &error))?;
                 let names = Folder::of(self, &[]).names(Kind::Folders)?;
                 Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
             }
@@ -59,7 +59,7 @@ macro_rules! implement {
                 container: &str,
             ) -> io::Result<Vec<String>> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
-                folder.names(Kind::ObjectStore)
+                folder.names(Kind::Files)
             }
 
             fn load(
@@ -83,8 +83,8 @@ macro_rules! implement {
             ) -> io::Result<()> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
                 let file = folder.file(name)?;
-                folder.write(UNFINISHED, object)?;
-                sync_file_system(self).map_err(|error| at(self, &error))?;
+                folder.write(TEMPORARY, object)?;
+                sync_file_system(self).map_err(|error| with_path(self, &error))?;
                 folder.finish(&file)?;
                 folder.sync()
             }
@@ -97,7 +97,7 @@ macro_rules! implement {
                 is_kept: &dyn Fn(&str) -> bool,
             ) -> io::Result<()> {
                 let folder = Folder::of(self, &[&schema.encoded(), database_name, container]);
-                folder.visit(Kind::ObjectStore, |file, name| {
+                folder.visit(Kind::Files, |file, name| {
                     if is_kept(&name) {
                         return Ok(());
                     }
@@ -121,7 +121,7 @@ struct Folder(PathBuf);
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Folders,
-    ObjectStore,
+    Files,
 }
 
 impl Folder {
@@ -147,11 +147,11 @@ impl Folder {
             }
             written => written,
         };
-        written.map_err(|error| at(&path, &error))
+        written.map_err(|error| with_path(&path, &error))
     }
 
     /// Whether a small object is already stored unchanged. Reading a file is much faster than replacing it.
-    fn has(&self, file: &str, object: &[u8]) -> bool {
+    fn is_unchanged(&self, file: &str, object: &[u8]) -> bool {
         let path = self.0.join(file);
         let length = fs::metadata(&path).map(|found| found.len());
         object.len() <= COMPARE_BYTES_MAX
@@ -161,24 +161,24 @@ impl Folder {
 
     fn read(&self, file: &str) -> io::Result<Vec<u8>> {
         let path = self.0.join(file);
-        fs::read(&path).map_err(|error| at(&path, &error))
+        fs::read(&path).map_err(|error| with_path(&path, &error))
     }
 
     fn remove(&self, file: &str) -> io::Result<()> {
         let path = self.0.join(file);
-        fs::remove_file(&path).map_err(|error| at(&path, &error))
+        fs::remove_file(&path).map_err(|error| with_path(&path, &error))
     }
 
     /// Renames the temporary file. Old files are never overwritten in place, since they may have hard links.
     fn finish(&self, file: &str) -> io::Result<()> {
         let path = self.0.join(file);
-        fs::rename(self.0.join(UNFINISHED), &path).map_err(|error| at(&path, &error))
+        fs::rename(self.0.join(TEMPORARY), &path).map_err(|error| with_path(&path, &error))
     }
 
     /// Makes the directory entries durable.
     fn sync(&self) -> io::Result<()> {
         let synced = File::open(&self.0).and_then(|folder| folder.sync_all());
-        synced.map_err(|error| at(&self.0, &error))
+        synced.map_err(|error| with_path(&self.0, &error))
     }
 
     fn names(&self, kind: Kind) -> io::Result<Vec<String>> {
@@ -196,14 +196,14 @@ impl Folder {
         kind: Kind,
         mut visit: impl FnMut(&str, String) -> io::Result<()>,
     ) -> io::Result<()> {
-        let here = |error| at(&self.0, &error);
+        let in_folder = |error| with_path(&self.0, &error);
         let entries = match fs::read_dir(&self.0) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-            entries => entries.map_err(here)?,
+            entries => entries.map_err(in_folder)?,
         };
         for entry in entries {
-            let entry = entry.map_err(here)?;
-            if entry.file_type().map_err(here)?.is_dir() != (kind == Kind::Folders) {
+            let entry = entry.map_err(in_folder)?;
+            if entry.file_type().map_err(in_folder)?.is_dir() != (kind == Kind::Folders) {
                 continue;
             }
             let file = entry.file_name();
@@ -247,7 +247,7 @@ pub(crate) fn resolved(path: &Path) -> PathBuf {
 }
 
 /// Adds the path to an error.
-fn at(path: &Path, error: &io::Error) -> io::Error {
+fn with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 

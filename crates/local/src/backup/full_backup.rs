@@ -9,7 +9,7 @@ use super::database_list::{CatalogEntry, DatabaseList};
 use super::location::ObjectStore;
 use super::omissions::Omissions;
 use super::source::{PAGE_BYTES, Source};
-use crate::backup::database_list::{Contents, container_name};
+use crate::backup::database_list::{Manifest, container_name};
 use crate::backup::lineage::{Lineage, epoch};
 use crate::backup::location::Container;
 use crate::backup::state;
@@ -20,7 +20,7 @@ use crate::{Result, Storage, shards};
 struct Writer<'a> {
     objects: &'a dyn ObjectStore,
     reporter: ProgressReporter<BackupProgress>,
-    missing: Omissions,
+    omissions: Omissions,
     /// Whether objects go to the [staging](super::database_list) containers.
     is_staged: bool,
 }
@@ -29,18 +29,18 @@ struct Writer<'a> {
 pub(super) fn write(storage: &Storage, objects: &dyn ObjectStore) -> Result<()> {
     let (databases, _) = Source::list(storage)?;
     let list = DatabaseList::of(objects);
-    let Some(earlier) = list.earlier()? else {
+    let Some(earlier) = list.previous()? else {
         list.begin()?;
         return write_all(storage, objects, &databases, false)?.check();
     };
-    Lineage::expect_descendant(storage, &earlier)?;
+    Lineage::check_descendant(storage, &earlier)?;
     if !earlier.is_staged {
         write_all(storage, objects, &databases, true)?;
     }
     let staged = list.read()?.databases;
-    let missing = write_all(storage, objects, &databases, false)?;
+    let omissions = write_all(storage, objects, &databases, false)?;
     remove_staged(storage, objects, &staged)?;
-    missing.check()
+    omissions.check()
 }
 
 /// Copies the databases, and commits the copy by writing the list. Returns the skipped damage.
@@ -53,28 +53,28 @@ fn write_all(
     let mut writer = Writer {
         objects,
         reporter: storage.backup_reporter(),
-        missing: Omissions::default(),
+        omissions: Omissions::default(),
         is_staged,
     };
     let mut copied = Vec::<CatalogEntry>::new();
     Source::visit_all(storage, databases, |database, source| {
         match source.and_then(|source| writer.copy(&source)) {
             // It stays listed, since an earlier backup may have it.
-            Err(error) if error.is_damage() => writer.missing.add(&error),
+            Err(error) if error.is_damage() => writer.omissions.add(&error),
             copied => copied?,
         }
         copied.push((database.schema.clone(), database.name.clone()));
         Ok(())
     })?;
     copied.sort_unstable();
-    DatabaseList::of(objects).finish(&Contents {
+    DatabaseList::of(objects).finish(&Manifest {
         is_v05: false,
         databases: copied,
         epoch: Some(epoch(storage)),
         id: Lineage::new_id(storage),
         is_staged,
     })?;
-    Ok(writer.missing)
+    Ok(writer.omissions)
 }
 
 /// Removes the staged objects, if the location supports removal.
@@ -125,7 +125,7 @@ impl Writer<'_> {
         source.visit_keys(|row, entry| {
             let entry = match entry {
                 Err(error) if error.is_damaged_data() => {
-                    self.missing.add(&error);
+                    self.omissions.add(&error);
                     return Ok(());
                 }
                 entry => entry?,
@@ -160,12 +160,12 @@ impl Writer<'_> {
         let container = source.container(&name);
         let layout = source.key_layout(collection)?;
         let mut pages = source.documents(collection, false)?;
-        while let Some(page) = pages.next(source.data(), PageCapacity::of(PAGE_BYTES))? {
+        while let Some(page) = pages.next(source.engine(), PageCapacity::of(PAGE_BYTES))? {
             for document in page.documents {
                 let name = match compat_v05::document_name(layout, &document.header.id) {
                     Ok(name) => name,
                     Err(error) => {
-                        self.missing.add(&error);
+                        self.omissions.add(&error);
                         continue;
                     }
                 };
@@ -176,7 +176,7 @@ impl Writer<'_> {
                 *copied += 1;
             }
             for damaged in page.damaged {
-                self.missing.add(&damaged.error);
+                self.omissions.add(&damaged.error);
             }
             self.report(source, *copied, false);
             self.reporter.check()?;
@@ -184,7 +184,7 @@ impl Writer<'_> {
         let is_kept = |name: &str| {
             compat_v05::document_id(layout, name).is_none_or(|id| {
                 let own = compat_v05::document_name(layout, &id);
-                source.has(collection, &id) && own.is_ok_and(|own| own == name)
+                source.has_document(collection, &id) && own.is_ok_and(|own| own == name)
             })
         };
         self.objects.retain(container, &is_kept)

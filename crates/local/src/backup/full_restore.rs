@@ -8,7 +8,7 @@ use bonsaidb_core::schema::upgrade::Upgrade;
 use bonsaidb_core::schema::{CollectionName, Qualified, SchemaName, Schematic};
 
 use super::compat_v05::{self, KEYS};
-use super::database_list::{Contents, DatabaseList, container_name};
+use super::database_list::{DatabaseList, Manifest, container_name};
 use super::lineage::Lineage;
 use super::location::{Container, ObjectStore};
 use super::parallel_load::load_all;
@@ -92,7 +92,7 @@ struct DatabaseReader<'a> {
     /// The schema and name in the backup.
     schema: &'a SchemaName,
     name: &'a str,
-    backup: &'a Contents,
+    backup: &'a Manifest,
 }
 
 impl DatabaseReader<'_> {

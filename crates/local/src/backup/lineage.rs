@@ -11,7 +11,7 @@ use std::hash::{BuildHasher, RandomState};
 use bonsaidb_core as core;
 use serde::{Deserialize, Serialize};
 
-use crate::backup::database_list::Contents;
+use crate::backup::database_list::Manifest;
 use crate::sync::lock;
 use crate::{Error, Result, Storage};
 
@@ -25,25 +25,28 @@ const FULL_BACKUP_IDS_MAX: usize = 1024;
 pub struct Lineage {
     /// By incremental backup repository id: the numbers and manifest ids of the last backups that this storage descends
     /// from.
-    pub series: BTreeMap<String, BTreeMap<u32, String>>,
+    #[serde(rename = "series")]
+    pub repositories: BTreeMap<String, BTreeMap<u32, String>>,
     /// The epochs of the storages whose full backups were restored into this one.
     ancestors: BTreeSet<u64>,
     /// The ids of the last full backups that were made or restored, oldest first.
-    plain: VecDeque<u64>,
+    #[serde(rename = "plain")]
+    full_backups: VecDeque<u64>,
     /// Whether a backup of BonsaiDb 0.5 was restored. Those have neither an id nor an epoch.
-    has_published: bool,
+    #[serde(rename = "has_published")]
+    has_v05: bool,
 }
 
 impl Lineage {
     /// Fails unless the storage made this full backup, or was restored from it.
-    pub(super) fn expect_descendant(storage: &Storage, backup: &Contents) -> Result<()> {
+    pub(super) fn check_descendant(storage: &Storage, backup: &Manifest) -> Result<()> {
         let lineage = Self::read(storage)?;
         let descends = match (backup.id, backup.epoch) {
-            (Some(id), _) => lineage.plain.contains(&id),
+            (Some(id), _) => lineage.full_backups.contains(&id),
             (None, Some(epoch)) => {
                 epoch == self::epoch(storage) || lineage.ancestors.contains(&epoch)
             }
-            (None, None) => !backup.is_v05 || lineage.has_published,
+            (None, None) => !backup.is_v05 || lineage.has_v05,
         };
         descends.then_some(()).ok_or_else(foreign_backup)
     }
@@ -57,19 +60,19 @@ impl Lineage {
     }
 
     /// Records that a full backup was restored.
-    pub(super) fn add_restored(&mut self, backup: &Contents) {
+    pub(super) fn add_restored(&mut self, backup: &Manifest) {
         self.ancestors.extend(backup.epoch);
-        self.has_published |= backup.is_v05;
+        self.has_v05 |= backup.is_v05;
         if let Some(id) = backup.id {
             self.push(id);
         }
     }
 
     fn push(&mut self, id: u64) {
-        if self.plain.len() >= FULL_BACKUP_IDS_MAX {
-            self.plain.pop_front();
+        if self.full_backups.len() >= FULL_BACKUP_IDS_MAX {
+            self.full_backups.pop_front();
         }
-        self.plain.push_back(id);
+        self.full_backups.push_back(id);
     }
 
     /// Reads the file. A missing or damaged file is an empty lineage.

@@ -80,7 +80,7 @@ impl Storage {
         let _guard = self.lock_backup_location(objects.identity())?;
         let begun = SystemTime::now();
         full_backup::write(self, &*objects)?;
-        self.note_backup(begun);
+        self.record_backup(begun);
         Ok(())
     }
 

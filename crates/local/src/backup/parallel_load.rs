@@ -11,12 +11,12 @@ use crate::sync::lock;
 /// The number of objects in flight and in memory.
 const CONCURRENCY: usize = 32;
 
-/// Calls `take` with the index of each name and its object, roughly in order.
+/// Calls `consume` with the index of each name and its object, roughly in order.
 pub(super) fn load_all<K: Sync>(
     objects: &dyn ObjectStore,
     at: Container<'_>,
     names: &[(K, String)],
-    take: &mut dyn FnMut(usize, Vec<u8>) -> Result<()>,
+    consume: &mut dyn FnMut(usize, Vec<u8>) -> Result<()>,
 ) -> Result<()> {
     let threads = names.len().min(CONCURRENCY);
     let names = Mutex::new(names.iter().map(|(_, name)| name).enumerate());
@@ -34,12 +34,12 @@ pub(super) fn load_all<K: Sync>(
         for _ in 0..threads {
             let (load, sender) = (&load, sender.clone());
             let thread = thread::Builder::new().name("bonsaidb-restore".to_owned());
-            let begun = thread.spawn_scoped(scope, move || load(sender));
-            begun.map_err(|error| at.error("*", error))?;
+            let spawned = thread.spawn_scoped(scope, move || load(sender));
+            spawned.map_err(|error| at.error("*", error))?;
         }
         drop(sender);
         for (index, object) in loaded {
-            take(index, object?)?;
+            consume(index, object?)?;
         }
         Ok(())
     })

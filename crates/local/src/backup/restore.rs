@@ -133,7 +133,7 @@ pub fn restore_all<T>(
             {
                 fill(contents, &mut writer)?;
             }
-            writer.insert()?;
+            writer.flush()?;
             copied = writer.copied;
             Ok::<_, Error>(())
         };
@@ -214,7 +214,7 @@ impl RestoreWriter<'_> {
         let insertion = Operation::insert(collection.clone(), Some(id), contents);
         self.documents.push(insertion);
         self.restored.revisions.push(revision);
-        self.added(bytes)
+        self.flush_if_full(bytes)
     }
 
     /// Adds an entry of the key-value store, given by the key of its row.
@@ -233,14 +233,14 @@ impl RestoreWriter<'_> {
             key: key.to_owned(),
             command,
         });
-        self.added(bytes)
+        self.flush_if_full(bytes)
     }
 
-    fn added(&mut self, bytes: usize) -> Result<()> {
+    fn flush_if_full(&mut self, bytes: usize) -> Result<()> {
         self.bytes += bytes + OPERATION_BYTES;
         let batch_bytes = BATCH_BYTES.min(self.database.state.store.memory().bytes() / 16);
         if (self.is_new || self.database.shards() > 1) && self.bytes >= batch_bytes {
-            self.insert()
+            self.flush()
         } else if self.bytes > TRANSACTION_BYTES_MAX {
             let database = self.database.state.name.clone();
             Err(Error::RestoreTooLarge { database })
@@ -250,7 +250,7 @@ impl RestoreWriter<'_> {
     }
 
     /// Commits the pending batch durably.
-    fn insert(&mut self) -> Result<()> {
+    fn flush(&mut self) -> Result<()> {
         self.reporter.check()?;
         let (mut documents, keys) = (take(&mut self.documents), take(&mut self.keys));
         self.bytes = 0;
@@ -267,7 +267,7 @@ impl RestoreWriter<'_> {
         }
         if count > 0 {
             self.copied += count as u64;
-            let name = shards::name::plain(&self.database.state.name);
+            let name = shards::name::base_name(&self.database.state.name);
             let progress = BackupProgress::new(name, self.copied, false);
             self.reporter.report(progress);
         }

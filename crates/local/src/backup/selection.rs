@@ -12,7 +12,7 @@ use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{SchemaName, Schematic};
 
 use super::restore::{RestoreOptions, RestoreSource};
-use crate::catalog::expect_schema;
+use crate::catalog::check_schema_name;
 use crate::shards::{self, Part, unsupported};
 use crate::{Error, Result, Storage};
 
@@ -32,7 +32,7 @@ pub(super) fn select<T>(
     options: &RestoreOptions,
 ) -> Result<Vec<Selected<T>>> {
     let is_named = |stored: &RestoreSource<T>, name: &String| {
-        stored.name == *name || shards::name::plain(&stored.name) == name
+        stored.name == *name || shards::name::base_name(&stored.name) == name
     };
     let requested = options.only.iter().chain(options.names.keys());
     if let Some(missing) = requested
@@ -62,7 +62,7 @@ pub(super) fn select<T>(
         }
         let mut renamed = options.names.iter();
         if let Some((_, name)) =
-            renamed.find(|(former, _)| shards::name::plain(former) == database.name)
+            renamed.find(|(former, _)| shards::name::base_name(former) == database.name)
         {
             database.name.clone_from(name);
         }
@@ -79,7 +79,7 @@ pub(super) fn select<T>(
         let schematic = storage.registry().schema(&database.schema)?;
         check(storage, &schematic, name)?;
         match listed.iter().find(|listed| listed.name == *name) {
-            Some(listed) => expect_schema(name, &database.schema, &listed.schema)?,
+            Some(listed) => check_schema_name(name, &database.schema, &listed.schema)?,
             None => unsupported::check_schema(name, &schematic, database.shards)?,
         }
     }

@@ -64,7 +64,7 @@ impl Source {
         }
         for database in &databases {
             let check = |needs: Needs<'_>| {
-                needs.check(storage.session(), shards::name::plain(&database.name))
+                needs.check(storage.session(), shards::name::base_name(&database.name))
             };
             let schematic = storage
                 .registry()
@@ -114,15 +114,15 @@ impl Source {
         if let Some(cluster) = database.cluster_for(Scope::Replica) {
             return Self::take(cluster.local_replica(&database)?);
         }
-        let data = &database.state;
+        let engine = &database.state;
         Ok(Self {
-            kv_snapshot: data.key_value.full_snapshot()?,
+            kv_snapshot: engine.key_value.full_snapshot()?,
             taken_at: Timestamp::now(),
             name: Part {
                 number: 0,
                 shards: database.shards(),
             }
-            .name_in_backups(&data.name),
+            .name_in_backups(&engine.name),
             database,
         })
     }
@@ -146,10 +146,10 @@ impl Source {
     }
 
     pub fn schema(&self) -> &SchemaName {
-        &self.data().schematic.name
+        &self.engine().schematic.name
     }
 
-    pub fn data(&self) -> &Arc<Engine> {
+    pub fn engine(&self) -> &Arc<Engine> {
         &self.database.state
     }
 
@@ -166,13 +166,13 @@ impl Source {
     }
 
     pub fn key_layout(&self, collection: &CollectionName) -> Result<&KeyLayout> {
-        let layout = self.data().schematic.collection_key_layout(collection);
+        let layout = self.engine().schematic.collection_key_layout(collection);
         layout.ok_or(Error::Core(core::Error::CollectionNotFound))
     }
 
     /// The collections of the schema, by name.
     pub fn collections(&self) -> Vec<CollectionName> {
-        let collections = self.data().schematic.collections().cloned();
+        let collections = self.engine().schematic.collections().cloned();
         let mut collections = collections.collect::<Vec<_>>();
         collections.sort_unstable();
         collections
@@ -181,16 +181,16 @@ impl Source {
     /// Returns a cursor over a collection, which reports damaged documents.
     /// With `needs_ids`, it fails at a damaged page, whose document ids are unknown.
     pub fn documents(&self, collection: &CollectionName, needs_ids: bool) -> Result<Cursor> {
-        self.data().collection(collection)?;
+        self.engine().collection(collection)?;
         let mut list = List::new(Range::from(..), Sort::Ascending, None);
-        list.ends_at_damaged_pages = needs_ids;
+        list.fails_at_damaged_pages = needs_ids;
         let (reader, collection) = (self.kv_snapshot.snapshot.clone(), collection.clone());
         Ok(Cursor::over(collection, reader, list))
     }
 
     /// Returns the id counters of the collections.
     pub fn counters(&self) -> Vec<IdCounters> {
-        IdCounters::read_all(self.data(), self.snapshot())
+        IdCounters::read_all(self.engine(), self.snapshot())
     }
 
     /// Returns a document, given the encoded name of its collection.
@@ -198,7 +198,7 @@ impl Source {
         let Ok(collection) = collection.parse() else {
             return Ok(None);
         };
-        let collection = match self.data().collection(&collection) {
+        let collection = match self.engine().collection(&collection) {
             Err(Error::Core(core::Error::CollectionNotFound)) => return Ok(None),
             collection => collection?,
         };
@@ -207,8 +207,8 @@ impl Source {
     }
 
     /// Whether a document exists, even if it is damaged.
-    pub fn has(&self, collection: &CollectionName, id: &DocumentId) -> bool {
-        let collection = self.data().collection(collection);
+    pub fn has_document(&self, collection: &CollectionName, id: &DocumentId) -> bool {
+        let collection = self.engine().collection(collection);
         collection.is_ok_and(|collection| {
             let found =
                 self.kv_snapshot

@@ -47,7 +47,7 @@ pub(super) fn decode(mut object: &[u8]) -> Option<State> {
     let (json, mut rest) = object.split_at_checked(length)?;
     let (mut revisions, mut key) = (HashMap::new(), Vec::new());
     while !rest.is_empty() {
-        let number = varint::split(&mut changeset::take(&mut rest, &mut key)??)?;
+        let number = varint::split(&mut changeset::decode_next(&mut rest, &mut key)??)?;
         revisions.insert(key.clone(), u32::try_from(number).ok()?);
     }
     Some(State {

@@ -30,7 +30,7 @@ impl<H: Host> Catalog<'_, H> {
             && let stored = self.shard_count(name)?
             && stored != shards
         {
-            return Err(unsupported::other_count(name, stored, shards).into());
+            return Err(unsupported::count_mismatch(name, stored, shards).into());
         }
         Ok(())
     }
@@ -88,7 +88,7 @@ impl<H: Host> Catalog<'_, H> {
             return Ok(());
         }
         let mut parts = store.databases()?;
-        parts.retain(|part| part != name && shards::name::plain(part) == name);
+        parts.retain(|part| part != name && shards::name::base_name(part) == name);
         parts.push(name.to_owned());
         for part in &parts {
             let database = store.database(part)?;

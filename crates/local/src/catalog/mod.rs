@@ -39,7 +39,7 @@ impl<H: Host> Catalog<'_, H> {
     pub fn open(&self, name: &str, wanted: Option<&SchemaName>) -> Result<Arc<OpenDatabase>> {
         let (registry, store) = (self.registry, &self.registry.store);
         let check =
-            |stored: &_| wanted.map_or(Ok(()), |wanted| expect_schema(name, wanted, stored));
+            |stored: &_| wanted.map_or(Ok(()), |wanted| check_schema_name(name, wanted, stored));
         let checked = |open: Arc<OpenDatabase>| Ok(check(&open.schematic.name).map(|()| open)?);
         if name == ADMIN_DATABASE_NAME {
             return checked(registry.admin());
@@ -206,7 +206,7 @@ impl<H: Host> Catalog<'_, H> {
     }
 }
 
-pub(crate) fn expect_schema(
+pub(crate) fn check_schema_name(
     name: &str,
     wanted: &SchemaName,
     stored: &SchemaName,

@@ -32,7 +32,7 @@ pub fn rebuild(catalog: &Catalog<'_, impl Host>) -> Result<()> {
     // The first part decides the shard count. Parts with documents sort first, then shards.
     let order = |(name, holds_documents): &(String, bool)| {
         (
-            shards::name::plain(name).to_owned(),
+            shards::name::base_name(name).to_owned(),
             !holds_documents,
             shards::name::shard(name).is_none(),
         )
@@ -54,15 +54,15 @@ fn insert_by_part(
 ) -> Result<()> {
     let (store, path) = (&catalog.registry.store, catalog.registry.path.join(name));
     let skip = |error| if holds_documents { Err(error) } else { Ok(()) };
-    let plain = shards::name::plain(name);
-    if catalog.contains(plain)? {
+    let base_name = shards::name::base_name(name);
+    if catalog.contains(base_name)? {
         return skip(Error::UnlistedDatabase { path });
     }
     let Some(schema) = schema_of(&store.database(name)?, &catalog.registry.schemas())? else {
         return skip(Error::UnknownSchema { path });
     };
     let shards = shards::name::shard(name).map_or(1, |part| part.shards);
-    for part in Part::all(shards).map(|part| part.name(plain)) {
+    for part in Part::all(shards).map(|part| part.name(base_name)) {
         if store.database_exists(&part)? {
             // All parts are filled before the first one is finished.
             let part = store.database(&part)?;
@@ -73,7 +73,7 @@ fn insert_by_part(
             return Ok(());
         }
     }
-    catalog.insert(plain, &schema, shards)
+    catalog.insert(base_name, &schema, shards)
 }
 
 /// Refuses a storage with databases but no admin database. With an empty catalog, new databases would replace the old
@@ -121,8 +121,8 @@ pub(super) fn schema_of(
         let is_known = |name| schema.collections().any(|known| known == name);
         collections.iter().all(|(name, _)| is_known(name))
     };
-    let mut fitting = schemas.iter().filter(has_all);
-    Ok(match (fitting.next(), fitting.next()) {
+    let mut candidates = schemas.iter().filter(has_all);
+    Ok(match (candidates.next(), candidates.next()) {
         (Some(schema), None) => Some(schema.name.clone()),
         _ => None,
     })

@@ -45,7 +45,7 @@ impl CatalogEntry {
         // Outside of a cluster, programs can write any name into the collection.
         let mut names = HashSet::from([admin::ADMIN_DATABASE_NAME.to_owned()]);
         entries.retain(|(_, one)| {
-            is_database_name(shards::name::plain(&one.name))
+            is_database_name(shards::name::base_name(&one.name))
                 && names.insert(one.name.to_lowercase())
         });
         Ok(entries)
@@ -117,7 +117,7 @@ pub async fn insert_async(
 pub async fn remove_async(admin: &impl AsyncConnection, name: &str) -> Result<()> {
     let mut transaction = Transaction::new();
     for entry in admin::Database::all_async(admin).query().await? {
-        if shards::name::plain(&entry.contents.name) == name {
+        if shards::name::base_name(&entry.contents.name) == name {
             entry.delete_in_transaction(&mut transaction)?;
         }
     }

@@ -82,24 +82,24 @@ impl Database {
 
     /// Whether a local write has failed only because the storage became a node meanwhile, so that it has to be routed.
     pub(crate) fn has_joined_cluster(&self, error: &Error) -> bool {
-        error.is_displaced() && self.cluster_for(Scope::Leader).is_some()
+        error.is_not_leader() && self.cluster_for(Scope::Leader).is_some()
     }
 
     /// Returns an internal handle on the current tables. A leader changes those of a replicated database under its handles.
-    pub(crate) fn here(&self) -> Result<Self> {
-        if let Some(here) = self.try_current_replica() {
-            return Ok(here);
+    pub(crate) fn current_replica(&self) -> Result<Self> {
+        if let Some(replica) = self.try_current_replica() {
+            return Ok(replica);
         }
-        let mut here = self.storage.open_local(&self.state.name)?;
-        if !Arc::ptr_eq(&here.state.current, &self.state.current) {
+        let mut replica = self.storage.open_local(&self.state.name)?;
+        if !Arc::ptr_eq(&replica.state.current, &self.state.current) {
             // The name was reused by a later database.
             return Err(core::Error::DatabaseNotFound(self.state.name.clone()).into());
         }
-        here.routing = Routing::Local;
-        Ok(here)
+        replica.routing = Routing::Local;
+        Ok(replica)
     }
 
-    /// Like [`here`](Self::here), but only if the tables are already open.
+    /// Like [`current_replica`](Self::current_replica), but only if the tables are already open.
     pub(crate) fn try_current_replica(&self) -> Option<Self> {
         let state = self.state.newest();
         (!state.is_outdated()).then(|| Self {

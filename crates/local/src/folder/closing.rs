@@ -70,18 +70,18 @@ fn canonical(path: &Path) -> PathBuf {
     fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
 }
 
-/// Within a runtime, drops `remains` on a new thread once the returned sender is dropped. Otherwise drops it now.
-pub fn drop_in_background(path: &Path, remains: impl Send + 'static) -> Option<Sender<()>> {
+/// Within a runtime, drops `state` on a new thread once the returned sender is dropped. Otherwise drops it now.
+pub fn drop_in_background(path: &Path, state: impl Send + 'static) -> Option<Sender<()>> {
     let runtime = Handle::try_current().ok()?;
-    let left = (remains, Closing::begin(path));
-    let (alive, is_gone) = mpsc::channel();
+    let owned = (state, Closing::begin(path));
+    let (alive, dropped) = mpsc::channel();
     // Not a thread of the runtime: all of those may be waiting for this storage.
     let thread = thread::Builder::new().name("bonsaidb-close".to_owned());
     let closing = thread.spawn(move || {
-        let _ = is_gone.recv();
-        drop(left);
+        let _ = dropped.recv();
+        drop(owned);
     });
-    // If the spawn fails, this thread has dropped `remains`.
+    // If the spawn fails, this thread has dropped `state`.
     let thread = Some(closing.ok()?);
     let closer = Closer {
         thread,

@@ -61,7 +61,7 @@ impl LockedFolder {
             let (lock, id) = lock_folder(&path, configuration)?;
             (Some(lock), id)
         };
-        let is_only_read = read_only && !configuration.memory_only;
+        let is_read_only = read_only && !configuration.memory_only;
         #[cfg(feature = "encryption")]
         let vault = Vault::open(
             &path,
@@ -72,7 +72,7 @@ impl LockedFolder {
         )?;
         let budget = configuration.memory_bytes - headroom(configuration.memory_bytes);
         let options = Options::default()
-            .read_only(is_only_read)
+            .read_only(is_read_only)
             .memory_bytes(budget)
             .packed_tables(bonsaidb_engine::is_index_table)
             .open_databases_max(configuration.open_databases_max)
@@ -183,11 +183,11 @@ fn refuse_v05(folder: &dyn Folder) -> Result<()> {
     if is_ours.map_err(at)? {
         return Ok(());
     }
-    let is_published = |file: &String| file.ends_with(".nebari") || file == "_transactions";
+    let is_v05_file = |file: &String| file.ends_with(".nebari") || file == "_transactions";
     for name in folder.list("").map_err(at)? {
         // An entry that cannot be listed is no database folder.
         let files = folder.list(&name).unwrap_or_default();
-        if files.iter().any(is_published) {
+        if files.iter().any(is_v05_file) {
             return Err(Error::PublishedFormat { path });
         }
     }

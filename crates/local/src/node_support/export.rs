@@ -84,11 +84,11 @@ fn contents(bytes: &[u8]) -> Value {
 }
 
 fn document(snapshot: &Snapshot, collection: &CollectionName, id: &DocumentId) -> Result<Value> {
-    let layout = Description::of_stored(snapshot, collection)?.map(|described| described.key);
+    let layout = Description::of_collection(snapshot, collection)?.map(|described| described.key);
     let mut line =
         json!({ "collection": collection.to_string(), "id": json::from_id(layout.as_ref(), id) });
     if let Some(stored) = read_row(snapshot, &table_name(collection), id)? {
-        let packing = Packing::to_read(snapshot, collection);
+        let packing = Packing::for_reading(snapshot, collection);
         let document = packed::document(snapshot, &packing, &stored, id.clone())?;
         line["contents"] = contents(versions::split(&document.contents).1);
     } else {

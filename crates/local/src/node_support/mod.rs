@@ -19,7 +19,7 @@ use crate::{Error, Result, Storage};
 
 /// Whether a catalog name is this database, or one of its shards.
 pub fn is_part_of(catalog_name: &str, database: &str) -> bool {
-    catalog_name == database || crate::shards::name::plain(catalog_name) == database
+    catalog_name == database || crate::shards::name::base_name(catalog_name) == database
 }
 
 impl Storage {

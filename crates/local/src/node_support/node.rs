@@ -38,8 +38,8 @@ impl Storage {
         let open = self.open_local(database)?.state;
         open.count_remote_writes();
         if open.store.takes_writes() {
-            if !open.is_prepared() {
-                open.set_prepared(open.submit_migration()?.wait()?);
+            if !open.is_migrated() {
+                open.set_migrated(open.submit_migration()?.wait()?);
             }
             open.key_value.tables.remove_expired()?;
         }
@@ -53,10 +53,10 @@ impl Storage {
     /// Those of opening the database. Queries report the failure of a view.
     #[doc(hidden)]
     pub fn build_lazy_views(&self, database: &str) -> Result<()> {
-        let here = self.open_local(database)?.here()?;
-        for view in here.state.views().filter(|view| !view.policy.is_eager()) {
+        let replica = self.open_local(database)?.current_replica()?;
+        for view in replica.state.views().filter(|view| !view.policy.is_eager()) {
             let query = ViewQuery::new(&view.name, None, AccessPolicy::UpdateBefore);
-            let _ = here
+            let _ = replica
                 .access()
                 .select(query.select(Sort::Ascending, Some(1), false));
         }

@@ -12,7 +12,7 @@ pub trait CpuMeter: Send + Sync {
 }
 
 /// Reading the processor time is a system call, so it is read at most this often, and shorter polls count by the clock.
-const SHORT: Duration = Duration::from_micros(250);
+const SAMPLE_INTERVAL: Duration = Duration::from_micros(250);
 
 thread_local! {
     static CURRENT: RefCell<Option<Arc<dyn CpuMeter>>> = const { RefCell::new(None) };
@@ -32,19 +32,19 @@ impl Drop for Scope {
 /// Calls `poll`, and adds its time to `meter`. The blocking work that it starts reports there too, also if its caller stops waiting.
 pub fn with_cpu_meter<T>(meter: &Arc<dyn CpuMeter>, poll: impl FnOnce() -> T) -> T {
     let _scope = Scope(CURRENT.replace(Some(Arc::clone(meter))));
-    let begun = Instant::now();
+    let start = Instant::now();
     let (_, before) = BASELINE
         .get()
-        .filter(|(at, _)| begun.saturating_duration_since(*at) < SHORT)
+        .filter(|(at, _)| start.saturating_duration_since(*at) < SAMPLE_INTERVAL)
         .unwrap_or_else(|| {
-            let baseline = (begun, thread_cpu_time());
+            let baseline = (start, thread_cpu_time());
             BASELINE.set(Some(baseline));
             baseline
         });
     let done = poll();
-    let elapsed = begun.elapsed();
+    let elapsed = start.elapsed();
     // A long poll may have been preempted.
-    let spent = (elapsed > SHORT)
+    let spent = (elapsed > SAMPLE_INTERVAL)
         .then(thread_cpu_time)
         .filter(|now| !now.is_zero());
     meter.add(spent.map_or(elapsed, |now| elapsed.min(now.saturating_sub(before))));

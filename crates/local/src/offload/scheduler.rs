@@ -57,7 +57,7 @@ impl Default for Scheduler {
 
 impl Scheduler {
     /// Records that the file is about to be closed. The next request reopens it, which takes time.
-    pub fn note_closed(&self) {
+    pub fn record_closed(&self) {
         self.offload_until_ms.store(CLOSED, Relaxed);
     }
 
@@ -131,7 +131,7 @@ mod tests {
     fn the_request_that_opens_a_file_is_offloaded() {
         let scheduler = Scheduler::default();
         assert!(scheduler.try_inline().is_some());
-        scheduler.note_closed();
+        scheduler.record_closed();
         assert!(scheduler.try_inline().is_none());
         assert_ne!(scheduler.offload_until_ms.load(Relaxed), CLOSED);
     }

@@ -53,7 +53,7 @@ pub struct LoginLimiter(Latch<HashMap<Key, Failures>>);
 struct Failures {
     count: u32,
     /// The number of attempts in flight.
-    begun: u32,
+    in_flight: u32,
     /// The due time of the last attempt, or the time of the last failure.
     last: Instant,
 }
@@ -72,11 +72,11 @@ impl LoginLimiter {
         }
         if let Some(address) = address {
             let failures = counter(&mut counters, Key::Address(address), now);
-            let refusal = failures
+            let lockout = failures
                 .count
                 .checked_sub(BLOCK_ADDRESS_AFTER)
-                .map(|excess| doubled(Duration::from_secs(1), excess).min(WAIT_MAX));
-            if refusal.is_some_and(|refusal| now < failures.last + refusal) {
+                .map(|excess| backoff(Duration::from_secs(1), excess).min(WAIT_MAX));
+            if lockout.is_some_and(|lockout| now < failures.last + lockout) {
                 return Err(Error::TooManyLogins);
             }
         }
@@ -90,13 +90,13 @@ impl LoginLimiter {
         let delay = count
             .checked_sub(DELAY_AFTER)
             .map_or(Duration::ZERO, |excess| {
-                doubled(FIRST_DELAY, excess).min(DELAY_MAX)
+                backoff(FIRST_DELAY, excess).min(DELAY_MAX)
             });
         let due = (pair.last + delay).max(now);
-        if due > now + WAIT_MAX || pair.begun >= IN_FLIGHT_MAX {
+        if due > now + WAIT_MAX || pair.in_flight >= IN_FLIGHT_MAX {
             return Err(Error::TooManyLogins);
         }
-        pair.begun += 1;
+        pair.in_flight += 1;
         pair.last = due;
         Ok(due)
     }
@@ -111,7 +111,7 @@ impl LoginLimiter {
     ) {
         let mut counters = self.0.lock();
         if let Some(pair) = counters.get_mut(&Key::Pair(account, address)) {
-            pair.begun = pair.begun.saturating_sub(1);
+            pair.in_flight = pair.in_flight.saturating_sub(1);
             pair.count = if has_succeeded {
                 0
             } else {
@@ -135,7 +135,7 @@ impl LoginLimiter {
     }
 
     /// Resets the failures of an account, after a password change.
-    pub fn forget(&self, account: Account) {
+    pub fn reset(&self, account: Account) {
         for (key, failures) in self.0.lock().iter_mut() {
             if matches!(key, Key::Account(one) | Key::Pair(one, _) if *one == account) {
                 failures.count = 0;
@@ -147,7 +147,7 @@ impl LoginLimiter {
 fn counter(counters: &mut HashMap<Key, Failures>, key: Key, now: Instant) -> &mut Failures {
     let failures = counters.entry(key).or_insert(Failures {
         count: 0,
-        begun: 0,
+        in_flight: 0,
         last: now,
     });
     if now > failures.last + FAILURE_TTL {
@@ -175,7 +175,7 @@ fn evict(counters: &mut HashMap<Key, Failures>, now: Instant) {
     }
 }
 
-fn doubled(first: Duration, times: u32) -> Duration {
+fn backoff(first: Duration, times: u32) -> Duration {
     first.saturating_mul(1_u32.checked_shl(times).unwrap_or(u32::MAX))
 }
 
@@ -219,7 +219,7 @@ mod tests {
         assert_eq!(wait(ADA, later), Some(DELAY_MAX));
         assert_eq!(wait(ADA, later), Some(2 * DELAY_MAX));
         assert_eq!(wait(ADA, later), None, "refused");
-        attempts.forget(ADA);
+        attempts.reset(ADA);
         assert_eq!(wait(ADA, later + WAIT_MAX), Some(Duration::ZERO));
         for _ in 0..20 {
             wait(ADA, later);

@@ -21,9 +21,9 @@ use crate::{Error, Result};
 pub const PASSWORD_BYTES_MAX: usize = 4_096;
 
 /// The queue limit. Beyond it the oldest job is shed, which its caller reports as too many logins.
-const WAITING_MAX: usize = 1_000;
+const QUEUE_MAX: usize = 1_000;
 /// The failures tolerated before an address is deprioritized. None are tolerated while more than [`BACKLOG`] jobs wait.
-const TYPOS: u32 = 1;
+const TOLERATED_FAILURES: u32 = 1;
 const BACKLOG: usize = 16;
 /// The niceness of hashing threads. Against one busy thread, they get a tenth and a thirtieth of a core.
 const NICENESS: i32 = 10;
@@ -51,7 +51,7 @@ pub struct Passwords {
 pub struct Verification {
     pub is_correct: bool,
     /// A stronger hash, if the password is correct and its stored hash is weak.
-    pub renewed: Option<SensitiveString>,
+    pub new_hash: Option<SensitiveString>,
 }
 
 impl Passwords {
@@ -79,11 +79,11 @@ impl Passwords {
             Instant::now(),
             None,
             |_| false,
-            move |passwords| passwords.hashed(&password),
+            move |passwords| passwords.compute_hash(&password),
         ))
     }
 
-    /// Verifies a password against `stored`, not before `due`. With `is_real` false, it does the same work and always
+    /// Verifies a password against `stored`, not before `due`. With `has_password` false, it does the same work and always
     /// fails, to prevent user enumeration by timing. Without `stored`, it computes a new hash instead.
     pub fn check(
         self: &Arc<Self>,
@@ -91,24 +91,26 @@ impl Passwords {
         address: Option<IpAddr>,
         password: SensitiveString,
         stored: Option<SensitiveString>,
-        is_real: bool,
+        has_password: bool,
     ) -> Receiver<Result<Verification>> {
         let is_wrong = |checked: &Result<Verification, _>| {
             checked.as_ref().is_ok_and(|checked| !checked.is_correct)
         };
         self.run(due, address, is_wrong, move |passwords| {
             let Some(stored) = stored else {
-                passwords.hashed(&password)?;
+                passwords.compute_hash(&password)?;
                 return Ok(Verification::default());
             };
             let stored = PasswordHash::new(&stored).map_err(failed)?;
             let verified = Argon2::default().verify_password(password.as_bytes(), &stored);
-            let is_correct = verified.is_ok() && is_real;
+            let is_correct = verified.is_ok() && has_password;
             let is_weak = is_correct && passwords.is_weak(&stored);
-            let renewed = is_weak.then(|| passwords.hashed(&password)).transpose()?;
+            let new_hash = is_weak
+                .then(|| passwords.compute_hash(&password))
+                .transpose()?;
             Ok(Verification {
                 is_correct,
-                renewed,
+                new_hash,
             })
         })
     }
@@ -121,7 +123,7 @@ impl Passwords {
         is_wrong: fn(&T) -> bool,
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Receiver<T> {
-        self.jobs.shed_at(WAITING_MAX);
+        self.jobs.shed_at(QUEUE_MAX);
         let (sender, receiver) = flume::bounded(1);
         let this = Arc::clone(self);
         self.jobs.spawn_at(due, move || {
@@ -129,7 +131,7 @@ impl Passwords {
             let tolerated = if this.jobs.has_waiting(BACKLOG) {
                 0
             } else {
-                TYPOS
+                TOLERATED_FAILURES
             };
             let is_suspect =
                 address.is_some_and(|address| this.attempts.failures_of(address) > tolerated);
@@ -155,7 +157,7 @@ impl Passwords {
                 }
             };
             if is_suspect {
-                this.suspect_jobs.shed_at(WAITING_MAX);
+                this.suspect_jobs.shed_at(QUEUE_MAX);
                 this.suspect_jobs.spawn(job);
             } else {
                 job();
@@ -187,7 +189,7 @@ impl Passwords {
         Ok(self.calibrated.get().cloned().unwrap_or_default())
     }
 
-    fn hashed(&self, password: &SensitiveString) -> Result<SensitiveString> {
+    fn compute_hash(&self, password: &SensitiveString) -> Result<SensitiveString> {
         let params = self.params()?;
         let mut salt = [0; 16];
         getrandom::fill(&mut salt).map_err(failed)?;
@@ -212,11 +214,11 @@ impl Passwords {
             let argon = self.argon(params.clone());
             let hashed = argon.hash_password_into(b"measured", b"as it would be", &mut hash);
             hashed.map_err(failed)?;
-            let took = begin.elapsed();
-            if took >= timed.minimum_duration {
+            let elapsed = begin.elapsed();
+            if elapsed >= timed.minimum_duration {
                 return Ok(params);
             }
-            iterations = next_iterations(iterations, took, timed.minimum_duration);
+            iterations = next_iterations(iterations, elapsed, timed.minimum_duration);
         }
     }
 
@@ -237,8 +239,8 @@ impl Passwords {
 }
 
 /// Extrapolates the iteration count for the `wanted` duration, plus 5 %.
-fn next_iterations(iterations: u32, took: Duration, wanted: Duration) -> u32 {
-    let ratio = wanted.as_secs_f64() / took.as_secs_f64().max(1e-6) * 1.05;
+fn next_iterations(iterations: u32, elapsed: Duration, wanted: Duration) -> u32 {
+    let ratio = wanted.as_secs_f64() / elapsed.as_secs_f64().max(1e-6) * 1.05;
     #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // saturates
     let next = (f64::from(iterations) * ratio) as u32;
     next.max(iterations.saturating_add(1))
@@ -297,14 +299,14 @@ mod tests {
         let (weak, strong) = (with(1), with(3));
         let hash = weak.hash("secret".into()).unwrap().recv().unwrap().unwrap();
         let checked = check(&weak, "secret", &hash);
-        assert!(checked.is_correct && checked.renewed.is_none());
+        assert!(checked.is_correct && checked.new_hash.is_none());
         let checked = check(&strong, "wrong", &hash);
-        assert!(!checked.is_correct && checked.renewed.is_none());
-        let renewed = check(&strong, "secret", &hash).renewed.unwrap();
-        assert!(renewed.contains("t=3") && hash.contains("t=1"));
+        assert!(!checked.is_correct && checked.new_hash.is_none());
+        let new_hash = check(&strong, "secret", &hash).new_hash.unwrap();
+        assert!(new_hash.contains("t=3") && hash.contains("t=1"));
         for passwords in [weak, strong] {
-            let checked = check(&passwords, "secret", &renewed);
-            assert!(checked.is_correct && checked.renewed.is_none());
+            let checked = check(&passwords, "secret", &new_hash);
+            assert!(checked.is_correct && checked.new_hash.is_none());
             passwords.stop();
         }
     }
@@ -359,9 +361,9 @@ mod tests {
                 move |_| sender.send(number),
             )
         };
-        let attempts = (0..=WAITING_MAX).map(attempt).collect::<Vec<_>>();
+        let attempts = (0..=QUEUE_MAX).map(attempt).collect::<Vec<_>>();
         drop(release);
-        assert_eq!(receiver.recv(), Ok(WAITING_MAX));
+        assert_eq!(receiver.recv(), Ok(QUEUE_MAX));
         assert!(attempts[0].recv().is_err() && attempts[1].recv().is_ok());
         passwords.stop();
     }

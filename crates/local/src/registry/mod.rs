@@ -116,11 +116,11 @@ impl Registry {
             return Arc::clone(first);
         }
         let mut reopened = lock(&self.reopened_admin);
-        let present = reopened.as_ref().unwrap_or(first);
-        if !present.is_outdated() {
-            return Arc::clone(present);
+        let current = reopened.as_ref().unwrap_or(first);
+        if !current.is_outdated() {
+            return Arc::clone(current);
         }
-        match self.open_database(Some(present), ADMIN_DATABASE_NAME, &first.schematic) {
+        match self.open_database(Some(current), ADMIN_DATABASE_NAME, &first.schematic) {
             Ok(open) => {
                 self.admin_changes.fetch_add(1, Ordering::Relaxed);
                 *reopened = Some(Arc::clone(&open));
@@ -129,7 +129,7 @@ impl Registry {
             }
             Err(error) => {
                 tracing::debug!(%error, "failed to reopen the admin database: keeping the current handle");
-                Arc::clone(present)
+                Arc::clone(current)
             }
         }
     }
@@ -195,7 +195,7 @@ impl Registry {
         let scheduler = Arc::clone(&open.scheduler);
         let on_idle = move || {
             #[cfg(feature = "async")]
-            scheduler.note_closed();
+            scheduler.record_closed();
         };
         let on_commit = (name == ADMIN_DATABASE_NAME).then(|| Arc::clone(&self.on_admin_change));
         open.start(on_idle, move || {
@@ -229,12 +229,12 @@ impl Registry {
         if name == ADMIN_DATABASE_NAME {
             return Ok(None);
         }
-        let plain = shards::name::plain(name);
-        let Some(layout) = Layout::read(&self.admin(), plain)? else {
+        let base_name = shards::name::base_name(name);
+        let Some(layout) = Layout::read(&self.admin(), base_name)? else {
             return Ok(None);
         };
-        unsupported::check_schema(plain, schematic, layout.count)?;
-        Ok((name == plain).then(|| Arc::new(layout)))
+        unsupported::check_schema(base_name, schematic, layout.count)?;
+        Ok((name == base_name).then(|| Arc::new(layout)))
     }
 
     /// Stops background work, flushes all databases and closes the store.
@@ -281,7 +281,7 @@ impl Drop for Registry {
         let open = self.stop();
         for database in &open {
             if let Err(error) = database.key_value.close()
-                && !error.is_final()
+                && !error.is_closed()
             {
                 tracing::warn!(db.namespace = %database.name, %error, "failed to flush key-value entries");
             }

@@ -60,8 +60,8 @@ impl LocalService {
     /// Returns the service of this node's replica with its current tables.
     pub async fn current(&self) -> Result<Self> {
         Ok(self.with(match self.try_current_replica() {
-            Some(here) => here,
-            None => self.run(Database::here).await?,
+            Some(replica) => replica,
+            None => self.run(Database::current_replica).await?,
         }))
     }
 

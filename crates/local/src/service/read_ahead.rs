@@ -14,7 +14,7 @@ use bonsaidb_engine::limits::PageCapacity;
 use crate::{Database, Error, Result};
 
 /// The number of pages after which the read-ahead thread starts.
-const SHORT_PAGES: usize = 64;
+const READ_AHEAD_AFTER: usize = 64;
 /// The page size during read-ahead. Longer pages wake the threads less often.
 const LONG_PAGE_BYTES: usize = 4 * PAGE_BYTES;
 
@@ -44,10 +44,10 @@ impl ReadAhead {
         }
     }
 
-    fn read(&mut self, room: PageCapacity) -> Result<Option<Page>> {
+    fn read(&mut self, capacity: PageCapacity) -> Result<Option<Page>> {
         crate::span::enter_operation!("next_page", self.database);
         if let Some(cursor) = &mut self.cursor {
-            return cursor.next(&self.database.state, room);
+            return cursor.next(&self.database.state, capacity);
         }
         self.database.state.store.check_process()?;
         match self.reader.as_ref().map(|reader| reader.pages.recv()) {
@@ -58,10 +58,10 @@ impl ReadAhead {
 
     /// Passes the cursor to a new thread. If none can be spawned, it stays here.
     fn start(&mut self) {
-        let ((pass, passed), (sender, pages)) = (sync_channel::<Cursor>(1), sync_channel(1));
+        let ((handoff, received), (sender, pages)) = (sync_channel::<Cursor>(1), sync_channel(1));
         let engine = Arc::clone(&self.database.state.engine);
         let read = move || {
-            let Ok(mut cursor) = passed.recv() else {
+            let Ok(mut cursor) = received.recv() else {
                 return;
             };
             while let Some(page) = cursor
@@ -74,7 +74,7 @@ impl ReadAhead {
         if let Ok(thread) = builder.spawn(read)
             && let Some(cursor) = self.cursor.take()
         {
-            self.cursor = pass.send(cursor).err().map(|unsent| unsent.0);
+            self.cursor = handoff.send(cursor).err().map(|unsent| unsent.0);
             self.reader = Some(Reader { pages, thread });
         }
     }
@@ -98,11 +98,11 @@ impl Pages for ReadAhead {
     fn next_flat_page(&mut self) -> core::Result<Option<Page>> {
         let page = self.read(PageCapacity::flat(
             self.page_bytes,
-            self.count >= SHORT_PAGES,
+            self.count >= READ_AHEAD_AFTER,
         ))?;
         self.count += 1;
         // Several long documents would take too much memory.
-        if self.count == SHORT_PAGES
+        if self.count == READ_AHEAD_AFTER
             && page.as_ref().is_some_and(|page| page.flat.count() > 1)
             && self.database.state.options.parallelization > 1
         {

@@ -26,7 +26,7 @@ pub(super) fn validate(
     });
     let checked = checked
         .map_err(|error| error.to_string())
-        .and_then(|()| expect_indexable(engine, collection, id, contents));
+        .and_then(|()| check_indexable(engine, collection, id, contents));
     checked.map_err(|reason| Error::InvalidDocument {
         collection: collection.clone(),
         reason,
@@ -34,7 +34,7 @@ pub(super) fn validate(
 }
 
 /// Maps a long document at once: a key that is too long would make a lazy view incomplete.
-fn expect_indexable(
+fn check_indexable(
     engine: &Engine,
     collection: &CollectionName,
     id: Option<&DocumentId>,
@@ -56,7 +56,7 @@ fn expect_indexable(
     let excess = views.find_map(|view| {
         let serialized = engine.schematic.view_by_name(&view.name).ok()?;
         let emissions = views::map(serialized, &view.name, &document).ok()?;
-        let reason = emissions.excess(view.layout, &document.header.id)?;
+        let reason = emissions.key_limit_error(view.layout, &document.header.id)?;
         Some(format!("view `{}`: {reason}", view.name))
     });
     excess.map_or(Ok(()), Err)

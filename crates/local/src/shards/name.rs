@@ -64,7 +64,7 @@ pub(crate) fn shard(name: &str) -> Option<Part> {
 }
 
 /// Strips the shard suffix, which leaves the name that users and permissions use.
-pub fn plain(name: &str) -> &str {
+pub fn base_name(name: &str) -> &str {
     split(name).map_or(name, |(database, _)| database)
 }
 
@@ -73,6 +73,6 @@ pub fn catalog_name(name: &str) -> &str {
     if shard(name).is_some() {
         name
     } else {
-        plain(name)
+        base_name(name)
     }
 }

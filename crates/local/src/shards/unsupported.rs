@@ -39,7 +39,7 @@ pub(crate) fn check_not_shard(database: &str) -> Result<()> {
     }
 }
 
-pub(crate) fn other_count(database: &str, stored: u16, wanted: u16) -> Error {
+pub(crate) fn count_mismatch(database: &str, stored: u16, wanted: u16) -> Error {
     Error::unsupported(format!(
         "the number of shards of database `{database}` is {stored} and cannot become {wanted}: \
          create another database, and restore a backup into it"

@@ -9,7 +9,7 @@ use super::{Error, Vault};
 use crate::StorageId;
 
 /// The HPKE `info` string, for domain separation.
-const PURPOSE: &[u8] = b"BonsaiDb backup keys";
+const HPKE_INFO: &[u8] = b"BonsaiDb backup keys";
 
 type Plaintext = Zeroizing<Vec<u8>>;
 
@@ -21,7 +21,7 @@ impl Vault {
 
     /// Whether backups need encryption. The admin database is always encrypted, so it counts only with an external key
     /// storage.
-    pub fn is_used(&self) -> Result<bool, crate::Error> {
+    pub fn has_encrypted_data(&self) -> Result<bool, crate::Error> {
         let counts = |database: &str| self.has_external_key || database != ADMIN_DATABASE_NAME;
         Ok(find_encrypted(&*self.files, counts)?.is_some())
     }
@@ -38,7 +38,7 @@ impl Vault {
         public
             .ok_or(Error::VaultKeyNotFound)?
             .value
-            .encrypt(PURPOSE, key)
+            .encrypt(HPKE_INFO, key)
     }
 
     /// Unwraps a backup key of the storage `id`, or returns `None` if no vault key fits. The flag is true for this
@@ -50,7 +50,7 @@ impl Vault {
     ) -> Result<Option<(Plaintext, bool)>, Error> {
         let opened = self
             .storage
-            .find(id, |pair: &KeyPair| pair.decrypt(PURPOSE, encrypted))?;
+            .find(id, |pair: &KeyPair| pair.decrypt(HPKE_INFO, encrypted))?;
         Ok(opened.map(|opened| (opened.value, opened.is_current && id == self.id)))
     }
 }

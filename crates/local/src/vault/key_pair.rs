@@ -45,7 +45,7 @@ pub struct P256PrivateKey(Zeroizing<Vec<u8>>);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct P256PublicKey(Vec<u8>);
 
-fn unusable(error: impl fmt::Display) -> Error {
+fn damaged_key(error: impl fmt::Display) -> Error {
     Error::Encryption(format!("the vault key is damaged: {error}"))
 }
 
@@ -65,7 +65,7 @@ impl KeyPair {
     ///
     /// [`Error::Encryption`].
     pub fn to_bytes(&self) -> Result<Zeroizing<Vec<u8>>, Error> {
-        let bytes = serialization::to_vec(self).map_err(unusable)?;
+        let bytes = serialization::to_vec(self).map_err(damaged_key)?;
         Ok(Zeroizing::new(bytes))
     }
 
@@ -75,10 +75,10 @@ impl KeyPair {
     ///
     /// [`Error::Encryption`] if the bytes are not those of a pair.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Error> {
-        let pair = serialization::from_slice::<Self>(bytes).map_err(unusable)?;
+        let pair = serialization::from_slice::<Self>(bytes).map_err(damaged_key)?;
         let Self::P256 { private, public } = &pair;
         let private = <DhP256HkdfSha256 as Kem>::PrivateKey::from_bytes(&private.0);
-        let derived = DhP256HkdfSha256::sk_to_pk(&private.map_err(unusable)?);
+        let derived = DhP256HkdfSha256::sk_to_pk(&private.map_err(damaged_key)?);
         if *derived.to_bytes() != *public.0 {
             let detail = "the public and private parts of the vault key do not match";
             return Err(Error::Encryption(detail.to_owned()));
@@ -87,7 +87,7 @@ impl KeyPair {
     }
 
     /// Decrypts a ciphertext, or returns `None` if its key or purpose differs.
-    pub(super) fn decrypt(&self, purpose: &[u8], encrypted: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+    pub(super) fn decrypt(&self, info: &[u8], encrypted: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let Self::P256 { private, .. } = self;
         let (encapsulated, content) = encrypted.split_at_checked(ENCAPSULATED_BYTES)?;
         let private = <DhP256HkdfSha256 as Kem>::PrivateKey::from_bytes(&private.0).ok()?;
@@ -96,7 +96,7 @@ impl KeyPair {
             &OpModeR::Base,
             &private,
             &encapsulated,
-            purpose,
+            info,
             content,
             &[],
         );
@@ -111,7 +111,7 @@ impl PublicKey {
     ///
     /// [`Error::Encryption`].
     pub fn to_bytes(&self) -> Result<Vec<u8>, Error> {
-        serialization::to_vec(self).map_err(unusable)
+        serialization::to_vec(self).map_err(damaged_key)
     }
 
     /// Reads a public key.
@@ -120,25 +120,25 @@ impl PublicKey {
     ///
     /// [`Error::Encryption`] if the bytes are not a public key.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Error> {
-        let key = serialization::from_slice::<Self>(bytes).map_err(unusable)?;
+        let key = serialization::from_slice::<Self>(bytes).map_err(damaged_key)?;
         let Self::P256(public) = &key;
         let read = <DhP256HkdfSha256 as Kem>::PublicKey::from_bytes(&public.0);
-        read.map_err(unusable)?;
+        read.map_err(damaged_key)?;
         Ok(key)
     }
 
-    pub(super) fn encrypt(&self, purpose: &[u8], content: &[u8]) -> Result<Vec<u8>, Error> {
+    pub(super) fn encrypt(&self, info: &[u8], content: &[u8]) -> Result<Vec<u8>, Error> {
         let Self::P256(public) = self;
         let public = <DhP256HkdfSha256 as Kem>::PublicKey::from_bytes(&public.0);
         let (encapsulated, encrypted) =
             hpke::single_shot_seal::<ChaCha20Poly1305, HkdfSha256, DhP256HkdfSha256>(
                 &OpModeS::Base,
-                &public.map_err(unusable)?,
-                purpose,
+                &public.map_err(damaged_key)?,
+                info,
                 content,
                 &[],
             )
-            .map_err(unusable)?;
+            .map_err(damaged_key)?;
         Ok([encapsulated.to_bytes().as_slice(), &encrypted].concat())
     }
 }

@@ -47,7 +47,7 @@ impl LocalVaultKeyStorage {
     }
 }
 
-fn named<T>(path: &Path, result: io::Result<T>) -> Result<T, LocalVaultKeyStorageError> {
+fn with_path<T>(path: &Path, result: io::Result<T>) -> Result<T, LocalVaultKeyStorageError> {
     result.map_err(|error| {
         let text = format!("{}: {error}", path.display());
         io::Error::new(error.kind(), text).into()
@@ -62,14 +62,14 @@ impl VaultKeyStorage for LocalVaultKeyStorage {
             .to_bytes()
             .map_err(LocalVaultKeyStorageError::Serialization)?;
         let path = self.folder.join(storage_id.to_string());
-        named(&path, write_secret(&path, |file| file.write_all(&bytes)))
+        with_path(&path, write_secret(&path, |file| file.write_all(&bytes)))
     }
 
     fn vault_key_for(&self, storage_id: StorageId) -> Result<Option<KeyPair>, Self::Error> {
         let path = self.folder.join(storage_id.to_string());
         let bytes = match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            read => zeroize::Zeroizing::new(named(&path, read)?),
+            read => zeroize::Zeroizing::new(with_path(&path, read)?),
         };
         let pair = KeyPair::from_bytes(&bytes);
         pair.map(Some)

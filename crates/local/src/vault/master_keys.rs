@@ -18,7 +18,7 @@ pub(super) const NAME: &str = "master-keys";
 const MAGIC: &[u8; 8] = b"BonsaiMK";
 const FORMAT: u32 = 1;
 /// The HPKE `info` string, for domain separation.
-const PURPOSE: &[u8] = b"BonsaiDb master keys";
+const HPKE_INFO: &[u8] = b"BonsaiDb master keys";
 const KEY_BYTES: usize = 32;
 /// The number of the key that encrypts the private key of a cluster node. It is no master key, and stays when those change.
 const NODE: u32 = 0;
@@ -76,7 +76,7 @@ impl SealedKeyring {
         let decrypted = self
             .copies
             .iter()
-            .find_map(|copy| pair.decrypt(PURPOSE, copy));
+            .find_map(|copy| pair.decrypt(HPKE_INFO, copy));
         let Some(decrypted) = decrypted else {
             let path = self.path.display();
             return Err(Error::Encryption(format!(
@@ -163,7 +163,7 @@ impl Keyring {
         let mut bytes = MAGIC.to_vec();
         bytes.extend_from_slice(&FORMAT.to_le_bytes());
         for public in public_keys {
-            let encrypted = public.encrypt(PURPOSE, &content)?;
+            let encrypted = public.encrypt(HPKE_INFO, &content)?;
             bytes.extend_from_slice(&(encrypted.len() as u64).to_le_bytes()[..4]);
             bytes.extend_from_slice(&encrypted);
         }

@@ -143,9 +143,9 @@ impl Vault {
                 None => storage.store(id, KeyPair::generate())?,
             };
             let ring = Keyring::new()?;
-            let readers = vec![PublicKey::from(&pair)];
-            ring.write(&*files, &readers)?;
-            (ring, readers)
+            let recipients = vec![PublicKey::from(&pair)];
+            ring.write(&*files, &recipients)?;
+            (ring, recipients)
         };
         let keys = MasterKeys::new().map_err(|error| Error::Initializing(error.to_string()))?;
         ring.0.install(&keys);
@@ -165,29 +165,29 @@ impl Vault {
 
     /// The key that encrypts the private key of a cluster node. A writable vault that lacks it creates it.
     pub fn node_secret(&self, read_only: bool) -> Result<Option<[u8; 32]>, Error> {
-        let mut held = lock(&self.ring);
-        let (ring, readers) = &mut *held;
+        let mut guard = lock(&self.ring);
+        let (ring, recipients) = &mut *guard;
         if ring.node_secret().is_none() && !read_only {
-            let mut longer = ring.clone();
-            longer.add_node_secret()?;
-            longer.write(&*self.files, readers)?;
-            *ring = longer;
+            let mut extended = ring.clone();
+            extended.add_node_secret()?;
+            extended.write(&*self.files, recipients)?;
+            *ring = extended;
         }
         Ok(ring.node_secret())
     }
 
     /// Rotates the vault key.
     pub fn change_vault_key(&self) -> Result<(), Error> {
-        let mut held = lock(&self.ring);
-        let (ring, readers) = &mut *held;
+        let mut guard = lock(&self.ring);
+        let (ring, recipients) = &mut *guard;
         let pair = KeyPair::generate();
         let new = PublicKey::from(&pair);
         // Both keys open the file meanwhile, in case of a crash, or of a failed write that takes effect later.
-        readers.push(new.clone());
-        ring.write(&*self.files, readers)?;
+        recipients.push(new.clone());
+        ring.write(&*self.files, recipients)?;
         self.storage.rotate(self.id, pair)?;
         ring.write(&*self.files, std::slice::from_ref(&new))?;
-        *readers = vec![new];
+        *recipients = vec![new];
         Ok(())
     }
 
@@ -197,20 +197,20 @@ impl Vault {
         store: &Store,
         commit_journals: impl FnOnce() -> Result<(), crate::Error>,
     ) -> Result<(), crate::Error> {
-        let mut held = lock(&self.ring);
-        let (ring, readers) = &mut *held;
-        let mut longer = ring.clone();
-        longer.add()?;
-        longer.write(&*self.files, readers)?;
-        *ring = longer;
+        let mut guard = lock(&self.ring);
+        let (ring, recipients) = &mut *guard;
+        let mut extended = ring.clone();
+        extended.add()?;
+        extended.write(&*self.files, recipients)?;
+        *ring = extended;
         ring.install(&self.keys);
         commit_journals()?;
         store.renew_keys()?;
         let retired = ring.retired().collect::<Vec<_>>();
-        let mut shorter = ring.clone();
-        shorter.keep_last();
-        shorter.write(&*self.files, readers)?;
-        *ring = shorter;
+        let mut pruned = ring.clone();
+        pruned.keep_last();
+        pruned.write(&*self.files, recipients)?;
+        *ring = pruned;
         for number in retired {
             self.keys.remove(number);
         }

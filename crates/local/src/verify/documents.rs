@@ -5,28 +5,28 @@ use std::ops::{Bound, ControlFlow};
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_engine::tables::{META_TABLE, contents_name, greatest_id_key, read_row};
+use bonsaidb_engine::tables::{META_TABLE, greatest_id_key, overflow_table, read_row};
 use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId};
 
-use super::Check;
-use crate::description::{Description, show_ids};
+use super::Verifier;
+use crate::description::{Description, format_ids};
 use crate::documents::{Packing, overflow, packed};
 use crate::user_code;
 use crate::{Error, Result};
 
 /// The number of trailing documents that are searched for a valid primary key.
-const LAST_MAX: usize = 1_000;
+const SCAN_MAX: usize = 1_000;
 
-impl Check<'_> {
+impl Verifier<'_> {
     /// Checks one collection. The store has already reported checksum failures.
     pub(super) fn collection(&mut self, name: &CollectionName, documents: TableId) -> Result<()> {
         let snapshot = self.snapshot;
-        let packing = Packing::to_read(snapshot, name);
+        let packing = Packing::for_reading(snapshot, name);
         let mut rows =
             snapshot.range_past_damage(documents, store::ALL_KEYS, Direction::Ascending)?;
         let mut undecodable = None;
         rows.visit_all(|id, value| {
-            self.read(1)?;
+            self.count_rows(1)?;
             let Ok(value) = value else {
                 return Ok(ControlFlow::Continue(()));
             };
@@ -48,20 +48,20 @@ impl Check<'_> {
                 Err(error) if error.is_damaged_value() => return Ok(ControlFlow::Continue(())),
                 Err(error) => return Err(error),
             };
-            let id = show_ids(self.snapshot, name, id, 1);
+            let id = format_ids(self.snapshot, name, id, 1);
             self.add(Some(name), None, format!("document {id} {detail}"));
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
         if let Some((count, first, error)) = undecodable {
-            let id = show_ids(self.snapshot, name, &first, count);
+            let id = format_ids(self.snapshot, name, &first, count);
             self.add(
                 Some(name),
                 None,
                 format!("document {id} cannot be deserialized: {error}"),
             );
         }
-        self.pieces(name, documents)?;
-        self.greatest_id(name, documents)
+        self.check_overflow(name, documents)?;
+        self.check_id_counter(name, documents)
     }
 
     /// Decodes a document as the type of its collection, if the schema is registered.
@@ -75,18 +75,18 @@ impl Check<'_> {
     }
 
     /// Finds orphaned chunks of large documents.
-    fn pieces(&mut self, name: &CollectionName, documents: TableId) -> Result<()> {
-        let Some(apart) = self
+    fn check_overflow(&mut self, name: &CollectionName, documents: TableId) -> Result<()> {
+        let Some(overflow_rows) = self
             .snapshot
-            .find_table(&contents_name(name), Scope::Replicated)
+            .find_table(&overflow_table(name), Scope::Replicated)
         else {
             return Ok(());
         };
         let snapshot = self.snapshot;
-        let (mut last, mut count, mut strays) = (None, 0, 0);
-        let mut rows = snapshot.range_from(apart, &[])?;
+        let (mut last, mut count, mut orphans) = (None, 0, 0);
+        let mut rows = snapshot.range_from(overflow_rows, &[])?;
         rows.visit_all(|key, _| {
-            self.read(1)?;
+            self.count_rows(1)?;
             let piece = key.split_last_chunk::<4>();
             let (id, number) = piece.ok_or_else(|| Error::damaged("the contents of a document"))?;
             if last.as_deref() != Some(id) {
@@ -101,22 +101,23 @@ impl Check<'_> {
                 };
                 last = Some(id.to_vec());
             }
-            strays += usize::from(u32::from_be_bytes(*number) as usize >= count);
+            orphans += usize::from(u32::from_be_bytes(*number) as usize >= count);
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
-        if strays > 0 {
-            let detail = format!("{strays} overflow chunks belong to no document");
+        if orphans > 0 {
+            let detail = format!("{orphans} overflow chunks belong to no document");
             self.add(Some(name), None, detail);
         }
         Ok(())
     }
 
     /// Compares the id counter with the greatest stored ids.
-    fn greatest_id(&mut self, name: &CollectionName, documents: TableId) -> Result<()> {
-        if let Some([noted, id]) = greater_id(self.snapshot, name, documents)? {
-            let [id, noted] = [&id[..], &noted].map(|id| show_ids(self.snapshot, name, id, 1));
+    fn check_id_counter(&mut self, name: &CollectionName, documents: TableId) -> Result<()> {
+        if let Some([counter, id]) = id_above_counter(self.snapshot, name, documents)? {
+            let [id, counter] =
+                [&id[..], &counter].map(|id| format_ids(self.snapshot, name, id, 1));
             let detail = format!(
-                "document {id} is there, and the next new one would be given the id after {noted}: \
+                "document {id} is there, and the next new one would be given the id after {counter}: \
                  insert one with a greater id, and delete it"
             );
             self.add(Some(name), None, detail);
@@ -127,28 +128,28 @@ impl Check<'_> {
 
 /// Returns the id counter of a collection and a stored id that exceeds it, if there is one.
 #[doc(hidden)]
-pub fn greater_id(
+pub fn id_above_counter(
     snapshot: &Snapshot,
     name: &CollectionName,
     documents: TableId,
 ) -> Result<Option<[Vec<u8>; 2]>> {
-    let noted = match read_row(snapshot, META_TABLE, &greatest_id_key(name)) {
+    let counter = match read_row(snapshot, META_TABLE, &greatest_id_key(name)) {
         Err(error) if error.is_damaged_value() => return Ok(None),
-        noted => noted?,
+        counter => counter?,
     };
-    let key = Description::of_stored(snapshot, name)?.map(|described| described.key);
+    let key = Description::of_collection(snapshot, name)?.map(|described| described.key);
     // Without a row, the first new document is given the id after the last one.
-    let (Some(noted), Some(key)) = (noted, key) else {
+    let (Some(counter), Some(key)) = (counter, key) else {
         return Ok(None);
     };
-    let behind = (Bound::Excluded(&noted[..]), Bound::Unbounded);
-    let mut rows = snapshot.range(documents, behind, Direction::Descending)?;
+    let above = (Bound::Excluded(&counter[..]), Bound::Unbounded);
+    let mut rows = snapshot.range(documents, above, Direction::Descending)?;
     let (mut count, mut greater) = (0, None);
     rows.visit_all(|id, _| {
         count += 1;
         // Ids are bytes, and programs may store documents under any.
         greater = key.decode(id).is_ok().then(|| id.to_vec());
-        Ok::<_, Error>(store::continue_if(greater.is_none() && count < LAST_MAX))
+        Ok::<_, Error>(store::continue_if(greater.is_none() && count < SCAN_MAX))
     })?;
-    Ok(greater.map(|id| [noted, id]))
+    Ok(greater.map(|id| [counter, id]))
 }

@@ -18,9 +18,9 @@ use bonsaidb_engine::stored_indexes;
 use bonsaidb_engine::tables::{collection_of, stored_collections};
 use bonsaidb_store::{self as store, Snapshot};
 
-pub use self::documents::greater_id;
+pub use self::documents::id_above_counter;
 use crate::config::{ProgressListener, ProgressReporter, VerificationProgress};
-use crate::description::show_ids;
+use crate::description::format_ids;
 use crate::documents::lost;
 use crate::shards::{self, Part};
 
@@ -70,7 +70,7 @@ impl Storage {
             .list_parts(self.list_databases()?, Part::name)?
         {
             let name = &database.name;
-            check_permission(self, shards::name::plain(name))?;
+            check_permission(self, shards::name::base_name(name))?;
             match self.catalog().stored(name) {
                 Ok(stored) => {
                     let schematic = self.registry().schema(&database.schema).ok();
@@ -108,12 +108,12 @@ impl Database {
     pub fn verify(&self) -> Result<Vec<Problem>> {
         check_permission(self, self.name())?;
         self.storage.catalog().check_local(self.name())?;
-        let data = self.here()?.state;
+        let engine = self.current_replica()?.state;
         let mut problems = verify(
             self.name(),
-            &data.store,
-            Some(&data.schematic),
-            &data.options.verification,
+            &engine.store,
+            Some(&engine.schematic),
+            &engine.options.verification,
         )?;
         for shard in self.each_shard() {
             problems.extend(shard?.verify()?);
@@ -131,7 +131,7 @@ fn check_permission(handle: &impl HasSession, database: &str) -> Result<()> {
 const PROGRESS_ROWS: u64 = 1 << 14;
 
 /// The check of one snapshot.
-struct Check<'a> {
+struct Verifier<'a> {
     database: &'a str,
     snapshot: &'a Snapshot,
     schematic: Option<&'a Schematic>,
@@ -154,7 +154,7 @@ fn verify(
         reporter.flow()
     })?;
     let snapshot = stored.snapshot()?;
-    let mut check = Check {
+    let mut check = Verifier {
         database: name,
         snapshot: &snapshot,
         schematic,
@@ -163,7 +163,7 @@ fn verify(
         problems: Vec::new(),
     };
     for problem in found.problems {
-        check.add_stored(problem);
+        check.add_store_problem(problem);
     }
     // A replica that awaits its first snapshot has views, but no documents.
     if !stored.is_replicated()
@@ -178,7 +178,7 @@ fn verify(
     Ok(problems)
 }
 
-impl Check<'_> {
+impl Verifier<'_> {
     fn all(&mut self) -> Result<()> {
         for (name, documents) in stored_collections(self.snapshot) {
             let checked = self.collection(&name, documents);
@@ -188,10 +188,10 @@ impl Check<'_> {
         let listed = stored_indexes(self.snapshot).map(|stored| views = stored);
         self.record_error(None, None, listed)?;
         for view in views {
-            let checked = self.view(&*view);
+            let checked = self.check_index(&*view);
             self.record_error(None, Some(view.name()), checked)?;
         }
-        let checked = self.records();
+        let checked = self.check_records();
         self.record_error(None, None, checked)
     }
 
@@ -232,7 +232,7 @@ impl Check<'_> {
     }
 
     /// Counts rows and reports progress. Fails if the check was cancelled.
-    fn read(&mut self, rows: u64) -> Result<()> {
+    fn count_rows(&mut self, rows: u64) -> Result<()> {
         let before = self.rows;
         self.rows += rows;
         if before / PROGRESS_ROWS != self.rows / PROGRESS_ROWS {
@@ -244,7 +244,7 @@ impl Check<'_> {
     }
 
     /// Adds a problem that the store found.
-    fn add_stored(&mut self, problem: store::Problem) {
+    fn add_store_problem(&mut self, problem: store::Problem) {
         let table = problem.table.as_deref().unwrap_or_default();
         // `kind/collection` or `kind/view/generation`
         let owner = table.split('/').nth(1).unwrap_or_default();
@@ -252,7 +252,7 @@ impl Check<'_> {
             (Some(collection), Some(id), _) => {
                 format!(
                     "document {} is damaged",
-                    show_ids(self.snapshot, &collection, id, 1)
+                    format_ids(self.snapshot, &collection, id, 1)
                 )
             }
             (Some(collection), None, Some(keys)) => lost(&collection, keys),
@@ -262,12 +262,12 @@ impl Check<'_> {
         self.add(collection.as_ref(), view.as_ref(), detail);
     }
 
-    fn view(&mut self, view: &dyn StoredIndex) -> Result<()> {
+    fn check_index(&mut self, view: &dyn StoredIndex) -> Result<()> {
         let (name, mut problems) = (view.name(), Vec::new());
         let verified = view.verify(
             self.snapshot,
             self.schematic,
-            &mut |rows| drop(self.read(rows)),
+            &mut |rows| drop(self.count_rows(rows)),
             &mut problems,
         );
         for detail in problems {

@@ -51,12 +51,12 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>, claim: Claim<'_>) -> 
     let mut writer = BackupWriter {
         archive,
         dedup: DedupWriter::new(archive)?,
-        series: match &last {
-            Some(last) if !last.series.is_empty() => last.series.clone(),
+        repository: match &last {
+            Some(last) if !last.repository.is_empty() => last.repository.clone(),
             _ => marks::random()?,
         },
         has_same_key: last.as_ref().is_some_and(|last| last.key == key),
-        missing: Omissions::default(),
+        omissions: Omissions::default(),
     };
     let last = last.map_or(Vec::new(), |last| last.databases);
     let mut copied = Vec::new();
@@ -65,12 +65,12 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>, claim: Claim<'_>) -> 
         let last = last.iter().find(|last| last.name == database.name);
         let stored = source.and_then(|source| {
             let stored = writer.copy(&source, last, storage.backup_reporter())?;
-            histories.push((Arc::clone(source.data()), stored.transaction));
+            histories.push((Arc::clone(source.engine()), stored.transaction));
             Ok(stored)
         });
         match stored {
             Err(error) if error.is_damage() => {
-                writer.missing.add(&error);
+                writer.omissions.add(&error);
                 if let Some(last) = last {
                     copied.extend(writer.carry_forward(last)?);
                 }
@@ -81,7 +81,7 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>, claim: Claim<'_>) -> 
     })?;
     let mut manifest = Manifest {
         number: claim.number,
-        series: writer.series,
+        repository: writer.repository,
         storage: storage.unique_id().to_string(),
         epoch: Some(internal::epoch(storage)),
         is_recorded: false,
@@ -92,12 +92,12 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>, claim: Claim<'_>) -> 
         ids,
     };
     claim.commit(archive, &mut manifest, &mut writer.dedup)?;
-    for (data, last) in histories {
-        if let Err(error) = data.housekeeper.trimmer.trim_history(last) {
-            tracing::warn!(db.namespace = %data.name, %error, "the history was not trimmed, so the next backup repeats it");
+    for (engine, last) in histories {
+        if let Err(error) = engine.housekeeper.trimmer.trim_history(last) {
+            tracing::warn!(db.namespace = %engine.name, %error, "the history was not trimmed, so the next backup repeats it");
         }
     }
-    writer.missing.check().map(|()| manifest)
+    writer.omissions.check().map(|()| manifest)
 }
 
 /// The state of a backup in progress.
@@ -105,10 +105,10 @@ struct BackupWriter<'a> {
     archive: Archive<'a>,
     dedup: DedupWriter<'a>,
     /// The id of the repository.
-    series: String,
+    repository: String,
     /// Whether the last backup has the same encryption key. Otherwise none of its objects are reused.
     has_same_key: bool,
-    missing: Omissions,
+    omissions: Omissions,
 }
 
 impl BackupWriter<'_> {
@@ -129,50 +129,53 @@ impl BackupWriter<'_> {
         let runs = last.iter().flat_map(|last| &last.runs);
         let are_complete = runs.filter(|run| !self.dedup.trust_run(run)).count() == 0;
         // Another database may have had the name.
-        let former = match last {
-            Some(last) if marks::is_successor(snapshot, &self.series, last)? => Some(last),
+        let ancestor = match last {
+            Some(last) if marks::is_descendant(snapshot, &self.repository, last)? => Some(last),
             _ => None,
         };
-        let continued = former.filter(|former| {
+        let base = ancestor.filter(|ancestor| {
             self.has_same_key
-                && former.has_revisions
+                && ancestor.has_revisions
                 && are_complete
-                && former.schema == *source.schema()
-                && former.collections == collections
+                && ancestor.schema == *source.schema()
+                && ancestor.collections == collections
         });
-        let (kept, changed) = match continued {
-            Some(former) => self.changed(source, former)?,
+        let (reused, changed) = match base {
+            Some(ancestor) => self.changed_keys(source, ancestor)?,
             None => (0, None),
         };
         let copied = Copier {
             source,
             collections: &collections,
             run: RunWriter::new(&mut self.dedup),
-            fallback: Fallback::new(self.archive, former, kept),
-            missing: &mut self.missing,
+            fallback: Fallback::new(self.archive, ancestor, reused),
+            omissions: &mut self.omissions,
             reporter,
             copied: 0,
             damaged: ChangedKeys::new(source),
             fits: true,
         }
         .copy(changed)?;
-        let runs = former.iter().flat_map(|former| &former.runs[..kept]);
+        let runs = ancestor
+            .iter()
+            .flat_map(|ancestor| &ancestor.runs[..reused]);
         let runs = runs.cloned().chain(copied.run).collect();
         let mut damaged = RunWriter::new(&mut self.dedup);
         for key in copied.damaged.iter().flat_map(|damaged| &damaged.keys) {
             damaged.push(key, None)?;
         }
         let damaged = damaged.finish(transaction)?;
-        let history = history::copy(source, &mut self.dedup, &mut self.missing)?;
+        let history = history::copy(source, &mut self.dedup, &mut self.omissions)?;
         // Without a mark, the next backup reads everything again. A read-only storage cannot write one.
-        let make_mark = |_| marks::make(source.data(), snapshot, &self.series, former).ok();
+        let make_mark =
+            |_| marks::write(source.engine(), snapshot, &self.repository, ancestor).ok();
         Ok(StoredDatabase {
             name: source.name().to_owned(),
             schema: source.schema().clone(),
             collections,
             runs,
             has_revisions: true,
-            is_encrypted: Some(source.data().store.is_encrypted()),
+            is_encrypted: Some(source.engine().store.is_encrypted()),
             counters: source.counters(),
             transaction,
             history,
@@ -182,15 +185,15 @@ impl BackupWriter<'_> {
     }
 
     /// Returns the number of runs to reuse, and the keys that changed after them. `None` calls for a full copy.
-    fn changed(
+    fn changed_keys(
         &mut self,
         source: &Source,
         last: &StoredDatabase,
     ) -> Result<(usize, Option<ChangedKeys>)> {
         let mut damage = None;
-        for kept in [runs_to_reuse(&last.runs), last.runs.len()] {
-            let runs = &last.runs[..kept];
-            let Some(run) = runs.last().filter(|_| kept < RUNS_MAX) else {
+        for reused in [runs_to_reuse(&last.runs), last.runs.len()] {
+            let runs = &last.runs[..reused];
+            let Some(run) = runs.last().filter(|_| reused < RUNS_MAX) else {
                 break;
             };
             // The transaction log may be trimmed or damaged before the last run.
@@ -200,13 +203,13 @@ impl BackupWriter<'_> {
                     if let Some(mut changed) = changed?
                         && self.add_damaged(last, &mut changed).unwrap_or(false)
                     {
-                        return Ok((kept, Some(changed)));
+                        return Ok((reused, Some(changed)));
                     }
                 }
             }
         }
         if let Some(damage) = damage {
-            self.missing
+            self.omissions
                 .add(&format_args!("{damage}, so everything was copied"));
         }
         Ok((0, None))
@@ -259,11 +262,11 @@ impl BackupWriter<'_> {
 
 /// Returns the number of runs that remain when trailing runs of similar size are replaced.
 fn runs_to_reuse(runs: &[Run]) -> usize {
-    let mut kept = runs.len();
-    while kept >= TIER_FANOUT
-        && runs[kept - TIER_FANOUT].bytes / TIER_FANOUT as u64 <= runs[kept - 1].bytes
+    let mut reused = runs.len();
+    while reused >= TIER_FANOUT
+        && runs[reused - TIER_FANOUT].bytes / TIER_FANOUT as u64 <= runs[reused - 1].bytes
     {
-        kept -= TIER_FANOUT;
+        reused -= TIER_FANOUT;
     }
-    kept
+    reused
 }

@@ -91,7 +91,7 @@ pub(super) enum Damage {
     #[error("it is missing")]
     Missing,
     #[error("a later version has written it")]
-    Later,
+    NewerFormat,
     #[error(
         "it is encrypted, and its vault key was not found: use a new folder, with the `vault_key_storage` of the storage that was backed up"
     )]
@@ -126,22 +126,24 @@ pub(super) struct Archive<'a> {
 impl Archive<'_> {
     /// Stores `content`, whose id must be `name`.
     pub fn store(&self, name: ObjectId, content: &[u8]) -> Result<()> {
-        let object = wrap(self.keys, name, content);
+        let object = encode(self.keys, name, content);
         self.objects.store(at(OBJECTS), &name.to_string(), &object)
     }
 
     /// Returns the content of an object.
     pub fn load(&self, name: ObjectId) -> Result<Vec<u8>> {
         match self.objects.load(at(OBJECTS), &name.to_string()) {
-            Ok(object) => unwrap(self.keys, name, &object),
+            Ok(object) => decode(self.keys, name, &object),
             // Locations have no common "not found" error.
-            Err(_) if !self.names()?.contains(&name) => Err(failed(name, Damage::Missing)),
+            Err(_) if !self.object_ids()?.contains(&name) => {
+                Err(object_error(name, Damage::Missing))
+            }
             Err(error) => Err(error),
         }
     }
 
     /// Lists all objects, including partial ones.
-    pub fn names(&self) -> Result<HashSet<ObjectId>> {
+    pub fn object_ids(&self) -> Result<HashSet<ObjectId>> {
         let names = self.objects.stored(at(OBJECTS))?;
         Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
     }
@@ -153,7 +155,7 @@ impl Archive<'_> {
 
     /// Returns the id of a backup's manifest.
     pub fn manifest(&self, number: u32) -> Result<ObjectId> {
-        let file = name_of(number);
+        let file = format_number(number);
         let name = String::from_utf8(self.objects.load(at(BACKUPS), &file)?);
         let name = name
             .map_err(|_| Damage::Corrupt)
@@ -165,12 +167,12 @@ impl Archive<'_> {
     pub fn add(&self, number: u32, manifest: ObjectId) -> Result<()> {
         let name = manifest.to_string();
         self.objects
-            .store_durably(at(BACKUPS), &name_of(number), name.as_bytes())
+            .store_durably(at(BACKUPS), &format_number(number), name.as_bytes())
     }
 
     /// Removes backups, if the location supports removal.
     pub fn retain_backups(&self, is_kept: &dyn Fn(u32) -> bool) -> Result<()> {
-        let is_kept = |name: &str| number_of(name).is_none_or(is_kept);
+        let is_kept = |name: &str| parse_number(name).is_none_or(is_kept);
         self.objects.retain(at(BACKUPS), &is_kept)
     }
 
@@ -182,8 +184,8 @@ impl Archive<'_> {
 }
 
 /// Returns the error for an unreadable object.
-pub(super) fn failed(name: ObjectId, why: impl AnyError) -> Error {
-    at(OBJECTS).error(&name.to_string(), why)
+pub(super) fn object_error(name: ObjectId, reason: impl AnyError) -> Error {
+    at(OBJECTS).error(&name.to_string(), reason)
 }
 
 pub(super) fn at(container: &str) -> Container<'_> {
@@ -199,25 +201,25 @@ pub(super) fn numbers(objects: &dyn ObjectStore, container: &str) -> Result<Vec<
     let names = objects.stored(at(container))?;
     let mut numbers = names
         .iter()
-        .filter_map(|name| number_of(name))
+        .filter_map(|name| parse_number(name))
         .collect::<Vec<_>>();
     numbers.sort_unstable();
     Ok(numbers)
 }
 
 /// Formats a number as a sortable name.
-pub(super) fn name_of(number: u32) -> String {
+pub(super) fn format_number(number: u32) -> String {
     format!("{number:06}")
 }
 
 /// Parses a name as a number that has a successor.
-fn number_of(name: &str) -> Option<u32> {
+fn parse_number(name: &str) -> Option<u32> {
     let number = name.parse().ok().filter(|number| *number < u32::MAX);
-    number.filter(|number| name_of(*number) == name)
+    number.filter(|number| format_number(*number) == name)
 }
 
 /// Compresses and encrypts content into an object.
-fn wrap(keys: &Keyring, name: ObjectId, content: &[u8]) -> Vec<u8> {
+fn encode(keys: &Keyring, name: ObjectId, content: &[u8]) -> Vec<u8> {
     let mut object = MAGIC.to_vec();
     object.push(0);
     if let Some(block) = Compression::Lz4.compress(content) {
@@ -230,7 +232,7 @@ fn wrap(keys: &Keyring, name: ObjectId, content: &[u8]) -> Vec<u8> {
     if keys.is_active() {
         object[MAGIC.len()] |= ENCRYPTED;
         keys.encrypt(
-            &associated(name, object[MAGIC.len()]),
+            &associated_data(name, object[MAGIC.len()]),
             &mut object,
             HEADER_BYTES,
         );
@@ -239,34 +241,34 @@ fn wrap(keys: &Keyring, name: ObjectId, content: &[u8]) -> Vec<u8> {
 }
 
 /// Decodes and verifies an object.
-fn unwrap(keys: &Keyring, name: ObjectId, object: &[u8]) -> Result<Vec<u8>> {
-    let failed = |damage: Damage| failed(name, damage);
-    let Some((&form, rest)) = object.strip_prefix(MAGIC).and_then(<[u8]>::split_first) else {
-        return Err(failed(Damage::Corrupt));
+fn decode(keys: &Keyring, name: ObjectId, object: &[u8]) -> Result<Vec<u8>> {
+    let object_error = |damage: Damage| object_error(name, damage);
+    let Some((&flags, rest)) = object.strip_prefix(MAGIC).and_then(<[u8]>::split_first) else {
+        return Err(object_error(Damage::Corrupt));
     };
-    if form & !(COMPRESSED | ENCRYPTED) != 0 {
-        return Err(failed(Damage::Later));
+    if flags & !(COMPRESSED | ENCRYPTED) != 0 {
+        return Err(object_error(Damage::NewerFormat));
     }
-    let is_encrypted = form & ENCRYPTED != 0;
+    let is_encrypted = flags & ENCRYPTED != 0;
     let mut content = if is_encrypted {
-        keys.decrypt(&associated(name, form), rest)
-            .map_err(failed)?
+        keys.decrypt(&associated_data(name, flags), rest)
+            .map_err(object_error)?
     } else {
         rest.to_vec()
     };
-    if form & COMPRESSED != 0 {
+    if flags & COMPRESSED != 0 {
         content = decompress(name, &content)?;
     }
     // An encrypted object has a keyed id, which the AEAD has authenticated.
     if is_encrypted || ObjectId::of(&content) == name {
         Ok(content)
     } else {
-        Err(failed(Damage::Corrupt))
+        Err(object_error(Damage::Corrupt))
     }
 }
 
 fn decompress(name: ObjectId, bytes: &[u8]) -> Result<Vec<u8>> {
-    let damaged = || failed(name, Damage::Corrupt);
+    let damaged = || object_error(name, Damage::Corrupt);
     let (length, block) = bytes.split_first_chunk().ok_or_else(damaged)?;
     let length = usize::try_from(u64::from_le_bytes(*length)).map_err(|_| damaged())?;
     let mut content = Vec::new();
@@ -280,8 +282,8 @@ fn decompress(name: ObjectId, bytes: &[u8]) -> Result<Vec<u8>> {
 }
 
 /// Returns the associated data of an encrypted object.
-fn associated(name: ObjectId, form: u8) -> [u8; 33] {
-    let mut bytes = [form; 33];
+fn associated_data(name: ObjectId, flags: u8) -> [u8; 33] {
+    let mut bytes = [flags; 33];
     bytes[..32].copy_from_slice(&name.0);
     bytes
 }
@@ -295,18 +297,18 @@ mod tests {
         #[allow(clippy::default_constructed_unit_structs)] // without encryption
         let keys = Keyring::default();
         for content in [b"content".to_vec(), b"content".repeat(100)] {
-            let name = keys.name(&content);
-            let object = wrap(&keys, name, &content);
-            assert_eq!(unwrap(&keys, name, &object).unwrap(), content);
-            unwrap(&keys, keys.name(b"other"), &object).unwrap_err();
+            let name = keys.object_id(&content);
+            let object = encode(&keys, name, &content);
+            assert_eq!(decode(&keys, name, &object).unwrap(), content);
+            decode(&keys, keys.object_id(b"other"), &object).unwrap_err();
             for index in 0..object.len() {
                 let mut changed = object.clone();
                 changed[index] ^= 1;
                 // Different compressed blocks can have equal contents.
-                if let Ok(read) = unwrap(&keys, name, &changed) {
+                if let Ok(read) = decode(&keys, name, &changed) {
                     assert_eq!(read, content);
                 }
-                unwrap(&keys, name, &object[..index]).unwrap_err();
+                decode(&keys, name, &object[..index]).unwrap_err();
             }
         }
     }
@@ -324,10 +326,10 @@ mod tests {
             );
         }
         for number in [1, 999_999, 1_000_000, u32::MAX - 1] {
-            assert_eq!(number_of(&name_of(number)), Some(number));
+            assert_eq!(parse_number(&format_number(number)), Some(number));
         }
         for foreign in ["1", "+00001", "0000001", "$$new", "4294967295"] {
-            assert_eq!(number_of(foreign), None, "{foreign}");
+            assert_eq!(parse_number(foreign), None, "{foreign}");
         }
     }
 }

@@ -29,7 +29,7 @@ impl ChangedKeys {
         Self {
             keys: BTreeSet::new(),
             bytes: 0,
-            reservation: source.data().store.memory().reserve(Usage::Imports),
+            reservation: source.engine().store.memory().reserve(Usage::Imports),
         }
     }
 
@@ -71,7 +71,7 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>>
     let snapshot = source.snapshot();
     let mut changed = ChangedKeys::new(source);
     while id < snapshot.sequence().as_u64() {
-        let page = source.data().transaction_log.after(snapshot, id, None)?;
+        let page = source.engine().transaction_log.after(snapshot, id, None)?;
         if page.last_id <= id {
             return Ok(None);
         }
@@ -90,8 +90,8 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<ChangedKeys>>
 }
 
 /// Returns the keys that one transaction changed, unless its record is damaged or trimmed.
-pub(super) fn by(source: &Source, id: u64) -> Result<Option<ChangedKeys>> {
-    let table = source.data().transaction_log.table;
+pub(super) fn in_transaction(source: &Source, id: u64) -> Result<Option<ChangedKeys>> {
+    let table = source.engine().transaction_log.table;
     let executed = match transactions::list(source.snapshot(), table, Some(id), Some(1)) {
         Err(error) if error.is_damaged_value() => return Ok(None),
         executed => executed?,

@@ -14,7 +14,7 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::internal::{Lineage, foreign_backup};
 use bonsaidb_local::{Error, Result, Storage};
 
-use super::archive::{Archive, Damage, ObjectId, at, name_of};
+use super::archive::{Archive, Damage, ObjectId, at, format_number};
 use super::dedup::DedupWriter;
 use super::manifest::Manifest;
 use super::marks;
@@ -34,14 +34,14 @@ impl<'a> Claim<'a> {
     /// Claims the next number, if the storage descends from the last backup.
     pub fn take(storage: &'a Storage, archive: Archive<'_>) -> Result<Self> {
         let backups = archive.backups()?;
-        expect_descendant(storage, archive, &backups)?;
+        check_descendant(storage, archive, &backups)?;
         let (id, last) = (storage.unique_id().to_string(), backups.last().copied());
         let mut number = last.unwrap_or(0).max(latest_foreign_claim(archive, &id)?.0);
         loop {
             number = number.checked_add(1).ok_or_else(concurrent_backup)?;
             archive
                 .objects
-                .store(at(CLAIMS), &format!("{}-{id}", name_of(number)), &[])?;
+                .store(at(CLAIMS), &format!("{}-{id}", format_number(number)), &[])?;
             // In a tie, the greater id claims again, so that one of the two succeeds.
             if !matches!(latest_foreign_claim(archive, &id)?, (other, rival) if other == number && rival < id)
             {
@@ -77,7 +77,7 @@ impl<'a> Claim<'a> {
         let mut name = manifest.store(dedup)?;
         self.check(archive)?;
         // Record it before the commit, so that no crash leaves a backup that its storage does not know.
-        if record(self.storage, &manifest.series, self.number, name).is_err() {
+        if record(self.storage, &manifest.repository, self.number, name).is_err() {
             manifest.is_recorded = false;
             name = manifest.store(dedup)?;
         }
@@ -95,9 +95,12 @@ impl<'a> Claim<'a> {
 }
 
 /// Records that the storage descends from a backup. The previous one is retained, in case this one is never committed.
-fn record(storage: &Storage, series: &str, number: u32, name: ObjectId) -> Result<()> {
+fn record(storage: &Storage, repository: &str, number: u32, name: ObjectId) -> Result<()> {
     Lineage::update(storage, |lineage| {
-        let known = lineage.series.entry(series.to_owned()).or_default();
+        let known = lineage
+            .repositories
+            .entry(repository.to_owned())
+            .or_default();
         known.retain(|other, _| *other < number);
         while known.len() > 1 {
             known.pop_first();
@@ -107,16 +110,20 @@ fn record(storage: &Storage, series: &str, number: u32, name: ObjectId) -> Resul
 }
 
 /// Lets a restored storage continue the repository, even if it was restored from an older backup.
-pub(super) fn record_restore(storage: &Storage, archive: Archive<'_>, series: &str) -> Result<()> {
+pub(super) fn record_restore(
+    storage: &Storage,
+    archive: Archive<'_>,
+    repository: &str,
+) -> Result<()> {
     let mut backups = archive.backups()?.into_iter().rev();
     match backups.find_map(|number| Some((number, archive.manifest(number).ok()?))) {
-        Some((number, name)) => record(storage, series, number, name),
+        Some((number, name)) => record(storage, repository, number, name),
         None => Ok(()),
     }
 }
 
 /// Fails unless the storage made the last of `backups`, or was restored while that was the last.
-pub(super) fn expect_descendant(
+pub(super) fn check_descendant(
     storage: &Storage,
     archive: Archive<'_>,
     backups: &[u32],
@@ -125,7 +132,7 @@ pub(super) fn expect_descendant(
     for &number in backups.iter().rev() {
         let is_recorded = |name: ObjectId| {
             lineage
-                .series
+                .repositories
                 .values()
                 .any(|known| known.get(&number) == Some(&name.to_string()))
         };
@@ -141,13 +148,13 @@ pub(super) fn expect_descendant(
             manifest => manifest?,
         };
         // The folder is a stale copy if it knows only earlier backups, or a different one with this number.
-        let is_behind = manifest.is_recorded
-            && match lineage.series.get(&manifest.series) {
+        let is_stale = manifest.is_recorded
+            && match lineage.repositories.get(&manifest.repository) {
                 Some(known) => known.keys().all(|known| *known <= number),
                 // It also is if it predates the repository, unless only the lineage file was lost.
                 None => !has_mark(storage, &manifest)?,
             };
-        return if manifest.is_of(storage) && !is_behind {
+        return if manifest.is_made_by(storage) && !is_stale {
             Ok(())
         } else {
             Err(foreign_backup())
@@ -163,7 +170,7 @@ fn has_mark(storage: &Storage, manifest: &Manifest) -> Result<bool> {
         return Ok(false);
     };
     let snapshot = storage.store().database(ADMIN_DATABASE_NAME)?.snapshot()?;
-    marks::is_successor(&snapshot, &manifest.series, admin)
+    marks::is_descendant(&snapshot, &manifest.repository, admin)
 }
 
 /// Returns the greatest claim of any storage but `id`, or the number 0.

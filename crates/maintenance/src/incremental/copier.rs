@@ -30,7 +30,7 @@ pub(super) struct Copier<'a, 'b> {
     pub collections: &'a BTreeMap<String, KeyLayout>,
     pub run: RunWriter<'a, 'b>,
     pub fallback: Fallback<'b>,
-    pub missing: &'a mut Omissions,
+    pub omissions: &'a mut Omissions,
     pub reporter: ProgressReporter<BackupProgress>,
     pub copied: u64,
     /// The keys of damaged values, and whether all of them fit in memory.
@@ -70,14 +70,14 @@ impl Copier<'_, '_> {
         let source = self.source;
         source.visit_keys(|row, entry| {
             let value = entry.map(|entry| Some(entry.encode(None)));
-            self.push_found(&key_of(KEYS, row), value)
+            self.push_result(&key_of(KEYS, row), value)
         })
     }
 
     fn copy_documents(&mut self, container: &str, collection: &CollectionName) -> Result<()> {
         // The ids on a damaged page are unknown, so its documents cannot fall back one by one.
         let mut pages = self.source.documents(collection, self.fallback.has_any())?;
-        while let Some(page) = pages.next(self.source.data(), PageCapacity::of(PAGE_BYTES))? {
+        while let Some(page) = pages.next(self.source.engine(), PageCapacity::of(PAGE_BYTES))? {
             let mut damaged = page.damaged.into_iter().peekable();
             for (index, document) in page.documents.iter().enumerate() {
                 while let Some(damaged) = damaged.next_if(|damaged| damaged.after <= index) {
@@ -108,12 +108,12 @@ impl Copier<'_, '_> {
                     .document(container, id)
                     .map(|found| found.as_ref().map(document_value)),
             };
-            self.push_found(&key, value)?;
+            self.push_result(&key, value)?;
         }
         Ok(())
     }
 
-    fn push_found(&mut self, key: &[u8], value: Result<Option<Vec<u8>>>) -> Result<()> {
+    fn push_result(&mut self, key: &[u8], value: Result<Option<Vec<u8>>>) -> Result<()> {
         match value {
             Err(error @ Error::Store(store::Error::DamagedPage { .. }))
                 if self.fallback.has_any() =>
@@ -126,12 +126,12 @@ impl Copier<'_, '_> {
     }
 
     /// Copies the last backup's version of a damaged value.
-    fn carry_forward(&mut self, key: &[u8], why: &dyn Display) -> Result<()> {
-        self.missing.add(why);
+    fn carry_forward(&mut self, key: &[u8], reason: &dyn Display) -> Result<()> {
+        self.omissions.add(reason);
         self.fits &= self.damaged.add(key.to_vec());
         match self.fallback.find(key, self.collections)? {
             Some(State::Value(value)) => self.push(key, Some(&value)),
-            Some(State::Nothing) => self.push(key, None),
+            Some(State::Absent) => self.push(key, None),
             // A reused run may have it.
             Some(State::Damaged) | None => Ok(()),
         }

@@ -11,7 +11,7 @@ use super::run::Run;
 pub(super) struct DedupWriter<'a> {
     archive: Archive<'a>,
     /// The objects that existed before. An interrupted backup may have left partial ones.
-    found: HashSet<ObjectId>,
+    existing: HashSet<ObjectId>,
     /// The objects that are known to be complete.
     complete: HashSet<ObjectId>,
 }
@@ -20,7 +20,7 @@ impl<'a> DedupWriter<'a> {
     pub fn new(archive: Archive<'a>) -> Result<Self> {
         Ok(Self {
             archive,
-            found: archive.names()?,
+            existing: archive.object_ids()?,
             complete: HashSet::new(),
         })
     }
@@ -30,18 +30,18 @@ impl<'a> DedupWriter<'a> {
         let Ok(objects) = run.objects(self.archive) else {
             return false;
         };
-        let is_found = |name: &ObjectId| self.found.contains(name);
-        let is_complete = objects.iter().all(is_found);
-        self.complete.extend(objects.into_iter().filter(is_found));
+        let exists = |name: &ObjectId| self.existing.contains(name);
+        let is_complete = objects.iter().all(exists);
+        self.complete.extend(objects.into_iter().filter(exists));
         self.complete.insert(run.list);
         is_complete
     }
 
     /// Stores an object, unless an intact copy exists.
     pub fn store(&mut self, content: &[u8]) -> Result<ObjectId> {
-        let name = self.archive.keys.name(content);
+        let name = self.archive.keys.object_id(content);
         if !self.complete.contains(&name) {
-            let exists = self.found.contains(&name) && self.archive.load(name).is_ok();
+            let exists = self.existing.contains(&name) && self.archive.load(name).is_ok();
             if !exists {
                 self.archive.store(name, content)?;
             }

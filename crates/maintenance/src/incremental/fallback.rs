@@ -26,11 +26,11 @@ pub(super) struct Fallback<'a> {
 }
 
 impl<'a> Fallback<'a> {
-    /// `last` must be an ancestor of the database. Its first `kept` runs are reused.
-    pub fn new(archive: Archive<'a>, last: Option<&StoredDatabase>, kept: usize) -> Self {
+    /// `last` must be an ancestor of the database. The cursor skips its first `reused` runs.
+    pub fn new(archive: Archive<'a>, last: Option<&StoredDatabase>, reused: usize) -> Self {
         Self {
             archive,
-            runs: last.map_or(Vec::new(), |last| last.runs[kept..].to_vec()),
+            runs: last.map_or(Vec::new(), |last| last.runs[reused..].to_vec()),
             collections: last.map_or(BTreeMap::new(), |last| last.collections.clone()),
             has_revisions: last.is_some_and(|last| last.has_revisions),
             merged: None,

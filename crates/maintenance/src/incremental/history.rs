@@ -30,38 +30,38 @@ pub(super) struct History {
 pub(super) fn copy(
     source: &Source,
     dedup: &mut DedupWriter<'_>,
-    missing: &mut Omissions,
+    omissions: &mut Omissions,
 ) -> Result<Option<History>> {
-    let Some(table) = source.data().transaction_log.history else {
+    let Some(table) = source.engine().transaction_log.history else {
         return Ok(None);
     };
     let snapshot = source.snapshot();
     let last = snapshot.sequence().as_u64();
-    let mut part = Batch::default();
+    let mut batch = Batch::default();
     let mut copied = History {
         since: last,
         runs: Vec::new(),
     };
     history::visit(snapshot, table, |transaction, changes| {
         copied.since = copied.since.min(transaction.saturating_sub(1));
-        match changes.and_then(|changes| part.push_all(transaction, &changes)) {
+        match changes.and_then(|changes| batch.push_all(transaction, &changes)) {
             Err(error) if error.is_damaged_value() => {
-                missing.add(&error);
+                omissions.add(&error);
                 // The transaction log names the affected keys. Without it, no earlier state is restorable.
-                if let Some(changed) = changed::by(source, transaction)? {
+                if let Some(changed) = changed::in_transaction(source, transaction)? {
                     for key in changed.keys {
-                        part.push(key, transaction, State::Damaged);
+                        batch.push(key, transaction, State::Damaged);
                     }
                 } else {
-                    part = Batch::default();
+                    batch = Batch::default();
                     copied.since = transaction;
                     copied.runs.clear();
                 }
             }
             pushed => pushed?,
         }
-        if part.bytes >= BATCH_BYTES {
-            copied.runs.extend(part.store(transaction, dedup)?);
+        if batch.bytes >= BATCH_BYTES {
+            copied.runs.extend(batch.store(transaction, dedup)?);
         }
         Ok(())
     })?;
@@ -69,14 +69,14 @@ pub(super) fn copy(
     for row in source.dirty_keys() {
         let key = key_of(KEYS, row);
         match source.stored_entry(row) {
-            Err(error) if error.is_damaged_value() => part.push(key, last + 1, State::Damaged),
+            Err(error) if error.is_damaged_value() => batch.push(key, last + 1, State::Damaged),
             entry => {
                 let entry = entry?.map(|entry| entry.encode(None));
-                part.push(key, last + 1, entry.as_deref().into());
+                batch.push(key, last + 1, entry.as_deref().into());
             }
         }
     }
-    copied.runs.extend(part.store(last, dedup)?);
+    copied.runs.extend(batch.store(last, dedup)?);
     Ok(Some(copied))
 }
 
@@ -91,7 +91,7 @@ impl Batch {
     fn push(&mut self, key: Vec<u8>, transaction: u64, before: State<&[u8]>) {
         let mut value = transaction.to_le_bytes().to_vec();
         match before {
-            State::Nothing => value.push(0),
+            State::Absent => value.push(0),
             State::Value(before) => {
                 value.push(1);
                 value.extend_from_slice(before);
@@ -126,7 +126,7 @@ impl Batch {
 pub(super) fn split(value: &[u8]) -> Option<(u64, State<&[u8]>)> {
     let (transaction, rest) = value.split_first_chunk()?;
     let before = match rest.split_first()? {
-        (0, []) => State::Nothing,
+        (0, []) => State::Absent,
         (1, before) => State::Value(before),
         (2, []) => State::Damaged,
         _ => return None,

@@ -12,21 +12,21 @@ use bonsaidb_local::{Error, Result, Storage, StorageId};
 use bonsaidb_store::{DecryptError, MasterKeys};
 use zeroize::Zeroizing;
 
-use super::archive::{Damage, ObjectId, at, name_of, numbers};
+use super::archive::{Damage, ObjectId, at, format_number, numbers};
 
 /// The container of the keys.
 const KEYS: &str = "keys";
 const KEY_BYTES: usize = 32;
 
 /// The domain separator for deriving the id secret from a key.
-const NAMES: &[u8] = b"names of objects";
+const ID_DOMAIN: &[u8] = b"names of objects";
 
 /// The keys that the vault could unwrap.
 #[derive(Default)]
 pub(super) struct Keyring {
-    opened: Option<MasterKeys>,
+    unwrapped: Option<MasterKeys>,
     /// The key for new objects.
-    last: Option<ActiveKey>,
+    active: Option<ActiveKey>,
     /// The errors of unreadable keys, by key number.
     unreadable: BTreeMap<u32, String>,
 }
@@ -47,14 +47,14 @@ impl Keyring {
         let Some(vault) = internal::backup_vault(storage) else {
             return Ok(found);
         };
-        found.opened = Some(MasterKeys::new()?);
+        found.unwrapped = Some(MasterKeys::new()?);
         for number in numbers(objects, KEYS)? {
-            found.last = None;
+            found.active = None;
             match read(objects, vault, number) {
                 Ok(None) => {}
                 Ok(Some((key, is_current))) => {
                     found.add(number, &key);
-                    found.last.take_if(|_| !is_current);
+                    found.active.take_if(|_| !is_current);
                 }
                 Err(error) => _ = found.unreadable.insert(number, error.to_string()),
             }
@@ -73,11 +73,11 @@ impl Keyring {
         let vault = match internal::backup_vault(storage) {
             Some(vault) if !is_plain && internal::encrypts_backups(storage)? => vault,
             _ => {
-                self.last = None;
+                self.active = None;
                 return Ok(());
             }
         };
-        if self.last.is_some() {
+        if self.active.is_some() {
             return Ok(());
         }
         let last = numbers(objects, KEYS)?.last().copied();
@@ -87,34 +87,34 @@ impl Keyring {
         getrandom::fill(&mut *key).map_err(|error| Error::Io(io::Error::other(error)))?;
         let encrypted = vault.encrypt_backup_key(&*key)?;
         let object = [&vault.id().as_u64().to_le_bytes()[..], &encrypted].concat();
-        objects.store(at(KEYS), &name_of(number), &object)?;
+        objects.store(at(KEYS), &format_number(number), &object)?;
         self.add(number, &key);
         Ok(())
     }
 
     fn add(&mut self, number: u32, key: &[u8; KEY_BYTES]) {
-        if let Some(keys) = &self.opened {
+        if let Some(keys) = &self.unwrapped {
             keys.add(number, key);
         }
-        let secret = Zeroizing::new([NAMES, key].concat());
+        let secret = Zeroizing::new([ID_DOMAIN, key].concat());
         let secret = Zeroizing::new(ObjectId::of(&secret).0);
-        self.last = Some(ActiveKey { number, secret });
+        self.active = Some(ActiveKey { number, secret });
     }
 
     /// Whether new objects are encrypted.
     pub fn is_active(&self) -> bool {
-        self.last.is_some()
+        self.active.is_some()
     }
 
     /// The number of the key for new objects.
     pub fn number(&self) -> Option<u32> {
-        self.last.as_ref().map(|last| last.number)
+        self.active.as_ref().map(|last| last.number)
     }
 
     /// Returns the id of an object with this content.
-    pub fn name(&self, content: &[u8]) -> ObjectId {
+    pub fn object_id(&self, content: &[u8]) -> ObjectId {
         let name = ObjectId::of(content);
-        match &self.last {
+        match &self.active {
             None => name,
             Some(last) => ObjectId::of(&[*last.secret, name.0].concat()),
         }
@@ -122,17 +122,17 @@ impl Keyring {
 
     /// Encrypts `bytes[start..]` in place.
     pub fn encrypt(&self, associated: &[u8], bytes: &mut Vec<u8>, start: usize) {
-        if let Some(keys) = &self.opened {
+        if let Some(keys) = &self.unwrapped {
             keys.encrypt(associated, bytes, start);
         }
     }
 
     pub fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, Damage> {
-        let keys = self.opened.as_ref().ok_or(Damage::NoKey)?;
+        let keys = self.unwrapped.as_ref().ok_or(Damage::NoKey)?;
         keys.decrypt(associated, encrypted)
             .map_err(|error| match error {
                 DecryptError::NoKey(number) => match self.unreadable.get(&number) {
-                    Some(why) => Damage::UnreadableKey(name_of(number), why.clone()),
+                    Some(reason) => Damage::UnreadableKey(format_number(number), reason.clone()),
                     None => Damage::NoKey,
                 },
                 _ => Damage::Corrupt,
@@ -142,7 +142,7 @@ impl Keyring {
 
 /// Loads a key, or returns `None` if the vault cannot unwrap it.
 fn read(objects: &dyn ObjectStore, vault: &Vault, number: u32) -> Result<Option<Key>> {
-    let object = objects.load(at(KEYS), &name_of(number))?;
+    let object = objects.load(at(KEYS), &format_number(number))?;
     let Some((id, encrypted)) = object.split_first_chunk() else {
         return Ok(None);
     };

@@ -10,7 +10,7 @@ use bonsaidb_local::internal::{self, shard_name};
 use bonsaidb_local::{Result, Storage};
 use serde::{Deserialize, Serialize};
 
-use super::archive::{Archive, Damage, ObjectId, failed};
+use super::archive::{Archive, Damage, ObjectId, object_error};
 use super::dedup::DedupWriter;
 use super::history::History;
 use super::run::Run;
@@ -19,8 +19,8 @@ use super::run::Run;
 pub(super) struct Manifest {
     pub number: u32,
     /// The random id of the repository.
-    #[serde(default)]
-    pub series: String,
+    #[serde(default, rename = "series")]
+    pub repository: String,
     /// The id of the source storage.
     #[serde(default)]
     pub storage: String,
@@ -76,7 +76,7 @@ pub(super) struct StoredDatabase {
 
 impl StoredDatabase {
     /// Whether the state after a transaction can be restored.
-    pub fn reaches(&self, transaction: u64) -> bool {
+    pub fn covers(&self, transaction: u64) -> bool {
         let since = self.history.as_ref().map(|history| history.since);
         (since.unwrap_or(self.transaction)..=self.transaction).contains(&transaction)
     }
@@ -93,12 +93,12 @@ impl Manifest {
         let name = archive.manifest(number)?;
         let manifest = serde_json::from_slice::<Self>(&archive.load(name)?);
         // The hash matched, so a parse error means a newer format.
-        let mut manifest = manifest.map_err(|_| failed(name, Damage::Later))?;
+        let mut manifest = manifest.map_err(|_| object_error(name, Damage::NewerFormat))?;
         for database in &mut manifest.databases {
             database.is_encrypted.get_or_insert(manifest.key.is_some());
         }
         if manifest.number != number {
-            return Err(failed(name, Damage::Corrupt)); // Two references were swapped.
+            return Err(object_error(name, Damage::Corrupt)); // Two references were swapped.
         }
         Ok(manifest)
     }
@@ -120,7 +120,7 @@ impl Manifest {
     }
 
     /// Whether this storage made the backup, in any of its states. Earlier formats lack these fields.
-    pub fn is_of(&self, storage: &Storage) -> bool {
+    pub fn is_made_by(&self, storage: &Storage) -> bool {
         (self.storage.is_empty() || self.storage == storage.unique_id().to_string())
             && self
                 .epoch

@@ -27,7 +27,7 @@ pub(super) fn random() -> Result<String> {
 }
 
 /// Whether the snapshot descends from a backed-up state.
-pub(super) fn is_successor(
+pub(super) fn is_descendant(
     snapshot: &Snapshot,
     repository: &str,
     state: &StoredDatabase,
@@ -50,14 +50,14 @@ pub(super) fn is_successor(
 
 /// Writes and returns the mark of a snapshot, and makes both durable. `last` is the database in the last backup, if
 /// that is an ancestor.
-pub(super) fn make(
-    data: &Engine,
+pub(super) fn write(
+    engine: &Engine,
     snapshot: &Snapshot,
     repository: &str,
     last: Option<&StoredDatabase>,
 ) -> Result<String> {
     // The backup includes buffered entries. After a crash without the mark, the next backup reads all entries.
-    data.key_value.flush()?;
+    engine.key_value.flush()?;
     let former = last.and_then(|last| Some((last.mark.clone()?, last.transaction)));
     let mark = match &former {
         Some((mark, transaction)) if *transaction == snapshot.sequence().as_u64() => {
@@ -67,11 +67,11 @@ pub(super) fn make(
     };
     let marks = former.map_or_else(|| mark.clone(), |(former, _)| format!("{former} {mark}"));
     let marks = marks.into_bytes();
-    data.store.derive(|plan| {
+    engine.store.derive(|plan| {
         let table = plan.table(MARKS_TABLE, Scope::Node)?;
         plan.put(table, repository.as_bytes().to_vec(), marks.clone());
         Ok::<_, Error>(())
     })?;
-    data.store.flush()?;
+    engine.store.flush()?;
     Ok(mark)
 }

@@ -176,7 +176,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
         keyring.prepare(objects, &self.storage, self.is_plain, claim.number)?;
         let keys = &keyring;
         let backup = BackupInfo::from(add::add(&self.storage, Archive { objects, keys }, claim)?);
-        self.storage.note_backup(backup.made_at);
+        self.storage.record_backup(backup.made_at);
         Ok(backup)
     }
 
@@ -187,7 +187,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
     /// [`core::Error::InvalidRequest`](bonsaidb_core::Error) if another storage made the last backup; [`Error::Backup`]
     /// if the location fails.
     pub fn check_lineage(&self) -> Result<()> {
-        self.read(|archive| claim::expect_descendant(&self.storage, archive, &archive.backups()?))
+        self.read(|archive| claim::check_descendant(&self.storage, archive, &archive.backups()?))
     }
 
     /// Lists the backups, oldest first. A backup with an unreadable manifest is an `Err`.
@@ -270,7 +270,7 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
             .storage
             .lock_backup_location(self.location.erased().identity())?;
         self.read(|archive| {
-            claim::expect_descendant(&self.storage, archive, &archive.backups()?)?;
+            claim::check_descendant(&self.storage, archive, &archive.backups()?)?;
             retention::keep_last(archive, count)
         })
     }

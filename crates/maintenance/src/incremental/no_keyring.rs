@@ -37,7 +37,7 @@ impl Keyring {
         None
     }
 
-    pub fn name(&self, content: &[u8]) -> ObjectId {
+    pub fn object_id(&self, content: &[u8]) -> ObjectId {
         ObjectId::of(content)
     }
 

@@ -29,12 +29,12 @@ pub(super) fn restore(
 ) -> Result<()> {
     let backup = Manifest::load(archive, number)?;
     restore_databases(storage, archive, backup.databases, options, None)?;
-    let mut missing = Omissions::default();
+    let mut omissions = Omissions::default();
     if options.selects_all() {
-        record_restore(storage, archive, &backup.series)?;
-        add_missing_parts(&backup.elsewhere, &mut missing);
+        record_restore(storage, archive, &backup.repository)?;
+        add_missing_parts(&backup.elsewhere, &mut omissions);
     }
-    missing.check()
+    omissions.check()
 }
 
 impl<L: AnyBackupLocation> IncrementalBackups<L> {
@@ -72,12 +72,12 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
                 newest.insert(database.name.clone(), (repository, database));
             }
         }
-        let mut missing = Omissions::default();
+        let mut omissions = Omissions::default();
         if options.selects_all() {
             for name in newest.keys() {
                 elsewhere.remove(shard_name::catalog_name(name));
             }
-            add_missing_parts(&elsewhere, &mut missing);
+            add_missing_parts(&elsewhere, &mut omissions);
         }
         let databases = newest.into_iter().map(|(name, contents)| RestoreSource {
             schema: contents.1.schema.clone(),
@@ -99,23 +99,24 @@ impl<L: AnyBackupLocation> IncrementalBackups<L> {
                         "an older backup of another repository has a later transaction"
                     );
                 }
-                repository.read(|archive| fill(archive, database, None, writer, &mut missing))
+                repository.read(|archive| fill(archive, database, None, writer, &mut omissions))
             },
         )?;
         for (repository, backup) in backups.iter().filter(|_| options.selects_all()) {
-            repository.read(|archive| record_restore(&self.storage, archive, &backup.series))?;
+            repository
+                .read(|archive| record_restore(&self.storage, archive, &backup.repository))?;
         }
-        missing.check()
+        omissions.check()
     }
 }
 
 /// Records the databases whose parts no repository has. Each message names all, since only the first is reported.
-fn add_missing_parts(parts: &BTreeSet<String>, missing: &mut Omissions) {
-    let databases = parts.iter().map(|part| shard_name::plain(part));
+fn add_missing_parts(parts: &BTreeSet<String>, omissions: &mut Omissions) {
+    let databases = parts.iter().map(|part| shard_name::base_name(part));
     let databases = databases.collect::<BTreeSet<_>>();
     let names = databases.iter().copied().collect::<Vec<_>>().join("`, `");
     for _ in databases {
-        missing.add(&format_args!(
+        omissions.add(&format_args!(
             "no repository has `{names}`: restore together with the backups of other nodes"
         ));
     }
@@ -137,22 +138,22 @@ pub(super) fn restore_until(
     // Damaged backups are skipped.
     let backups = backups.filter_map(|number| Manifest::load(archive, number).ok());
     let databases = backups.flat_map(|backup| backup.databases);
-    let plain = shard_name::plain(database);
+    let base_name = shard_name::base_name(database);
     let mut databases = databases
-        .filter(|one| shard_name::plain(&one.name) == plain)
+        .filter(|one| shard_name::base_name(&one.name) == base_name)
         .peekable();
-    if databases.peek().is_some_and(|last| last.name != plain) {
-        return Err(internal::no_history(plain).into());
+    if databases.peek().is_some_and(|last| last.name != base_name) {
+        return Err(internal::no_history(base_name).into());
     }
     let databases = databases.take_while(|one| one.name == database);
     // An older backup with a later transaction is of another database of this name, or of an abandoned timeline.
     let mut end = u64::MAX;
     let mut databases = databases.take_while(|one| {
-        let is_the_same = (transaction..=end).contains(&one.transaction);
+        let is_same_timeline = (transaction..=end).contains(&one.transaction);
         end = one.transaction;
-        is_the_same
+        is_same_timeline
     });
-    let found = databases.find(|one| one.reaches(transaction));
+    let found = databases.find(|one| one.covers(transaction));
     let found = found.ok_or_else(|| Error::StateNotInBackups {
         database: database.to_owned(),
         transaction,
@@ -174,11 +175,11 @@ fn restore_databases(
         name: database.name.clone(),
         contents: database,
     });
-    let mut missing = Omissions::default();
+    let mut omissions = Omissions::default();
     restore_all(storage, databases.collect(), options, |database, writer| {
-        fill(archive, database, until, writer, &mut missing)
+        fill(archive, database, until, writer, &mut omissions)
     })?;
-    missing.check()
+    omissions.check()
 }
 
 fn fill(
@@ -186,10 +187,10 @@ fn fill(
     database: &StoredDatabase,
     until: Option<u64>,
     writer: &mut RestoreWriter<'_>,
-    missing: &mut Omissions,
+    omissions: &mut Omissions,
 ) -> Result<()> {
     let schematic = writer.schematic();
-    check_keys(database, &schematic)?;
+    check_key_types(database, &schematic)?;
     writer.add_counters(&database.counters);
     let collections = schematic.collections();
     let collections = collections.map(|collection| (collection.encoded(), collection));
@@ -203,7 +204,7 @@ fn fill(
         // The schema may not have the collection any more.
         let collection = collections.get(container);
         if collection.is_none() && container != KEYS {
-            if !matches!(state, State::Nothing) && skipped.insert(container.to_owned()) {
+            if !matches!(state, State::Absent) && skipped.insert(container.to_owned()) {
                 tracing::warn!(
                     db.namespace = %database.name,
                     collection = container,
@@ -213,7 +214,7 @@ fn fill(
             continue;
         }
         match (state, collection) {
-            (State::Nothing, _) => {}
+            (State::Absent, _) => {}
             (State::Value(value), None) => writer.add_key(id, Entry::decode(id, &value)?)?,
             (State::Value(value), Some(collection)) => {
                 let (revision, contents) = split_document(&value)
@@ -227,12 +228,12 @@ fn fill(
             }
             (State::Damaged, None) => {
                 let (_, key) = split_row_key(id).unwrap_or_default();
-                missing.add(&format_args!("key `{key}` was damaged at that time"));
+                omissions.add(&format_args!("key `{key}` was damaged at that time"));
             }
             (State::Damaged, Some(collection)) => {
                 let id = DocumentId::try_from(id)?;
                 let document = display::Document(collection, &id);
-                missing.add(&format_args!("{document} was damaged at that time"));
+                omissions.add(&format_args!("{document} was damaged at that time"));
             }
         }
     }
@@ -240,7 +241,7 @@ fn fill(
 }
 
 /// Refuses a collection whose primary key type has changed incompatibly.
-fn check_keys(database: &StoredDatabase, schematic: &Schematic) -> Result<()> {
+fn check_key_types(database: &StoredDatabase, schematic: &Schematic) -> Result<()> {
     for collection in schematic.collections() {
         let wanted = schematic.collection_key_layout(collection);
         let stored = database.collections.get(&collection.encoded());

@@ -12,7 +12,7 @@ use bonsaidb_local::{Error, Result};
 use bonsaidb_store::varint;
 use serde::{Deserialize, Serialize};
 
-use super::archive::{Archive, Damage, ObjectId, failed};
+use super::archive::{Archive, Damage, ObjectId, object_error};
 use super::dedup::DedupWriter;
 use super::history;
 use super::manifest::StoredDatabase;
@@ -41,7 +41,7 @@ impl Run {
         let list = archive.load(self.list)?;
         let (names, rest) = list.as_chunks::<32>();
         if !rest.is_empty() {
-            return Err(failed(self.list, Damage::Corrupt));
+            return Err(object_error(self.list, Damage::Corrupt));
         }
         Ok(names.iter().copied().map(ObjectId).collect())
     }
@@ -146,14 +146,14 @@ impl<'a> RunReader<'a> {
             let Some(name) = self.objects.next() else {
                 let is_complete = self.changes == self.run.changes;
                 let end = is_complete.then_some(None);
-                return end.ok_or_else(|| failed(self.run.list, Damage::Corrupt));
+                return end.ok_or_else(|| object_error(self.run.list, Damage::Corrupt));
             };
             (self.name, self.read) = (name, 0);
             self.object = self.archive.load(name)?;
             self.key.clear();
         }
         let mut rest = &self.object[self.read..];
-        let Some(value) = changeset::take(&mut rest, &mut self.key) else {
+        let Some(value) = changeset::decode_next(&mut rest, &mut self.key) else {
             return Err(self.damaged());
         };
         let change = (self.key.clone(), value.map(<[u8]>::to_vec));
@@ -164,7 +164,7 @@ impl<'a> RunReader<'a> {
 
     /// Returns the error for a malformed object.
     fn damaged(&self) -> Error {
-        failed(self.name, Damage::Corrupt)
+        object_error(self.name, Damage::Corrupt)
     }
 }
 
@@ -274,7 +274,7 @@ impl<'a> MergeReader<'a> {
         let Some(key) = next.min().cloned() else {
             return Ok(None);
         };
-        let mut last = State::Nothing;
+        let mut last = State::Absent;
         for layer in &mut self.layers {
             if let Some((_, state)) = layer.next.take_if(|next| next.0 == key) {
                 last = state;

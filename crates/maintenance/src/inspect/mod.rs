@@ -212,9 +212,9 @@ impl Inspection {
         self.check_may_describe()?;
         let mut collections = stored_collections(&self.snapshot)
             .map(|(name, _)| {
-                let description = Description::of_stored(&self.snapshot, &name)?;
-                let version = description.as_ref().and_then(|of| of.documents);
-                let (key, format) = parts(description);
+                let description = Description::of_collection(&self.snapshot, &name)?;
+                let version = description.as_ref().and_then(|of| of.document_version);
+                let (key, format) = key_and_format(description);
                 Ok(Collection {
                     name,
                     key,
@@ -235,7 +235,7 @@ impl Inspection {
     pub fn views(&self) -> Result<Vec<View>> {
         self.check_may_describe()?;
         let describe = |view: StoredView| {
-            let (key, format) = parts(view.description);
+            let (key, format) = key_and_format(view.description);
             View {
                 name: view.name,
                 version: view.state.version,
@@ -320,7 +320,7 @@ impl Inspection {
     ) -> Result<Vec<Document>> {
         if !self.shards.is_empty() {
             let read = |shard: &Self| shard.documents(collection, from, limit);
-            return self.first_of_shards(limit, read, |one| one.header.id.clone());
+            return self.merge_shards(limit, read, |one| one.header.id.clone());
         }
         let list = DatabaseAction::Document(DocumentAction::List);
         self.check(Needs::action(list, Resource::Collection(collection)))?;
@@ -328,8 +328,8 @@ impl Inspection {
             .snapshot
             .find_table(&table_name(collection), Scope::Replicated)
             .ok_or(Error::Core(bonsaidb_core::Error::CollectionNotFound))?;
-        let packing = Packing::to_read(&self.snapshot, collection);
-        let (key, _) = parts(Description::of_stored(&self.snapshot, collection)?);
+        let packing = Packing::for_reading(&self.snapshot, collection);
+        let (key, _) = key_and_format(Description::of_collection(&self.snapshot, collection)?);
         let range = (from.map(|id| &**id), Bound::Unbounded);
         let rows = self.snapshot.range(table, range, Direction::Ascending)?;
         rows.take(limit)
@@ -365,7 +365,7 @@ impl Inspection {
     ) -> Result<Vec<Mapping>> {
         if !self.shards.is_empty() {
             let read = |shard: &Self| shard.mappings(view, from, limit);
-            return self.first_of_shards(limit, read, |one| {
+            return self.merge_shards(limit, read, |one| {
                 (one.key_bytes.clone(), one.source.id.clone())
             });
         }
@@ -376,7 +376,7 @@ impl Inspection {
             .find(|stored| stored.name == *view)
             .ok_or(Error::Core(bonsaidb_core::Error::ViewNotFound))?;
         let mappings = view.mappings(&self.snapshot, from, limit)?;
-        let (key, _) = parts(view.description);
+        let (key, _) = key_and_format(view.description);
         let read = mappings.into_iter().map(|mapping| Mapping {
             source: mapping.source,
             key: key_json(key.as_ref(), &mapping.key),
@@ -387,7 +387,7 @@ impl Inspection {
     }
 
     /// Merges the results of all shards, and returns the first `limit`.
-    fn first_of_shards<T, K: Ord>(
+    fn merge_shards<T, K: Ord>(
         &self,
         limit: usize,
         read: impl Fn(&Self) -> Result<Vec<T>>,
@@ -412,7 +412,7 @@ impl Inspection {
     }
 }
 
-fn parts(description: Option<Description>) -> (Option<KeyLayout>, Option<String>) {
+fn key_and_format(description: Option<Description>) -> (Option<KeyLayout>, Option<String>) {
     description.map_or((None, None), |description| {
         (Some(description.key), description.format)
     })

@@ -17,12 +17,12 @@ use bonsaidb_engine::documents::{Packing, overflow, packed};
 use bonsaidb_engine::idempotency::IDEMPOTENCY_TABLE;
 use bonsaidb_engine::kv::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use bonsaidb_engine::tables::{
-    META_TABLE, changes_name, contents_name, greatest_id_key, stored_collections, table_name,
+    META_TABLE, change_log_table, greatest_id_key, overflow_table, stored_collections, table_name,
 };
 use bonsaidb_engine::transactions::history::HISTORY_TABLE;
 use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE};
 use bonsaidb_engine::views::stored_views;
-use bonsaidb_local::internal::greater_id;
+use bonsaidb_local::internal::id_above_counter;
 use bonsaidb_local::{Error, Result};
 use bonsaidb_store::{
     ALL_KEYS, Database, Direction, Read, Salvaged, Scope, Snapshot, TableId, TableKey, continue_if,
@@ -48,11 +48,11 @@ pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<Recovere
         .iter()
         .map(|(name, documents)| repair.collection(name, *documents));
     let collections = collections.collect::<Result<Vec<_>, _>>()?;
-    let (keys, lost_keys) = repair.keys()?;
+    let (keys, lost_keys) = repair.repair_kv()?;
     let is_lossless =
         salvaged.is_lossless() && collections.iter().all(|found| found.lost_count == 0);
     if !is_lossless {
-        repair.drop_records()?;
+        repair.drop_logs()?;
     }
     repair.drop_indexes(&found.keys().collect::<Vec<_>>())?;
     repair.finish()?;
@@ -75,7 +75,7 @@ pub(super) fn repair(database: &Database, salvaged: Salvaged) -> Result<Recovere
 struct LostDocuments {
     ids: BTreeSet<DocumentId>,
     /// The number of lost documents beyond `ids`.
-    others: u64,
+    unlisted: u64,
 }
 
 impl LostDocuments {
@@ -86,7 +86,7 @@ impl LostDocuments {
             if self.ids.len() < IDS_MAX {
                 self.ids.insert(id);
             } else {
-                self.others += 1;
+                self.unlisted += 1;
             }
         }
     }
@@ -112,7 +112,7 @@ impl Repair<'_> {
     }
 
     /// Calls `visit` with each row of a table, and applies the changes that it collects in batches.
-    fn change(
+    fn update_rows(
         &self,
         table: TableId,
         mut visit: impl FnMut(&[u8], &[u8], &mut Vec<Change>) -> Result<()>,
@@ -140,13 +140,13 @@ impl Repair<'_> {
     }
 
     /// Removes the unwanted rows of a table. Returns the number of remaining rows.
-    fn keep(
+    fn retain_rows(
         &self,
         table: TableId,
         mut is_wanted: impl FnMut(&[u8], &[u8]) -> Result<bool>,
     ) -> Result<u64> {
         let mut kept = 0;
-        self.change(table, |key, value, changes| {
+        self.update_rows(table, |key, value, changes| {
             if is_wanted(key, value)? {
                 kept += 1;
             } else {
@@ -159,27 +159,27 @@ impl Repair<'_> {
 
     fn collection(&self, name: &CollectionName, documents: TableId) -> Result<RecoveredCollection> {
         let mut lost = LostDocuments::default();
-        let (documents_name, contents_name) = (table_name(name), contents_name(name));
+        let (documents_name, overflow_table) = (table_name(name), overflow_table(name));
         for TableKey { table, key } in &self.salvaged.damaged {
             let id = match key.split_last_chunk::<4>() {
-                Some((id, _)) if *table == contents_name => id,
+                Some((id, _)) if *table == overflow_table => id,
                 _ if *table == documents_name => key,
                 _ => continue,
             };
-            self.note_missing(documents, id, &mut lost)?;
+            self.find_lost(documents, id, &mut lost)?;
         }
-        self.note_indexed(name, documents, &mut lost)?;
-        let packing = Packing::to_read(self.snapshot, name);
-        let count = self.keep(documents, |id, value| {
+        self.find_lost_in_views(name, documents, &mut lost)?;
+        let packing = Packing::for_reading(self.snapshot, name);
+        let count = self.retain_rows(documents, |id, value| {
             let is_intact = self.is_intact(&packing, id, value)?;
             if !is_intact {
                 lost.add(id);
             }
             Ok(is_intact)
         })?;
-        if let Some(apart) = self.find(&contents_name) {
+        if let Some(overflow_rows) = self.find(&overflow_table) {
             let repaired = self.database.snapshot()?;
-            self.keep(apart, |key, _| {
+            self.retain_rows(overflow_rows, |key, _| {
                 let Some((id, number)) = key.split_last_chunk::<4>() else {
                     return Ok(false);
                 };
@@ -197,14 +197,14 @@ impl Repair<'_> {
         Ok(RecoveredCollection {
             name: name.clone(),
             documents: count,
-            lost_count: lost.ids.len() as u64 + lost.others,
+            lost_count: lost.ids.len() as u64 + lost.unlisted,
             lost: lost.ids.into_iter().collect(),
             gaps: gaps.collect(),
         })
     }
 
     /// Records a document as lost if it is missing.
-    fn note_missing(&self, documents: TableId, id: &[u8], lost: &mut LostDocuments) -> Result<()> {
+    fn find_lost(&self, documents: TableId, id: &[u8], lost: &mut LostDocuments) -> Result<()> {
         if !self.snapshot.visit_value(documents, id, &mut |_| ())? {
             lost.add(id);
         }
@@ -212,7 +212,7 @@ impl Repair<'_> {
     }
 
     /// Records the missing documents that readable indexes reference.
-    fn note_indexed(
+    fn find_lost_in_views(
         &self,
         name: &CollectionName,
         documents: TableId,
@@ -223,12 +223,11 @@ impl Repair<'_> {
         }
         let views = stored_views(self.snapshot).unwrap_or_default();
         for view in views.iter().filter(|view| view.name.collection == *name) {
-            let noted = view.each_document(self.snapshot, &mut |id| {
-                self.note_missing(documents, id, lost)
-            });
-            match noted {
+            let visited = view
+                .visit_indexed_ids(self.snapshot, &mut |id| self.find_lost(documents, id, lost));
+            match visited {
                 Err(error) if error.is_damaged_value() => {}
-                noted => noted?,
+                visited => visited?,
             }
         }
         Ok(())
@@ -249,7 +248,7 @@ impl Repair<'_> {
 
     /// Advances the id counter past all stored documents.
     fn advance_id_counter(&self, name: &CollectionName, documents: TableId) -> Result<()> {
-        let Some([_, greatest]) = greater_id(self.snapshot, name, documents)? else {
+        let Some([_, greatest]) = id_above_counter(self.snapshot, name, documents)? else {
             return Ok(());
         };
         self.database.transact(|plan| {
@@ -261,7 +260,7 @@ impl Repair<'_> {
     }
 
     /// Removes unreadable entries, and rebuilds missing expiration rows. Returns the numbers of kept and lost entries.
-    fn keys(&self) -> Result<(u64, u64)> {
+    fn repair_kv(&self) -> Result<(u64, u64)> {
         let (Some(keys), Some(expirations)) = (self.find(KEYS_TABLE), self.find(EXPIRATIONS_TABLE))
         else {
             return Ok((0, 0));
@@ -272,7 +271,7 @@ impl Repair<'_> {
                 lost += 1;
             }
         }
-        self.change(keys, |row, value, changes| {
+        self.update_rows(keys, |row, value, changes| {
             let expiration = match kv::expiration(row, value) {
                 Err(error) if error.is_damaged_value() => {
                     lost += 1;
@@ -296,7 +295,7 @@ impl Repair<'_> {
 
     /// Drops the transaction log and the history, which makes change-feed readers resynchronize. Drops the idempotency
     /// records too, since no client is retrying now.
-    fn drop_records(&self) -> Result<()> {
+    fn drop_logs(&self) -> Result<()> {
         if let Some(transactions) = self.find(TRANSACTIONS_TABLE) {
             // Consume one id, so that readers that are up to date see a gap too.
             self.database.transact(|plan| {
@@ -333,7 +332,7 @@ impl Repair<'_> {
         self.database.derive(|plan| {
             bonsaidb_engine::drop_indexes(plan, Scope::Node)?;
             for name in collections {
-                if let Some(changes) = plan.find_table(&changes_name(name), Scope::Node) {
+                if let Some(changes) = plan.find_table(&change_log_table(name), Scope::Node) {
                     plan.drop_table(changes)?;
                 }
             }

@@ -6,7 +6,7 @@ use super::*;
 
 fn load(cache: &mut Cache, key: &str) -> Slot {
     let slot = cache.begin_loading(&Key::from(key.as_bytes()));
-    cache.loaded(slot, None);
+    cache.finish_loading(slot, None);
     slot
 }
 
@@ -23,12 +23,12 @@ fn take(cache: &mut Cache) -> Batch {
 fn idle_databases_leave_room_for_the_changes_of_a_busy_one() {
     let budget = bonsaidb_store::MemoryBudget::new(128 << 20);
     let busy = Cache::new(budget.reserve(Usage::Entries));
-    let alone = busy.changed_bytes_max();
+    let alone = busy.dirty_bytes_max();
     let idle = [(); 50].map(|()| budget.reserve(Usage::Entries));
     for reservation in &idle {
         reservation.resize(busy.clean_bytes_max());
     }
-    assert!(busy.changed_bytes_max() > alone / 3);
+    assert!(busy.dirty_bytes_max() > alone / 3);
 }
 
 #[test]
@@ -39,10 +39,10 @@ fn a_withdrawn_batch_joins_the_next_one() {
     cache.change(first, Some(entry(1, None)));
     cache.change(second, Some(entry(2, None)));
     let batch = take(&mut cache);
-    assert!(!cache.is_stored());
+    assert!(!cache.is_flushed());
     cache.change(third, Some(entry(3, None)));
     cache.change(second, Some(entry(4, None)));
-    cache.withdrawn(&batch);
+    cache.on_rejected(&batch);
     assert_eq!(cache.changes(), 4);
 
     let mut batch = take(&mut cache);
@@ -52,9 +52,9 @@ fn a_withdrawn_batch_joins_the_next_one() {
             .by_ref()
             .eq([1, 3, 4].map(|value| Some(entry(value, None))))
     );
-    cache.submitted(&mut batch);
-    cache.applied(&batch, Changes::new());
-    assert!(cache.is_stored() && cache.changes() == 0);
+    cache.on_admitted(&mut batch);
+    cache.on_committed(&batch, Changes::new());
+    assert!(cache.is_flushed() && cache.changes() == 0);
 }
 
 /// Regression: a batch committed before a failed one was requeued, and tore a transaction.
@@ -67,11 +67,11 @@ fn no_batch_starts_until_a_failed_one_is_requeued() {
     cache.change(second, Some(entry(1, None)));
     assert!(cache.admit_batch(0));
     let mut failed = take(&mut cache);
-    cache.submitted(&mut failed);
+    cache.on_admitted(&mut failed);
     cache.change(first, Some(entry(2, None)));
     assert!(cache.admit_batch(0), "both would be refused together");
     assert!(!cache.admit_batch(1));
-    cache.failed(&failed, Instant::now());
+    cache.on_failed(&failed, Instant::now());
     assert!(cache.admit_batch(1));
     assert_eq!(take(&mut cache).entries.len(), 2);
 }
@@ -83,20 +83,20 @@ fn a_failed_batch_does_not_touch_a_reused_slot() {
     let slot = load(&mut cache, "before");
     cache.change(slot, Some(entry(1, None)));
     let mut failed = take(&mut cache);
-    cache.submitted(&mut failed);
+    cache.on_admitted(&mut failed);
     cache.change(slot, Some(entry(2, None)));
     let mut written = take(&mut cache);
-    cache.submitted(&mut written);
-    cache.applied(&written, Changes::new());
-    cache.written(written.number, &written.entries);
+    cache.on_admitted(&mut written);
+    cache.on_committed(&written, Changes::new());
+    cache.mark_clean(written.number, &written.entries);
     cache.evict(0);
-    assert_eq!(cache.presence(b"before"), Presence::Missing);
+    assert_eq!(cache.lookup(b"before"), Lookup::Missing);
 
     let expiration = Some(Timestamp::MAX);
     let now = cache.begin_loading(&Key::from(&b"now"[..]));
-    cache.loaded(now, Some(entry(3, expiration)));
+    cache.finish_loading(now, Some(entry(3, expiration)));
     assert_eq!(now, slot);
-    cache.failed(&failed, Instant::now());
+    cache.on_failed(&failed, Instant::now());
     assert_eq!(cache.stored_expiration(now), expiration);
-    assert!(cache.is_stored());
+    assert!(cache.is_flushed());
 }

@@ -46,7 +46,7 @@ impl DirtyKeys {
     }
 
     /// Skips the keys before `key`.
-    fn pass_before(&mut self, key: &[u8]) {
+    fn skip_to(&mut self, key: &[u8]) {
         while self.next().is_some_and(|dirty| **dirty < *key) {
             self.next += 1;
         }
@@ -57,7 +57,7 @@ impl DirtyKeys {
 enum StopReason {
     End,
     /// The segment at this key is unchanged.
-    Stop(Vec<u8>),
+    Unchanged(Vec<u8>),
     Heavy(Vec<u8>),
 }
 
@@ -68,7 +68,7 @@ struct LightKey {
     key: Vec<u8>,
     values: Values,
     /// Whether the key starts a segment.
-    cuts: bool,
+    is_boundary: bool,
 }
 
 /// Consecutive segments that are being recomputed.
@@ -113,7 +113,7 @@ impl TreeUpdate<'_, '_> {
 
     /// Updates the tree for the sorted keys of dirty `entries`, and returns the new root.
     pub fn apply(&mut self, root: Option<Record>, entries: &[&[u8]]) -> Result<Option<Record>> {
-        let (mut changed, mut dirty) = self.heavy_keys(entries)?;
+        let (mut changed, mut dirty) = self.update_heavy_keys(entries)?;
         while let Some(key) = dirty.next().cloned() {
             let start = self.segment_before(&key)?;
             let (segments, stop) = self.recompute_run(start.clone(), &mut dirty)?;
@@ -142,7 +142,7 @@ impl TreeUpdate<'_, '_> {
 
     /// Updates the inner trees of dirty heavy keys.
     /// Returns the heavy keys whose record changed, and the keys whose segments must be recomputed.
-    fn heavy_keys(&mut self, entries: &[&[u8]]) -> Result<(Vec<Vec<u8>>, DirtyKeys)> {
+    fn update_heavy_keys(&mut self, entries: &[&[u8]]) -> Result<(Vec<Vec<u8>>, DirtyKeys)> {
         let (mut changed, mut keys) = (Vec::new(), Vec::new());
         let mut rest = entries;
         while let Some(first) = rest.first() {
@@ -227,18 +227,18 @@ impl TreeUpdate<'_, '_> {
             after_heavy: false,
         };
         let stop = loop {
-            match self.light_keys(&from, &mut run, dirty)? {
+            match self.scan_light_keys(&from, &mut run, dirty)? {
                 StopReason::End => {
                     dirty.next = dirty.keys.len();
                     break None;
                 }
-                StopReason::Stop(key) => break Some(key),
+                StopReason::Unchanged(key) => break Some(key),
                 StopReason::Heavy(key) => {
                     run.close(&[], self)?;
-                    if key != run.start && self.is_stop(&key, dirty)? {
+                    if key != run.start && self.is_unchanged(&key, dirty)? {
                         break Some(key);
                     }
-                    let record = self.heavy_key(&key, dirty)?;
+                    let record = self.heavy_record(&key, dirty)?;
                     from = after(&key);
                     run.segments.push((key, record));
                     run.after_heavy = true;
@@ -250,7 +250,7 @@ impl TreeUpdate<'_, '_> {
     }
 
     /// Reads light keys from `from` on.
-    fn light_keys(
+    fn scan_light_keys(
         &self,
         from: &[u8],
         run: &mut SegmentRange,
@@ -261,42 +261,46 @@ impl TreeUpdate<'_, '_> {
             let (entry, stored) = entry?;
             let part = key_part(&entry)?;
             if *part != *light.key {
-                if !light.key.is_empty() && self.light_key(&light, run, dirty)? {
-                    return Ok(StopReason::Stop(light.key));
+                if !light.key.is_empty() && self.push_light_key(&light, run, dirty)? {
+                    return Ok(StopReason::Unchanged(light.key));
                 }
                 part.clone_into(&mut light.key);
                 light.values.clear();
-                light.cuts = false;
+                light.is_boundary = false;
             }
             light.values.push(part, self.rows().values(&stored)?)?;
-            light.cuts = light.cuts || self.shape.cuts(&entry, 1);
+            light.is_boundary = light.is_boundary || self.shape.is_boundary(&entry, 1);
             if light.values.len() as u64 >= self.shape.heavy_min {
                 return Ok(StopReason::Heavy(light.key));
             }
         }
-        if !light.key.is_empty() && self.light_key(&light, run, dirty)? {
-            return Ok(StopReason::Stop(light.key));
+        if !light.key.is_empty() && self.push_light_key(&light, run, dirty)? {
+            return Ok(StopReason::Unchanged(light.key));
         }
         Ok(StopReason::End)
     }
 
     /// Adds a light key to its segment. Returns true instead if the key starts an unchanged segment.
-    fn light_key(
+    fn push_light_key(
         &self,
         light: &LightKey,
         run: &mut SegmentRange,
         dirty: &mut DirtyKeys,
     ) -> Result<bool> {
-        let LightKey { key, values, cuts } = light;
-        if (*cuts || run.after_heavy) && *key != run.start {
+        let LightKey {
+            key,
+            values,
+            is_boundary,
+        } = light;
+        if (*is_boundary || run.after_heavy) && *key != run.start {
             run.close(key, self)?;
-            if self.is_stop(key, dirty)? {
+            if self.is_unchanged(key, dirty)? {
                 return Ok(true);
             }
         }
         run.after_heavy = false;
         let reduced = (!self.shape.is_counted)
-            .then(|| self.reducer.first(values))
+            .then(|| self.reducer.reduce(values))
             .transpose()?;
         let count = values.len() as u64;
         run.segment.push(key, count, reduced.as_deref())?;
@@ -305,8 +309,8 @@ impl TreeUpdate<'_, '_> {
 
     /// Whether the segment at `key` is stored and not dirty. A clean key can start a new segment when its predecessor
     /// becomes heavy.
-    fn is_stop(&self, key: &[u8], dirty: &mut DirtyKeys) -> Result<bool> {
-        dirty.pass_before(key);
+    fn is_unchanged(&self, key: &[u8], dirty: &mut DirtyKeys) -> Result<bool> {
+        dirty.skip_to(key);
         if dirty.next().is_some_and(|dirty| **dirty == *key) {
             return Ok(false);
         }
@@ -314,7 +318,7 @@ impl TreeUpdate<'_, '_> {
     }
 
     /// The record of a heavy key, whose tree is built if there is none.
-    fn heavy_key(&mut self, key: &[u8], dirty: &DirtyKeys) -> Result<Record> {
+    fn heavy_record(&mut self, key: &[u8], dirty: &DirtyKeys) -> Result<Record> {
         if !dirty.contains(key) {
             let stored = self.rows().record(&Scope::outer().row(1, key))?;
             if let Some(stored) = stored.filter(Record::is_heavy) {

@@ -11,10 +11,10 @@ use serde_json::{Number, Value};
 use crate::json;
 
 /// The tolerance for floats, relative to the greatest input: a few roundings of an `f32`.
-const ROUNDING: f64 = 1e-5;
+const RELATIVE_TOLERANCE: f64 = 1e-5;
 
 /// The tolerance as a multiple of the spread between results of reordered inputs.
-const SPREAD: f64 = 32.0;
+const SPREAD_FACTOR: f64 = 32.0;
 
 /// Whether two serialized values are approximately equal. `parts` are their inputs. `orders` are results of reordered
 /// inputs, whose spread estimates the rounding error even under cancellation.
@@ -34,7 +34,7 @@ pub(in crate::views) fn approx_eq(
                 values.collect::<Vec<_>>()
             });
             let [parts, orders] = [&parts, &orders].map(|values| values.iter().collect::<Vec<_>>());
-            values(&one, &other, &parts, &orders)
+            values_eq(&one, &other, &parts, &orders)
         }
         _ => is_permutation(one, other) || is_rounded(one, other),
     }
@@ -46,7 +46,7 @@ pub(super) fn read(bytes: &[u8]) -> Option<Value> {
 }
 
 /// Compares two values. `parts` and `orders` hold the values at the same path.
-fn values(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) -> bool {
+fn values_eq(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) -> bool {
     match (one, other) {
         (Value::Number(one), Value::Number(other)) if one.is_f64() || other.is_f64() => {
             let numbers = parts.iter().filter_map(|part| part.as_f64());
@@ -55,10 +55,10 @@ fn values(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) -> bo
             one.zip(other).is_some_and(|(one, other)| {
                 let orders = orders.iter().filter_map(|order| order.as_f64());
                 let spread = orders.map(|order| (order - one).abs()).fold(0.0, f64::max);
-                is_close(one, other, greatest) || (one - other).abs() <= spread * SPREAD
+                is_close(one, other, greatest) || (one - other).abs() <= spread * SPREAD_FACTOR
             })
         }
-        (Value::Array(one), Value::Array(other)) => elements(one, other, parts, orders),
+        (Value::Array(one), Value::Array(other)) => elements_eq(one, other, parts, orders),
         (Value::Object(one), Value::Object(other)) => {
             one.len() == other.len()
                 && one.iter().all(|(name, value)| {
@@ -67,7 +67,7 @@ fn values(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) -> bo
                         values.collect::<Vec<_>>()
                     });
                     let other = other.get(name);
-                    other.is_some_and(|other| values(value, other, &parts, &orders))
+                    other.is_some_and(|other| values_eq(value, other, &parts, &orders))
                 })
         }
         _ => one == other,
@@ -75,14 +75,14 @@ fn values(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) -> bo
 }
 
 /// Compares elements in order, then as multisets, because a set serializes like a list.
-fn elements(one: &[Value], other: &[Value], parts: &[&Value], orders: &[&Value]) -> bool {
+fn elements_eq(one: &[Value], other: &[Value], parts: &[&Value], orders: &[&Value]) -> bool {
     let parts = parts.iter().filter_map(|part| part.as_array()).flatten();
     let parts = parts.collect::<Vec<_>>();
     let mut pairs = one.iter().zip(other).enumerate();
     if one.len() == other.len()
-        && pairs.all(|(place, (one, other))| {
-            let orders = orders.iter().filter_map(|order| order.get(place));
-            values(one, other, &parts, &orders.collect::<Vec<_>>())
+        && pairs.all(|(index, (one, other))| {
+            let orders = orders.iter().filter_map(|order| order.get(index));
+            values_eq(one, other, &parts, &orders.collect::<Vec<_>>())
         })
     {
         return true;
@@ -100,14 +100,14 @@ fn elements(one: &[Value], other: &[Value], parts: &[&Value], orders: &[&Value])
         && sorted(one).iter().all(|element| {
             let found = left
                 .iter()
-                .position(|one| values(element, one, &parts, &[]));
+                .position(|one| values_eq(element, one, &parts, &[]));
             found.and_then(|at| left.remove(at)).is_some()
         })
 }
 
 fn is_close(one: f64, other: f64, greatest: f64) -> bool {
     let greatest = greatest.max(one.abs()).max(other.abs());
-    (one - other).abs() <= greatest * ROUNDING
+    (one - other).abs() <= greatest * RELATIVE_TOLERANCE
 }
 
 fn is_permutation(one: &[u8], other: &[u8]) -> bool {

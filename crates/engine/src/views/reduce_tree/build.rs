@@ -17,13 +17,13 @@ use crate::{Error, Result};
 pub(super) type Row = (Vec<u8>, Record);
 
 /// A sink for rows, in any order.
-pub(super) type TakeRow<'a> = dyn FnMut(Row) -> Result<()> + 'a;
+pub(super) type RowSink<'a> = dyn FnMut(Row) -> Result<()> + 'a;
 
 /// The builder of a reduce tree.
 pub(super) struct TreeBuilder<'a> {
     pub shape: &'a Shape,
     pub reducer: Reducer<'a>,
-    pub take: &'a mut TakeRow<'a>,
+    pub sink: &'a mut RowSink<'a>,
 }
 
 /// The outer tree: the open segment, and the levels above it.
@@ -44,7 +44,7 @@ struct Key {
     documents: Vec<u8>,
     ends: Vec<usize>,
     /// Whether the key starts a segment.
-    cuts: bool,
+    is_boundary: bool,
     /// The inner tree, once the key is heavy.
     tree: Option<Levels>,
 }
@@ -86,7 +86,7 @@ impl TreeBuilder<'_> {
         key.values.push(&key.part, value)?;
         key.documents.extend_from_slice(document);
         key.ends.push(key.documents.len());
-        key.cuts = key.cuts || self.shape.cuts(entry, 1);
+        key.is_boundary = key.is_boundary || self.shape.is_boundary(entry, 1);
         if key.values.len() as u64 >= self.shape.heavy_min {
             let mut tree = Levels::new(Scope::inner(key.part.clone()), Vec::new());
             let mut start = 0;
@@ -109,12 +109,12 @@ impl TreeBuilder<'_> {
             outer.after_heavy = true;
             return Ok(());
         }
-        if key.cuts || outer.after_heavy {
+        if key.is_boundary || outer.after_heavy {
             self.end_segment(outer, &key.part)?;
         }
         outer.after_heavy = false;
         let reduced = (!self.shape.is_counted)
-            .then(|| self.reducer.first(&key.values))
+            .then(|| self.reducer.reduce(&key.values))
             .transpose()?;
         let count = key.values.len() as u64;
         outer.segment.push(&key.part, count, reduced.as_deref())
@@ -131,7 +131,7 @@ impl TreeBuilder<'_> {
     fn add_segment(&mut self, outer: &mut Outer, start: &[u8], record: Record) -> Result<()> {
         let levels = &mut outer.levels;
         levels.push(self, 0, start, record.count, record.values())?;
-        (self.take)((Scope::outer().row(1, start), record))
+        (self.sink)((Scope::outer().row(1, start), record))
     }
 }
 
@@ -143,7 +143,7 @@ impl Key {
         self.values.clear();
         self.documents.clear();
         self.ends.clear();
-        self.cuts = false;
+        self.is_boundary = false;
         self.tree = None;
     }
 }
@@ -159,7 +159,7 @@ struct Levels {
 struct Level {
     node: Node,
     /// The first finished node, until there is a second.
-    held: Option<Row>,
+    deferred: Option<Row>,
     is_stored: bool,
 }
 
@@ -187,14 +187,14 @@ impl Levels {
             let node = Node::of_level(level, Vec::new());
             self.stored.push(Level {
                 node,
-                held: None,
+                deferred: None,
                 is_stored: false,
             });
         }
-        if build.shape.cuts_in(&self.scope, item, level) {
+        if build.shape.is_boundary_in(&self.scope, item, level) {
             let node = &mut self.stored[at].node;
             if let Some(finished) = node.cut(item, build.shape, &build.reducer)? {
-                self.finished(build, above, finished)?;
+                self.push_node(build, above, finished)?;
             }
         }
         let key = match item {
@@ -208,7 +208,7 @@ impl Levels {
     }
 
     /// Adds a finished node of the level `above` the lowest to its parent.
-    fn finished(
+    fn push_node(
         &mut self,
         build: &mut TreeBuilder<'_>,
         above: u8,
@@ -221,15 +221,15 @@ impl Levels {
         );
         let level = &mut self.stored[usize::from(above)];
         if level.is_stored {
-            return (build.take)(row);
+            return (build.sink)(row);
         }
-        let Some(first) = level.held.take() else {
-            level.held = Some(row);
+        let Some(first) = level.deferred.take() else {
+            level.deferred = Some(row);
             return Ok(());
         };
         level.is_stored = true;
-        (build.take)(first)?;
-        (build.take)(row)
+        (build.sink)(first)?;
+        (build.sink)(row)
     }
 
     /// Ends all levels. Returns the root, with its height.
@@ -239,13 +239,13 @@ impl Levels {
                 break;
             };
             let last = level.node.finish(Vec::new(), build.shape, &build.reducer)?;
-            if !level.is_stored && level.held.is_none() {
+            if !level.is_stored && level.deferred.is_none() {
                 return Ok(Some(Record {
                     height: self.scope.lowest_level() + above,
                     ..last.1
                 }));
             }
-            self.finished(build, above, last)?;
+            self.push_node(build, above, last)?;
         }
         Ok(None)
     }

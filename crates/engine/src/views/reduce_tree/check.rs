@@ -137,18 +137,18 @@ impl Expected<'_> {
             if self.first_key.is_empty() {
                 self.first_key.clone_from(&key);
             }
-            let mut cuts = self.shape.cuts(&entry, 1);
+            let mut is_boundary = self.shape.is_boundary(&entry, 1);
             let mut items = vec![(entry[key.len()..].to_vec(), item(&rows.values(&stored)?))];
             while let Some(next) = entries.next_if(|next| {
                 let next = next.as_ref().ok();
                 next.is_some_and(|(next, _)| next.starts_with(&key))
             }) {
                 let (entry, stored) = next?;
-                cuts |= self.shape.cuts(&entry, 1);
+                is_boundary |= self.shape.is_boundary(&entry, 1);
                 items.push((entry[key.len()..].to_vec(), item(&rows.values(&stored)?)));
             }
             let is_heavy = items.len() as u64 >= self.shape.heavy_min;
-            if is_heavy || after_heavy || cuts {
+            if is_heavy || after_heavy || is_boundary {
                 self.end_segment(&mut segment, &key, &mut segments)?;
             }
             after_heavy = is_heavy;
@@ -187,7 +187,7 @@ impl Expected<'_> {
             let mut nodes = Vec::new();
             let mut node = Node::of_level(level, Vec::new());
             for (item, record) in &items {
-                if self.shape.cuts_in(scope, item, level) {
+                if self.shape.is_boundary_in(scope, item, level) {
                     self.end_segment(&mut node, item, &mut nodes)?;
                 }
                 let key = match &item[..] {

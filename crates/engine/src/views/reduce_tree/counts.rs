@@ -27,7 +27,7 @@ pub(super) fn value(count: u64) -> Option<Vec<u8>> {
     bonsaidb_pot::to_vec(&count).ok()
 }
 
-fn plus(record: &Record, delta: i64) -> Result<Record> {
+fn with_delta(record: &Record, delta: i64) -> Result<Record> {
     let count = record.count.checked_add_signed(delta).ok_or_else(damaged)?;
     Ok(Record {
         height: record.height,
@@ -63,7 +63,7 @@ impl Counts {
             let stored = plan.get(tables.reduce_tree, &row)?;
             let stored = stored.map(|bytes| Record::decode(&bytes).ok_or_else(damaged));
             if let Some(mut stored) = stored.transpose()?.filter(Record::is_heavy) {
-                let record = plus(&stored, delta)?;
+                let record = with_delta(&stored, delta)?;
                 if record.count >= meta.shape.heavy_min {
                     plan.put(tables.reduce_tree, row, record.encode());
                     changed.0.push((key, delta));
@@ -101,7 +101,7 @@ impl Counts {
                 let delta = self.0.drain(first..).map(|(_, delta)| delta).sum();
                 if delta != 0 {
                     let stored = Record::decode(&stored).ok_or_else(damaged)?;
-                    plan.put(table, row, plus(&stored, delta)?.encode());
+                    plan.put(table, row, with_delta(&stored, delta)?.encode());
                     above.push((start, delta));
                 }
             }
@@ -110,7 +110,7 @@ impl Counts {
         }
         let delta = self.0.iter().map(|(_, delta)| delta).sum();
         if delta != 0 {
-            let root = Some(plus(root, delta)?);
+            let root = Some(with_delta(root, delta)?);
             plan.put(table, META.to_vec(), Meta { root, ..meta }.encode());
         }
         Ok(())

@@ -18,7 +18,7 @@ use crate::views::reduce_tree::record::Phase;
 use crate::views::reduce_tree::rows::damaged;
 
 /// The key of the mark.
-pub const MARK: [u8; 0] = [];
+pub const TRACKING_MARK: [u8; 0] = [];
 
 const NUMBER_BYTES: usize = 8;
 
@@ -33,7 +33,7 @@ pub struct DirtyLog {
 /// The way in which a plan logs dirty entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tracking {
-    Nothing,
+    Disabled,
     /// With the log index of the transaction.
     Appended,
     /// With this number.
@@ -55,12 +55,12 @@ impl DirtyLog {
     /// Returns the tracking mode for a plan, and adds the mark of an eager view to its read set.
     pub fn tracking(&self, plan: &mut Plan<'_>) -> Result<Tracking> {
         if self.is_eager {
-            let mark = plan.get_guarded(self.tables.dirty_log, &MARK)?;
-            return Ok(mark.map_or(Tracking::Nothing, |_| Tracking::Appended));
+            let mark = plan.get_guarded(self.tables.dirty_log, &TRACKING_MARK)?;
+            return Ok(mark.map_or(Tracking::Disabled, |_| Tracking::Appended));
         }
         let Some(meta) = read_meta(plan, self.tables)?.filter(|meta| meta.phase != Phase::Stale)
         else {
-            return Ok(Tracking::Nothing);
+            return Ok(Tracking::Disabled);
         };
         let tracking = if meta.shape.is_counted {
             Tracking::Counted
@@ -82,7 +82,7 @@ impl DirtyLog {
     /// Logs a dirty entry.
     pub fn record(&self, plan: &mut Plan<'_>, tracking: Tracking, entry: &[u8]) {
         match tracking {
-            Tracking::Nothing => {}
+            Tracking::Disabled => {}
             Tracking::Appended => plan.append(self.tables.dirty_log, entry, Vec::new()),
             Tracking::Numbered(number) | Tracking::Counted(number) => {
                 let row = [&number.to_be_bytes(), entry].concat();
@@ -93,7 +93,7 @@ impl DirtyLog {
 
     /// Returns the index from which the log is complete, if any.
     pub(super) fn mark(&self, reader: &dyn Read) -> Result<Option<u64>> {
-        let Some(mark) = reader.get(self.tables.dirty_log, &MARK)? else {
+        let Some(mark) = reader.get(self.tables.dirty_log, &TRACKING_MARK)? else {
             return Ok(None);
         };
         let mark = <[u8; NUMBER_BYTES]>::try_from(&mark[..]).map_err(|_| damaged())?;
@@ -113,7 +113,7 @@ impl DirtyLog {
         Ok(reader.range_from(self.tables.dirty_log, &from)?)
     }
 
-    pub(super) fn is_any(&self, reader: &dyn Read, applied: u64) -> Result<bool> {
+    pub(super) fn has_pending(&self, reader: &dyn Read, applied: u64) -> Result<bool> {
         Ok(self.count(reader, applied, 1)? > 0)
     }
 

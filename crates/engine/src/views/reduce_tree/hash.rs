@@ -39,17 +39,17 @@ impl Shape {
         }
     }
 
-    /// Like [`cuts`](Self::cuts), for an item of the outer or an inner tree.
-    pub fn cuts_in(&self, scope: &super::record::Scope, item: &[u8], level: u8) -> bool {
+    /// Like [`is_boundary`](Self::is_boundary), for an item of the outer or an inner tree.
+    pub fn is_boundary_in(&self, scope: &super::record::Scope, item: &[u8], level: u8) -> bool {
         if scope.is_inner() {
-            !self.is_counted && self.cuts(&scope.hashed(item), level)
+            !self.is_counted && self.is_boundary(&scope.hash_input(item), level)
         } else {
-            self.cuts(item, level)
+            self.is_boundary(item, level)
         }
     }
 
     /// Whether `item` begins a node of `level`, given that it begins one of the level below.
-    pub fn cuts(&self, item: &[u8], level: u8) -> bool {
+    pub fn is_boundary(&self, item: &[u8], level: u8) -> bool {
         let (shift, width) = match level.checked_sub(2) {
             None => (0, u32::from(self.first_bits)),
             Some(above) => (
@@ -148,13 +148,13 @@ mod tests {
         };
         let count = |level| {
             (0..100_000_u32)
-                .filter(|item| shape.cuts(&item.to_be_bytes(), level))
+                .filter(|item| shape.is_boundary(&item.to_be_bytes(), level))
                 .count()
         };
         assert!((2_900..3_350).contains(&count(1)), "{}", count(1));
         assert!((5_900..6_600).contains(&count(2)), "{}", count(2));
         assert!((5_900..6_600).contains(&count(15)), "{}", count(15));
         assert_eq!(count(16), 0);
-        assert!(!shape.cuts(b"", 1));
+        assert!(!shape.is_boundary(b"", 1));
     }
 }

@@ -20,7 +20,7 @@ use crate::views::entry::{Layout, bounds};
 use crate::views::index::Tables;
 use crate::views::reduce_tree::apply::TreeUpdate;
 use crate::views::reduce_tree::build::TreeBuilder;
-use crate::views::reduce_tree::dirty_log::{DirtyLog, MARK};
+use crate::views::reduce_tree::dirty_log::{DirtyLog, TRACKING_MARK};
 use crate::views::reduce_tree::hash::Shape;
 use crate::views::reduce_tree::read::Reader;
 use crate::views::reduce_tree::record::{META, Meta, Phase};
@@ -72,7 +72,7 @@ struct RowBuffer {
     rows: Vec<(Vec<u8>, Vec<u8>)>,
     bytes: usize,
     /// Whether a bulk load has started.
-    is_begun: bool,
+    is_importing: bool,
 }
 
 impl<'a> TreeMaintainer<'a> {
@@ -94,7 +94,7 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Returns the maintainer for another generation of tables.
-    pub const fn of(self, tables: Tables) -> Self {
+    pub const fn using(self, tables: Tables) -> Self {
         let is_eager = self.dirty_log.is_eager;
         Self {
             dirty_log: DirtyLog { tables, is_eager },
@@ -154,7 +154,7 @@ impl<'a> TreeMaintainer<'a> {
     pub(super) fn is_current(&self, reader: &dyn Read, meta: &Meta) -> Result<bool> {
         Ok(meta.phase == Phase::Complete
             && self.is_log_complete(reader, meta)?
-            && !self.dirty_log.is_any(reader, meta.applied)?)
+            && !self.dirty_log.has_pending(reader, meta.applied)?)
     }
 
     /// Whether the dirty log has every change since the last update.
@@ -184,7 +184,7 @@ impl<'a> TreeMaintainer<'a> {
             let (entry, stored) = first?;
             let mut values = Values::default();
             values.push(key_part(&entry)?, rows.values(&stored)?)?;
-            self.reducer.first(&values)?;
+            self.reducer.reduce(&values)?;
         }
         self.check_rereduce(reader)
     }
@@ -205,7 +205,7 @@ impl<'a> TreeMaintainer<'a> {
     fn put_mark(&self, store: &Database, mark: impl Fn(&Plan<'_>) -> u64) -> Result<()> {
         store.derive(|plan| {
             let (table, mark) = (self.dirty_log.tables.dirty_log, mark(plan));
-            plan.put(table, MARK.to_vec(), mark.to_be_bytes().to_vec());
+            plan.put(table, TRACKING_MARK.to_vec(), mark.to_be_bytes().to_vec());
             Ok::<_, Error>(())
         })
     }
@@ -252,7 +252,7 @@ impl<'a> TreeMaintainer<'a> {
         tracing::debug!(view = %self.reducer.name, "dropping an unused reduce tree");
         if self.dirty_log.is_eager {
             store.transact(|plan| {
-                plan.delete(self.dirty_log.tables.dirty_log, MARK.to_vec());
+                plan.delete(self.dirty_log.tables.dirty_log, TRACKING_MARK.to_vec());
                 Ok::<_, Error>(())
             })?;
             self.trim_rows(store, u64::MAX)?;
@@ -309,27 +309,27 @@ impl<'a> TreeMaintainer<'a> {
             applied,
             root,
         };
-        let mut gathered = RowBuffer::default();
+        let mut buffer = RowBuffer::default();
         let mut build = TreeBuilder {
             shape: &shape,
             reducer: self.reducer,
-            take: &mut |(row, record)| {
+            sink: &mut |(row, record)| {
                 check()?;
                 let record = record.encode();
-                gathered.bytes += row.len() + record.len();
-                gathered.rows.push((row, record));
-                if gathered.bytes >= self.limits.buffered_bytes {
-                    self.import(store, &mut gathered, &meta(Phase::Stale, None))?;
+                buffer.bytes += row.len() + record.len();
+                buffer.rows.push((row, record));
+                if buffer.bytes >= self.limits.buffered_bytes {
+                    self.import(store, &mut buffer, &meta(Phase::Stale, None))?;
                 }
                 Ok(())
             },
         };
         let root = build.run(&self.rows(&snapshot))?;
-        if gathered.is_begun || gathered.rows.len() > self.limits.written {
-            self.import(store, &mut gathered, &meta(Phase::Stale, None))?;
+        if buffer.is_importing || buffer.rows.len() > self.limits.written {
+            self.import(store, &mut buffer, &meta(Phase::Stale, None))?;
         }
         store.derive(|plan| {
-            for (row, record) in &gathered.rows {
+            for (row, record) in &buffer.rows {
                 plan.put(self.table(), row.clone(), record.clone());
             }
             let meta = self.put(plan, meta(Phase::Complete, root.clone()));
@@ -347,10 +347,10 @@ impl<'a> TreeMaintainer<'a> {
         let tables = self.dirty_log.tables;
         let stale = self.rows(reader).meta()?;
         if let Some(stale) = &stale {
-            let is_any = |table, from| has_rows_from(reader, table, from);
+            let has_rows = |table, from| has_rows_from(reader, table, from);
             if stale.phase != Phase::Stale
-                || is_any(tables.reduce_tree, &[META[0] + 1])?
-                || (!self.dirty_log.is_eager && is_any(tables.dirty_log, &[])?)
+                || has_rows(tables.reduce_tree, &[META[0] + 1])?
+                || (!self.dirty_log.is_eager && has_rows(tables.dirty_log, &[])?)
             {
                 return Ok(None);
             }
@@ -367,20 +367,20 @@ impl<'a> TreeMaintainer<'a> {
     }
 
     /// Imports rows of a tree that is being built.
-    fn import(&self, store: &Database, gathered: &mut RowBuffer, stale: &Meta) -> Result<()> {
-        if !gathered.is_begun {
+    fn import(&self, store: &Database, buffer: &mut RowBuffer, stale: &Meta) -> Result<()> {
+        if !buffer.is_importing {
             store.derive(|plan| {
                 self.put(plan, stale.clone());
                 Ok::<_, Error>(())
             })?;
             store.flush()?;
-            gathered.is_begun = true;
+            buffer.is_importing = true;
         }
         let mut rows = Import::default();
-        for (row, record) in gathered.rows.drain(..) {
+        for (row, record) in buffer.rows.drain(..) {
             rows.put_slices(self.table(), &row, &record);
         }
-        gathered.bytes = 0;
+        buffer.bytes = 0;
         match store.import(&mut rows)? {
             None => Ok(()),
             Some(_) => Err(damaged()),

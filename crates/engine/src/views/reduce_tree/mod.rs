@@ -44,7 +44,7 @@ mod verify;
 pub(super) use approx_eq::approx_eq;
 pub(super) use counts::Counts;
 #[cfg(feature = "replication")]
-pub(super) use dirty_log::MARK;
+pub(super) use dirty_log::TRACKING_MARK;
 pub(super) use dirty_log::{DirtyLog, Tracking};
 pub use maintain::TreeMaintainer;
 pub(super) use read::Reader;

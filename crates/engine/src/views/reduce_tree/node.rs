@@ -75,7 +75,7 @@ impl Node {
             None
         } else {
             let value = if self.of_entries {
-                reducer.first(&self.values)?
+                reducer.reduce(&self.values)?
             } else {
                 reducer.rereduce(&self.values)?
             };

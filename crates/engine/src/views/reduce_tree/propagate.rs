@@ -24,7 +24,7 @@ impl TreeUpdate<'_, '_> {
                 // Above the stored levels, a second node makes the tree grow.
                 let (nodes, _) = self.nodes(scope, level, &[], |_, _| Ok(false))?;
                 if nodes.len() < 2 {
-                    return Ok(Some(rooted(nodes, level)));
+                    return Ok(Some(into_root(nodes, level)));
                 }
                 for (start, record) in nodes {
                     self.put(scope.row(level, &start), &record);
@@ -50,7 +50,7 @@ impl TreeUpdate<'_, '_> {
                 for above in level..height {
                     self.drop_level(scope, above)?;
                 }
-                return Ok(Some(rooted(nodes, level)));
+                return Ok(Some(into_root(nodes, level)));
             }
         }
         Ok(None)
@@ -90,7 +90,7 @@ impl TreeUpdate<'_, '_> {
     /// node.
     fn node_of(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<Vec<u8>> {
         let rows = self.rows();
-        if self.shape.cuts_in(scope, item, level)
+        if self.shape.is_boundary_in(scope, item, level)
             && rows.has_record(&scope.row(level, item))?
             && self.has_item(scope, level - 1, item)?
         {
@@ -102,7 +102,7 @@ impl TreeUpdate<'_, '_> {
 
     fn has_item(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<bool> {
         if level == 0 {
-            self.rows().has_entry(&scope.hashed(item))
+            self.rows().has_entry(&scope.hash_input(item))
         } else {
             self.rows().has_record(&scope.row(level, item))
         }
@@ -120,7 +120,7 @@ impl TreeUpdate<'_, '_> {
         let mut stopped = None;
         let mut node = Node::of_level(level, from.to_vec());
         self.items(scope, level - 1, from, |item, count, value| {
-            if *item != *node.start && self.shape.cuts_in(scope, item, level) {
+            if *item != *node.start && self.shape.is_boundary_in(scope, item, level) {
                 nodes.extend(node.cut(item, self.shape, &self.reducer)?);
                 if stop(self, item)? {
                     stopped = Some(item.to_vec());
@@ -183,7 +183,7 @@ impl TreeUpdate<'_, '_> {
 }
 
 /// The only node of a level as the root of its tree.
-fn rooted(nodes: Nodes, level: u8) -> Option<Record> {
+fn into_root(nodes: Nodes, level: u8) -> Option<Record> {
     let (_, record) = nodes.into_iter().next()?;
     Some(Record {
         height: level,

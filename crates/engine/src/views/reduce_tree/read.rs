@@ -52,12 +52,12 @@ impl Reader<'_> {
         for range in EntryRange::all_of(key) {
             match key {
                 Some(SerializedQueryKey::Matches(_) | SerializedQueryKey::Multiple(_)) => {
-                    self.one_key(&range, &mut results)?;
+                    self.push_key(&range, &mut results)?;
                 }
-                Some(SerializedQueryKey::Range(_)) => self.range(&range, &mut results)?,
-                None => match self.whole() {
+                Some(SerializedQueryKey::Range(_)) => self.push_range(&range, &mut results)?,
+                None => match self.root() {
                     Some(value) => return Ok(value),
-                    None => self.range(&range, &mut results)?,
+                    None => self.push_range(&range, &mut results)?,
                 },
             }
         }
@@ -157,7 +157,7 @@ impl Reader<'_> {
                 }
                 nodes.iter().all(|(from, to, node)| {
                     matches(&node.value, &|results| {
-                        self.inner(&scope, 0, from, to.as_deref(), results)
+                        self.push_inner(&scope, 0, from, to.as_deref(), results)
                     })
                 })
             } else {
@@ -170,7 +170,9 @@ impl Reader<'_> {
             }
         }
         let all = EntryRange::default();
-        Ok(matches(&self.whole(), &|results| self.range(&all, results)))
+        Ok(matches(&self.root(), &|results| {
+            self.push_range(&all, results)
+        }))
     }
 
     /// Returns the first nodes on level 1 of a tree, each with its start and its end.
@@ -188,24 +190,24 @@ impl Reader<'_> {
     }
 
     /// Returns the value of the root, if it is stored.
-    fn whole(&self) -> Option<Vec<u8>> {
+    fn root(&self) -> Option<Vec<u8>> {
         self.meta.as_ref()?.root.as_ref()?.value.clone()
     }
 
-    fn one_key(&self, range: &EntryRange, results: &mut Results<'_>) -> Result<()> {
+    fn push_key(&self, range: &EntryRange, results: &mut Results<'_>) -> Result<()> {
         if self.meta.is_some() {
             let row = Scope::outer().row(1, &range.start);
             if let Some(record) = self.rows.record(&row)?
                 && record.is_heavy()
             {
-                return self.heavy(&range.start, &record, results);
+                return self.push_heavy(&range.start, &record, results);
             }
         }
         self.entries(&range.start, range.end.as_deref(), results)
     }
 
     /// Pushes results which together cover the entries of the range.
-    fn range(&self, range: &EntryRange, results: &mut Results<'_>) -> Result<()> {
+    fn push_range(&self, range: &EntryRange, results: &mut Results<'_>) -> Result<()> {
         let (from, to) = (&range.start[..], range.end.as_deref());
         if to.is_some_and(|to| to <= from) {
             return Ok(());
@@ -233,7 +235,7 @@ impl Reader<'_> {
             level = self.level_of(&start, 1, top);
         }
         loop {
-            match self.level(level, &start, to, going_up && level < top, results)? {
+            match self.push_level(level, &start, to, going_up && level < top, results)? {
                 Next::Done => return Ok(()),
                 Next::Up(at) => {
                     level = self.level_of(&at, level + 1, top);
@@ -251,19 +253,19 @@ impl Reader<'_> {
 
     /// Returns the highest level up to `top` on which `start` is a node boundary, given that it is one on `level`.
     fn level_of(&self, start: &[u8], mut level: u8, top: u8) -> u8 {
-        while level < top && self.cuts(start, level + 1) {
+        while level < top && self.is_boundary(start, level + 1) {
             level += 1;
         }
         level
     }
 
-    fn cuts(&self, start: &[u8], level: u8) -> bool {
+    fn is_boundary(&self, start: &[u8], level: u8) -> bool {
         let meta = self.meta.as_ref();
-        meta.is_some_and(|meta| meta.shape.cuts(start, level))
+        meta.is_some_and(|meta| meta.shape.is_boundary(start, level))
     }
 
     /// Pushes the nodes of `level` from `from` on, as far as they end at or before `to`.
-    fn level(
+    fn push_level(
         &self,
         level: u8,
         from: &[u8],
@@ -282,19 +284,19 @@ impl Reader<'_> {
                 if !record.is_heavy() && to.is_some_and(|to| start > to) {
                     return Ok(Next::Down(before.to_vec()));
                 }
-                self.node(level, before, &record, Some(start), results)?;
+                self.push_node(level, before, &record, Some(start), results)?;
             }
             if to.is_some_and(|to| start >= to) {
                 return Ok(Next::Done);
             }
-            if going_up && start != from && self.cuts(start, level + 1) {
+            if going_up && start != from && self.is_boundary(start, level + 1) {
                 return Ok(Next::Up(start.to_vec()));
             }
             pending = Some((row, record));
         }
         match pending {
             Some((row, record)) if to.is_none() || record.is_heavy() => {
-                self.node(level, outer.item(&row), &record, None, results)?;
+                self.push_node(level, outer.item(&row), &record, None, results)?;
                 Ok(Next::Done)
             }
             Some((row, _)) => Ok(Next::Down(outer.item(&row).to_vec())),
@@ -303,7 +305,7 @@ impl Reader<'_> {
     }
 
     /// Pushes one node of the outer tree, which ends at `end`.
-    fn node(
+    fn push_node(
         &self,
         level: u8,
         start: &[u8],
@@ -312,7 +314,7 @@ impl Reader<'_> {
         results: &mut Results<'_>,
     ) -> Result<()> {
         if record.is_heavy() {
-            return self.heavy(start, record, results);
+            return self.push_heavy(start, record, results);
         }
         if let Some(value) = &record.value {
             return if start.is_empty() {
@@ -330,27 +332,29 @@ impl Reader<'_> {
             let (row, record) = node?;
             let next = outer.item(&row);
             if let Some((before, record)) = pending.take() {
-                self.node(level - 1, outer.item(&before), &record, Some(next), results)?;
+                self.push_node(level - 1, outer.item(&before), &record, Some(next), results)?;
             }
             pending = Some((row, record));
         }
         match pending {
-            Some((row, record)) => self.node(level - 1, outer.item(&row), &record, end, results),
+            Some((row, record)) => {
+                self.push_node(level - 1, outer.item(&row), &record, end, results)
+            }
             None => Err(damaged()),
         }
     }
 
     /// Pushes the result of a heavy key.
-    fn heavy(&self, key: &[u8], record: &Record, results: &mut Results<'_>) -> Result<()> {
+    fn push_heavy(&self, key: &[u8], record: &Record, results: &mut Results<'_>) -> Result<()> {
         if let Some(value) = &record.value {
             return results.push(key, value);
         }
         let scope = Scope::inner(key.to_vec());
-        self.inner(&scope, record.height - 1, &[], None, results)
+        self.push_inner(&scope, record.height - 1, &[], None, results)
     }
 
     /// Pushes the nodes of `level` of a heavy key's tree in `from..to`; level 0 are its entries.
-    fn inner(
+    fn push_inner(
         &self,
         scope: &Scope,
         level: u8,
@@ -363,20 +367,20 @@ impl Reader<'_> {
             let to = to.map_or_else(|| after(key), |to| [key, to].concat());
             return self.entries(&[key, from].concat(), Some(&to), results);
         }
-        let mut long: Option<Vec<u8>> = None;
+        let mut oversized: Option<Vec<u8>> = None;
         for node in self.rows.nodes(scope, level, from, to)? {
             let (row, record) = node?;
             let start = scope.item(&row);
-            if let Some(long) = long.take() {
-                self.inner(scope, level - 1, &long, Some(start), results)?;
+            if let Some(oversized) = oversized.take() {
+                self.push_inner(scope, level - 1, &oversized, Some(start), results)?;
             }
             match &record.value {
                 Some(value) => results.push(key, value)?,
-                None => long = Some(start.to_vec()),
+                None => oversized = Some(start.to_vec()),
             }
         }
-        match long {
-            Some(long) => self.inner(scope, level - 1, &long, to, results),
+        match oversized {
+            Some(oversized) => self.push_inner(scope, level - 1, &oversized, to, results),
             None => Ok(()),
         }
     }
@@ -432,7 +436,7 @@ impl Reader<'_> {
                     self.each_key(&light, Some(start), each)?;
                 }
                 let mut results = Results::new(self.reducer);
-                self.heavy(start, &record, &mut results)?;
+                self.push_heavy(start, &record, &mut results)?;
                 each(start, &results.finish()?)?;
             }
         }

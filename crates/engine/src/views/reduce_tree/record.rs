@@ -68,14 +68,14 @@ impl Record {
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (&first, mut rest) = bytes.split_first()?;
         let count = varint::split(&mut rest)?;
-        let is_hidden = first & OVERSIZED != 0;
-        if count == 0 || (is_hidden && !rest.is_empty()) {
+        let is_oversized = first & OVERSIZED != 0;
+        if count == 0 || (is_oversized && !rest.is_empty()) {
             return None;
         }
         Some(Self {
             height: first & !OVERSIZED,
             count,
-            value: (!is_hidden).then(|| rest.to_vec()),
+            value: (!is_oversized).then(|| rest.to_vec()),
         })
     }
 }
@@ -192,7 +192,7 @@ impl Scope {
         &self.key
     }
 
-    /// The lowest level whose node boundaries depend on [`Shape::cuts`] alone.
+    /// The lowest level whose node boundaries depend on [`Shape::is_boundary`] alone.
     pub fn lowest_level(&self) -> u8 {
         if self.is_inner() { 1 } else { 2 }
     }
@@ -218,7 +218,7 @@ impl Scope {
     }
 
     /// Returns the hash input for an item.
-    pub fn hashed(&self, item: &[u8]) -> Vec<u8> {
+    pub fn hash_input(&self, item: &[u8]) -> Vec<u8> {
         if item.is_empty() {
             return Vec::new(); // The sentinel.
         }

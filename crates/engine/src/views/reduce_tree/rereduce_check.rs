@@ -39,7 +39,7 @@ pub struct RereduceChecks {
     /// The number of reduces since opening, or since the last violation.
     reduces: AtomicU32,
     /// The hash of the last sample that passed.
-    tried: AtomicU64,
+    last_passed: AtomicU64,
 }
 
 impl RereduceChecks {
@@ -65,14 +65,14 @@ impl TreeMaintainer<'_> {
         let mut hasher = DefaultHasher::new();
         keys.hash(&mut hasher);
         let hash = hasher.finish();
-        if self.checks.tried.load(Ordering::Relaxed) == hash {
+        if self.checks.last_passed.load(Ordering::Relaxed) == hash {
             return Ok(());
         }
         if let Ok(Some(results)) = difference(self.reducer, &keys) {
             self.checks.reduces.store(0, Ordering::Relaxed);
             return Err(violation(self.reducer, results));
         }
-        self.checks.tried.store(hash, Ordering::Relaxed);
+        self.checks.last_passed.store(hash, Ordering::Relaxed);
         Ok(())
     }
 }

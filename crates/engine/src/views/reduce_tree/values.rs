@@ -92,7 +92,7 @@ impl Values {
     }
 
     /// The only value and its key.
-    fn only(&self) -> Option<(&[u8], &[u8])> {
+    fn single(&self) -> Option<(&[u8], &[u8])> {
         match self.ends[..] {
             [(key_end, end, false)] => Some((&self.bytes[..key_end], &self.bytes[key_end..end])),
             _ => None,
@@ -120,8 +120,8 @@ pub(super) struct Reducer<'a> {
 
 impl Reducer<'_> {
     /// Reduces values of one key.
-    pub fn first(&self, values: &Values) -> Result<Vec<u8>> {
-        if let Some(mapping) = values.only() {
+    pub fn reduce(&self, values: &Values) -> Result<Vec<u8>> {
+        if let Some(mapping) = values.single() {
             return self.call(&[mapping], false);
         }
         let slices = values.slices();
@@ -135,7 +135,7 @@ impl Reducer<'_> {
 
     /// Reduces earlier results; one is returned as it is.
     pub fn rereduce(&self, values: &Values) -> Result<Vec<u8>> {
-        match values.only() {
+        match values.single() {
             Some((_, value)) => Ok(value.to_vec()),
             None => self.call(&values.slices(), true),
         }
@@ -213,7 +213,7 @@ impl<'a> Group<'a> {
     }
 
     fn reduce(&mut self, key: &[u8]) -> Result<()> {
-        let reduced = self.results.reducer.first(&self.values)?;
+        let reduced = self.results.reducer.reduce(&self.values)?;
         self.values.clear();
         self.results.push(key, &reduced)
     }
@@ -221,7 +221,7 @@ impl<'a> Group<'a> {
     /// Returns the reduction of `key`, and clears the group.
     pub fn finish(&mut self, key: &[u8]) -> Result<Vec<u8>> {
         if self.results.values.is_empty() {
-            let reduced = self.results.reducer.first(&self.values);
+            let reduced = self.results.reducer.reduce(&self.values);
             self.values.clear();
             return reduced;
         }

@@ -23,7 +23,7 @@ impl TreeMaintainer<'_> {
             return Ok(true);
         }
         let (mut count, mut are_same) = (0_u64, true);
-        let mut take = |(row, record): Row| {
+        let mut sink = |(row, record): Row| {
             count += 1;
             let stored = rows.record(&row)?;
             are_same &= stored.is_some_and(|stored| is_same(&stored, &record));
@@ -32,7 +32,7 @@ impl TreeMaintainer<'_> {
         let root = TreeBuilder {
             shape: &meta.shape,
             reducer: self.reducer,
-            take: &mut take,
+            sink: &mut sink,
         }
         .run(&rows)?;
         let is_root = match (&root, &meta.root) {

@@ -100,9 +100,9 @@ pub fn begin(
     let mut hash = found
         .as_ref()
         .and_then(|user| user.contents.argon_hash.clone());
-    let is_real = hash.is_some();
+    let has_password = hash.is_some();
     // Use another user's hash as a decoy. Without one, a new hash is computed.
-    if !is_real {
+    if !has_password {
         let users = User::all(&admin).limit(DECOY_USERS_MAX).query()?;
         hash = users.into_iter().find_map(|user| user.contents.argon_hash);
     }
@@ -110,7 +110,7 @@ pub fn begin(
         user: found,
         result: None,
         attempt,
-        checked: passwords.check(due, accounts.client_address, password, hash, is_real),
+        checked: passwords.check(due, accounts.client_address, password, hash, has_password),
     }))
 }
 
@@ -133,9 +133,9 @@ pub fn verify(accounts: &Accounts<'_, impl Host>, mut login: PasswordLogin) -> R
         id: user.header.id,
         username: user.contents.username.clone(),
     };
-    let renewed = checked.renewed.as_ref().map(|hash| &hash.0[..]);
-    let proof = Proof::of_password(user.header.id, &user.contents, renewed);
-    let rehashed = checked.renewed.map(|hash| {
+    let new_hash = checked.new_hash.as_ref().map(|hash| &hash.0[..]);
+    let proof = Proof::of_password(user.header.id, &user.contents, new_hash);
+    let rehashed = checked.new_hash.map(|hash| {
         user.contents.argon_hash = Some(hash);
         user
     });
@@ -207,6 +207,6 @@ pub async fn set_password_async(
     }
     let change = |user: &mut User| user.argon_hash = Some(hash.clone());
     users::modify_async(admin, NamedReference::Key(id), change).await?;
-    accounts.auth.passwords.attempts.forget(Account::User(id));
+    accounts.auth.passwords.attempts.reset(Account::User(id));
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use crate::Result;
 use crate::auth::Accounts;
-use crate::auth::proof::{Proof, has_passed};
+use crate::auth::proof::{Proof, has_expired};
 use crate::host::Host;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::AuthenticationToken;
@@ -30,12 +30,12 @@ pub fn challenge(
     let action = ServerAction::Authenticate(AuthenticationMethod::Token);
     accounts.check(authentication_token_resource_name(id), action)?;
     let now = TimestampAsNanoseconds::now();
-    let is_near = now
+    let is_within_skew = now
         .duration_between(&time)
-        .is_ok_and(|off| off <= CLOCK_TOLERANCE);
+        .is_ok_and(|skew| skew <= CLOCK_TOLERANCE);
     let token = AuthenticationToken::get(&id, &accounts.host.internal_admin())?;
     let token = token
-        .filter(|token| is_near && !has_passed(token.contents.expiry()))
+        .filter(|token| is_within_skew && !has_expired(token.contents.expiry()))
         .ok_or(core::Error::InvalidCredentials)?;
     let token = token.contents.token;
     AuthenticationToken::check_request_time(time, time_hash, algorithm, &token)?;

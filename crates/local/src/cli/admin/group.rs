@@ -8,7 +8,7 @@ use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;
 use clap::{ArgGroup, Subcommand};
 
-use super::{find, find_async, taken};
+use super::{find, find_async, name_taken};
 use crate::Result;
 
 /// Commands for groups.
@@ -84,7 +84,7 @@ impl GroupCommand {
                 let allowed = statement.to_string();
                 let group = PermissionGroup::named(&name).with_group_ids([statement]);
                 let created = group.push_into_async(&admin).await;
-                created.map_err(|error| taken(error.error, "group", &name))?;
+                created.map_err(|error| name_taken(error.error, "group", &name))?;
                 println!("created group `{name}`, whose members may do {allowed}");
             }
             Self::Allow {

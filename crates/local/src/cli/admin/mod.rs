@@ -78,7 +78,7 @@ impl Command {
 }
 
 /// Turns a unique-key violation into [`Error::NameTaken`].
-fn taken(error: core::Error, kind: &'static str, name: &str) -> Error {
+fn name_taken(error: core::Error, kind: &'static str, name: &str) -> Error {
     match error {
         core::Error::UniqueKeyViolation { .. } => Error::NameTaken {
             kind,
@@ -88,7 +88,7 @@ fn taken(error: core::Error, kind: &'static str, name: &str) -> Error {
     }
 }
 
-fn missing(kind: &'static str, name: &str) -> Error {
+fn not_found(kind: &'static str, name: &str) -> Error {
     Error::NameNotFound {
         kind,
         name: name.to_owned(),
@@ -106,5 +106,5 @@ where
     C: NamedCollection + SerializedCollection + 'static,
 {
     let found = C::load_async(name, admin).await?;
-    found.ok_or_else(|| missing(kind, name))
+    found.ok_or_else(|| not_found(kind, name))
 }

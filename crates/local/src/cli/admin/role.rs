@@ -8,7 +8,7 @@ use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;
 use clap::Subcommand;
 
-use super::{find, find_async, taken};
+use super::{find, find_async, name_taken};
 use crate::Result;
 
 /// Commands for roles.
@@ -63,7 +63,7 @@ impl RoleCommand {
             }
             Self::Create { name } => {
                 let created = Role::named(&name).push_into_async(&admin).await;
-                created.map_err(|error| taken(error.error, "role", &name))?;
+                created.map_err(|error| name_taken(error.error, "role", &name))?;
                 println!("created role `{name}`");
             }
             Self::AddGroup { role, group } => {

@@ -11,7 +11,7 @@ use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;
 use clap::Subcommand;
 
-use super::missing;
+use super::not_found;
 use crate::Result;
 
 fn parse_id(text: &str) -> Result<u64, String> {
@@ -103,7 +103,7 @@ impl TokenCommand {
                 };
                 // Creating the token would report this as a failed login.
                 if identity.resolve_async(&admin).await?.is_none() {
-                    return Err(missing(kind, name));
+                    return Err(not_found(kind, name));
                 }
                 let token =
                     AuthenticationToken::create_expiring_async(&identity, expires_in, &admin)
@@ -113,7 +113,7 @@ impl TokenCommand {
             }
             Self::Delete { id } => {
                 let token = AuthenticationToken::get_async(&id, &admin).await?;
-                let token = token.ok_or_else(|| missing("token", &id.to_string()))?;
+                let token = token.ok_or_else(|| not_found("token", &id.to_string()))?;
                 token.delete_async(&admin).await?;
                 println!("deleted token {id}");
             }

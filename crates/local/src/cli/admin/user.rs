@@ -6,7 +6,7 @@ use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb_macros::twin;
 use clap::Subcommand;
 
-use super::{missing, taken};
+use super::{name_taken, not_found};
 #[cfg(feature = "password-hashing")]
 use crate::cli::read_password_from_stdin;
 use crate::{Error, Result, core};
@@ -87,13 +87,13 @@ impl UserCommand {
                 (username, "group", group)
             }
             #[cfg(feature = "password-hashing")]
-            Self::SetPassword { username } => return Err(missing("user", username)),
-            Self::Delete { username } => return Err(missing("user", username)),
+            Self::SetPassword { username } => return Err(not_found("user", username)),
+            Self::Delete { username } => return Err(not_found("user", username)),
             Self::List | Self::Create { .. } => return result,
         };
         match User::load_async(username, &storage.admin().await).await {
-            Ok(Some(_)) => Err(missing(kind, name)),
-            Ok(None) => Err(missing("user", username)),
+            Ok(Some(_)) => Err(not_found(kind, name)),
+            Ok(None) => Err(not_found("user", username)),
             Err(_) => result, // The session may not read users.
         }
     }
@@ -126,13 +126,13 @@ impl UserCommand {
                 // Prompt first, so that cancelling creates no user.
                 let password = read_password_from_stdin(true)?;
                 let id = storage.create_user(username).await;
-                let id = id.map_err(|error| taken(error, "user", username))?;
+                let id = id.map_err(|error| name_taken(error, "user", username))?;
                 storage.set_user_password(id, password).await?;
                 println!("created user `{username}` with the password; its id is {id}");
             }
             Self::Create { username, .. } => {
                 let id = storage.create_user(username).await;
-                let id = id.map_err(|error| taken(error, "user", username))?;
+                let id = id.map_err(|error| name_taken(error, "user", username))?;
                 println!("created user `{username}`; its id is {id}");
             }
             #[cfg(feature = "password-hashing")]

@@ -77,7 +77,7 @@ impl Bench<'_> {
         let mut build = TreeBuilder {
             shape: &self.shape,
             reducer: reducer(self.view),
-            take: &mut |row| {
+            sink: &mut |row| {
                 rows.push(row);
                 Ok(())
             },
@@ -276,9 +276,9 @@ fn keys_become_heavy_and_light_again() {
                 let wanted = 14 + usize::from(round.wrapping_mul(key + 1) % 4);
                 for id in 0..20_u8 {
                     let place = (&[key][..], &[id][..]);
-                    let is_there = model.contains_key(&(vec![key], vec![id]));
+                    let exists = model.contains_key(&(vec![key], vec![id]));
                     let value = (usize::from(id) < wanted).then(|| vec![b'v'; 8]);
-                    if is_there != value.is_some() {
+                    if exists != value.is_some() {
                         let at = (tables, Layout::NonUnique);
                         dirty.push(change(plan, at, &mut model, place, value));
                     }
@@ -318,15 +318,17 @@ fn a_heavy_key_changes_its_documents_in_two_parts() {
             };
             let mut model = Model::new();
             let at = (tables, Layout::NonUnique);
-            let mut put = |plan: &mut Plan<'_>, id: u16, is_there: bool| {
-                let value = is_there.then(|| vec![1; 8]);
+            let mut put = |plan: &mut Plan<'_>, id: u16, exists: bool| {
+                let value = exists.then(|| vec![1; 8]);
                 change(plan, at, &mut model, (b"key", &id.to_be_bytes()), value)
             };
             let old = (0..300).map(|id| put(plan, id, true)).collect::<Vec<_>>();
             bench.apply(plan, &old);
-            let cuts = old.iter().rposition(|entry| bench.shape.cuts(entry, 1));
+            let is_boundary = old
+                .iter()
+                .rposition(|entry| bench.shape.is_boundary(entry, 1));
             // The last node remains, and receives all new entries.
-            let last = u16::try_from(cuts.unwrap()).unwrap();
+            let last = u16::try_from(is_boundary.unwrap()).unwrap();
             let gone = (0..last).map(|id| put(plan, id, false)).collect::<Vec<_>>();
             let new = (1_000..1_045).map(|id| put(plan, id, true));
             let new = new.collect::<Vec<_>>();
