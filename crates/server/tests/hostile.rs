@@ -1,6 +1,7 @@
 //! Denial-of-service tests: the server survives hostile and slow clients, and keeps serving others.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -320,4 +321,64 @@ async fn a_stalled_large_request_closes_its_connection() {
             break;
         }
     }
+}
+
+/// A document whose validation panics past the guard around user code: the payload panics again when that guard drops it.
+#[derive(Debug, Serialize, Collection)]
+#[collection(name = "panicking")]
+struct Panicking(String);
+
+impl<'de> Deserialize<'de> for Panicking {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        struct Payload;
+        impl Drop for Payload {
+            fn drop(&mut self) {
+                resume_unwind(Box::new(()));
+            }
+        }
+        match String::deserialize(from)? {
+            text if text.is_empty() => Ok(Self(text)),
+            _ => resume_unwind(Box::new(Payload)),
+        }
+    }
+}
+
+/// Inserts a [`Panicking`] of `length` bytes between two valid documents, on one connection.
+async fn assert_panic_fails_one_request(length: usize) {
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = ServerConfiguration::new(folder.path())
+        .default_permissions(Permissions::allow_all())
+        .with_schema::<Panicking>();
+    let server = Server::open(configuration.unwrap()).await.unwrap();
+    let database = server
+        .create_database::<Panicking>("a", false)
+        .await
+        .unwrap();
+    let mut raw = RawClient::handshake(&server).await;
+    for (length, expected) in [(0, RESPONSE), (length, FAULT), (0, RESPONSE)] {
+        let mut transaction = Transaction::new();
+        Panicking("x".repeat(length))
+            .push_in_transaction(&mut transaction)
+            .unwrap();
+        let operation = encode(&Request::Transaction(transaction)).unwrap();
+        let request = encode(&Envelope::new(Some("a"), &operation)).unwrap();
+        raw.send(REQUEST, 1, &request).await;
+        let (kind, _, body) = raw.receive().await.expect("the connection stays open");
+        assert_eq!(kind, expected);
+        if kind == FAULT {
+            let text = decode::<Fault>(&body).unwrap().text;
+            assert!(text.contains("the operation has panicked"), "{text}");
+        }
+    }
+    assert_eq!(Panicking::all_async(&database).count().await.unwrap(), 2);
+}
+
+#[tokio::test]
+async fn a_panic_in_a_pipelined_request_fails_only_that_request() {
+    assert_panic_fails_one_request(1).await;
+}
+
+#[tokio::test]
+async fn a_panic_in_a_long_request_fails_only_that_request() {
+    assert_panic_fails_one_request(8 << 10).await;
 }

@@ -7,6 +7,7 @@ use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
 use serde::Deserialize;
+use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
@@ -369,5 +370,62 @@ fn a_form_that_its_field_cannot_hold_is_refused() {
         patch(&Mixed::default(), json),
     ] {
         assert!(result.unwrap_err().to_string().contains("cannot hold"));
+    }
+}
+
+/// JSON text with arbitrary whitespace, and with brackets and escapes inside its strings.
+fn json_text() -> impl Strategy<Value = String> {
+    const STRING: &str = r#""([\[\]{},: é]|\\["\\n]|\\ud800){0,4}""#;
+    const SPACE: &str = "[ \t\r\n]{0,2}";
+    fn padded(text: impl Strategy<Value = String>) -> impl Strategy<Value = String> {
+        (SPACE, text, SPACE).prop_map(|(before, text, after)| before + &text + &after)
+    }
+    let number = r"-?(0|[1-9][0-9]{0,40})(\.[0-9]{1,3})?([eE][+-]?[0-9]{1,3})?";
+    let leaf = prop_oneof![STRING, number, r"null|true|false|\[ \]|\{ \}"];
+    padded(leaf).prop_recursive(4, 24, 4, |inner| {
+        let entry = (padded(STRING), inner.clone()).prop_map(|(key, value)| key + ":" + &value);
+        padded(prop_oneof![
+            vec(inner, 0..4).prop_map(|items| format!("[{}]", items.join(","))),
+            vec(entry, 0..4).prop_map(|entries| format!("{{{}}}", entries.join(","))),
+        ])
+    })
+}
+
+/// The children of an array or object, as `serde_json` splits them.
+struct RawChildren;
+
+impl<'de> Visitor<'de> for RawChildren {
+    type Value = Vec<&'de RawValue>;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("an array or object")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self::Value, A::Error> {
+        std::iter::from_fn(|| items.next_element().transpose()).collect()
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Self::Value, A::Error> {
+        let mut children = Vec::new();
+        while let Some((key, value)) = entries.next_entry::<&RawValue, &RawValue>()? {
+            children.extend([key, value]);
+        }
+        Ok(children)
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(1_000))]
+
+    #[test]
+    fn children_are_those_of_serde_json(text in json_text()) {
+        let raw = serde_json::from_str::<&RawValue>(&text).unwrap();
+        let mut pending = vec![(Json::parse(text.as_bytes()).unwrap(), raw)];
+        while let Some((json, raw)) = pending.pop() {
+            prop_assert_eq!(json.as_str(), raw.get());
+            let expected = serde::Deserializer::deserialize_any(raw, RawChildren).unwrap_or_default();
+            prop_assert_eq!(json.children().count(), expected.len());
+            pending.extend(json.children().zip(expected));
+        }
     }
 }
