@@ -171,6 +171,22 @@ fn dropped_and_unpolled_transactions_commit_and_unlock_their_keys() {
     assert_eq!((test.counter("hot"), test.note_count()), (Some(5), 6));
 }
 
+/// Regression: a request for a locked key was queued as a task of the handle's runtime, which no thread was driving.
+#[test]
+fn a_locked_key_is_awaited_while_the_runtime_of_the_handle_is_idle() {
+    let test = Fixture::new();
+    let held = test.disk.hold_syncs();
+    test.runtime
+        .spawn(push_and_count(test.notes.clone(), &["hot"]));
+    test.expect_free_thread();
+    Runtime::new().unwrap().block_on(async {
+        let mut get = pin!(test.notes.get_key("hot").into_u64());
+        timeout(20 * STEP, &mut get).await.unwrap_err();
+        drop(held);
+        assert_eq!(timeout(TIMEOUT, get).await.unwrap().unwrap(), Some(1));
+    });
+}
+
 #[test]
 fn a_failed_sync_unlocks_the_keys_unchanged() {
     let test = Fixture::new();

@@ -9,6 +9,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::request::{Request, Response};
 use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::write::PendingWrite;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::LocalService;
 use crate::offload::{key_queue_of, metered_task};
@@ -28,6 +29,11 @@ pub(super) async fn execute(local: &LocalService, mut request: Request) -> core:
             (_, submitted) => return Ok(submitted?.await?),
         };
     }
+    // A current-thread runtime runs tasks only while it is driven, and the caller may be on another one.
+    let runtime = match Handle::try_current() {
+        Ok(current) if runtime.runtime_flavor() == RuntimeFlavor::CurrentThread => current,
+        _ => runtime.clone(),
+    };
     let queued = runtime.spawn(metered_task(submit_in_order(local.clone(), request)));
     Ok(queued.await.map_err(Error::from)??.await?)
 }
