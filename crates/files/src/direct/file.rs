@@ -130,7 +130,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     /// # Errors
     ///
     /// [`Error::InvalidPath`] unless `new_path` begins with `/`, [`Error::AlreadyExists`],
-    /// [`core::Error::DocumentConflict`] if the path or the metadata were changed since the file was loaded. After an
+    /// [`bonsaidb_core::Error::DocumentConflict`] if the path or the metadata were changed since the file was loaded. After an
     /// error the handle is unchanged.
     pub async fn move_to(&mut self, new_path: &str) -> Result<(), Error> {
         let path = FilePath::moved(new_path, self.name())?;
@@ -164,7 +164,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     ///
     /// # Errors
     ///
-    /// [`core::Error::DocumentNotFound`] if it is gone already.
+    /// [`bonsaidb_core::Error::DocumentNotFound`] if it is gone already.
     pub async fn delete(&self) -> Result<(), Error> {
         Ok(self.stored().delete().await?)
     }
@@ -203,7 +203,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     ///
     /// # Errors
     ///
-    /// [`core::Error::DocumentNotFound`] if the file was deleted.
+    /// [`bonsaidb_core::Error::DocumentNotFound`] if the file was deleted.
     pub async fn contents(&self) -> Result<Contents<AsyncMode<D>, Config>> {
         let stored = self.stored().extent().await?;
         let stored = stored.ok_or_else(|| changes::not_found::<Config>(self.id()))?;
@@ -230,7 +230,7 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     ///
     /// # Errors
     ///
-    /// [`core::Error::DocumentNotFound`] if the file was deleted.
+    /// [`bonsaidb_core::Error::DocumentNotFound`] if the file was deleted.
     pub async fn append(&self, data: &[u8]) -> Result<()> {
         self.stored().append(data).await
     }
@@ -239,8 +239,8 @@ impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     ///
     /// # Errors
     ///
-    /// [`core::Error::DocumentConflict`] if the path or the metadata were changed since the file was loaded,
-    /// [`core::Error::DocumentNotFound`] if it was deleted.
+    /// [`bonsaidb_core::Error::DocumentConflict`] if the path or the metadata were changed since the file was loaded,
+    /// [`bonsaidb_core::Error::DocumentNotFound`] if it was deleted.
     pub async fn update_metadata(&mut self) -> Result<()> {
         self.document.update_async(&self.database.0).await
     }

@@ -10,7 +10,7 @@ use rustls::sign::CertifiedKey;
 use crate::certificates::Origin;
 #[cfg(feature = "pem")]
 use crate::certificates::chain_from_pem;
-use crate::{Backend, CustomServer, Error, Result};
+use crate::{Backend, CustomServer, Result};
 
 impl<B: Backend> CustomServer<B> {
     /// Returns the name of the host that the certificate is for.
@@ -28,7 +28,7 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::Core`] if a certificate exists and `overwrite` is false.
+    /// [`Error::Core`](crate::Error::Core) if a certificate exists and `overwrite` is false.
     pub async fn install_self_signed_certificate(&self, overwrite: bool) -> Result<()> {
         self.state()
             .certificates
@@ -40,7 +40,7 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::TlsSigningError`] if the key does not belong to the certificate.
+    /// [`Error::TlsSigningError`](crate::Error::TlsSigningError) if the key does not belong to the certificate.
     pub async fn install_certificate(
         &self,
         certificate_chain: &CertificateChain,
@@ -54,7 +54,7 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::Pem`] if they are in another format, [`Error::TlsSigningError`] if they do not belong together.
+    /// [`Error::Pem`](crate::Error::Pem) if they are in another format, [`Error::TlsSigningError`](crate::Error::TlsSigningError) if they do not belong together.
     #[cfg(feature = "pem")]
     pub async fn install_pem_certificate(
         &self,
@@ -68,7 +68,7 @@ impl<B: Backend> CustomServer<B> {
         let key = match PrivateKeyDer::from_pem_slice(private_key) {
             Ok(key) => key.secret_der().to_vec(),
             Err(error) if private_key.starts_with(b"-----") => {
-                return Err(Error::Pem(error.to_string()));
+                return Err(crate::Error::Pem(error.to_string()));
             }
             Err(_) => private_key.to_vec(),
         };
@@ -91,7 +91,7 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// [`Error::Core`] if there is none.
+    /// [`Error::Core`](crate::Error::Core) if there is none.
     pub async fn certificate_chain(&self) -> Result<CertificateChain> {
         self.state().certificates.chain().await
     }

@@ -288,7 +288,7 @@ mod tests {
         let segments = [1, 2, 3].map(|id| (id, LastRecords::new()));
         let mut retention = Retention::new(segments.into(), vec![3]);
         assert_eq!(retention.purge(), [1]);
-        retention.begin(4);
+        retention.add_segment(4);
         assert_eq!(retention.purge(), [2, 3]);
     }
 }
