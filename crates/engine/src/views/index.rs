@@ -1,7 +1,7 @@
 //! `ViewIndex`: the run-time state of one open map/reduce index, such as its table ids, its update lock and its pinned
 //! snapshot.
 
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{Header, KeyId};
@@ -19,6 +19,7 @@ use crate::views::State;
 use crate::views::entry::Layout;
 use crate::views::reduce::ReduceState;
 use crate::views::reduce_tree::DirtyLog;
+use crate::views::schedule::Schedule;
 use crate::views::single_flight::SingleFlight;
 use crate::views::snapshot::PinnedSnapshot;
 use crate::views::table_setup::TableRole;
@@ -58,16 +59,11 @@ pub struct ViewIndex {
     pub(super) updates: SingleFlight,
     /// The last consistent snapshot of a lazy view.
     pub(super) pinned: PinnedSnapshot,
-    /// Set while a background refresh is queued.
-    pub(super) is_queued: AtomicBool,
-    /// The number of background catch-ups left until the next query.
-    pub(super) catch_ups_left: AtomicU8,
+    pub(super) schedule: Schedule,
     /// Set once an eager view is built.
     pub(super) complete: AtomicBool,
     /// Set once the entries are known to come from the map function of this program.
     pub(super) is_map_checked: AtomicBool,
-    /// The change count at which the backlog of a lazy view is counted next.
-    pub(super) count_changes_at: AtomicU64,
     pub(super) skipped: SkippedDocuments,
     pub(super) reduce_state: ReduceState,
     pub(crate) counters: ViewCounters,
@@ -150,11 +146,9 @@ impl ViewIndex {
             current_before: AtomicU64::new(0),
             updates: SingleFlight::default(),
             pinned: PinnedSnapshot::default(),
-            is_queued: AtomicBool::new(false),
-            catch_ups_left: AtomicU8::new(0),
+            schedule: Schedule::default(),
             complete: AtomicBool::new(false),
             is_map_checked: AtomicBool::new(is_new),
-            count_changes_at: AtomicU64::new(0),
             reduce_state: ReduceState::new(is_new),
             counters: ViewCounters::default(),
         }

@@ -81,10 +81,7 @@ impl Index for ViewIndex {
     }
 
     fn wants_catch_up(&self) -> bool {
-        let decrement = |left: u8| left.checked_sub(1);
-        self.catch_ups_left
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement)
-            .is_ok()
+        self.schedule.take_catch_up()
     }
 
     fn trim(&self, context: &Context) -> Result<()> {

@@ -23,6 +23,7 @@ mod reduce;
 mod reduce_tree;
 mod rescan;
 mod revisions;
+mod schedule;
 mod single_flight;
 mod skipped;
 mod snapshot;

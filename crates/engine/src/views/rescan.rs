@@ -4,8 +4,6 @@
 //! A view rescans when that is cheaper, or when it is so far behind that the log is not retained for it. Stale reads
 //! use the old index until the [rebuild](super::rebuild) replaces it.
 
-use std::sync::atomic::Ordering;
-
 use bonsaidb_store::Snapshot;
 
 use crate::context::Context;
@@ -67,13 +65,11 @@ fn is_far_behind(
         return Ok(true); // A full scan is due anyway.
     }
     let change_count = context.change_count();
-    if change_count < index.count_changes_at.load(Ordering::Relaxed) {
+    if !index.schedule.is_count_due(change_count) {
         return Ok(false);
     }
     let changes = changes::count(snapshot, collection.changes, state.cursor.next_change)?;
-    // Counting again after 50 % growth has a constant amortized cost.
-    let next = change_count.saturating_add(changes as u64 / 2);
-    index.count_changes_at.store(next, Ordering::Relaxed);
+    index.schedule.record_count(change_count, changes);
     Ok(changes >= RETAINED_CHANGES_MIN && has_at_most(snapshot, collection.documents, changes)?)
 }
 

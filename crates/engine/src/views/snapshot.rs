@@ -21,9 +21,6 @@ use crate::user_code;
 use crate::views::ViewIndex;
 use crate::views::reduce_tree::TreeMaintainer;
 
-/// The number of background catch-ups of an `#[index]` after a query. For a longer bulk write, one rebuild is cheaper.
-const CATCH_UPS_MAX: u8 = 16;
-
 /// A snapshot of documents, and one of their index.
 #[derive(Clone, Debug)]
 pub struct ViewSnapshot {
@@ -110,7 +107,9 @@ impl ViewIndex {
         run_query: impl FnOnce(&ViewSnapshot) -> Result<T>,
     ) -> Result<T> {
         let policy = query.access_policy;
-        self.record_query();
+        if self.kind != ViewKind::Custom && !self.policy.is_eager() {
+            self.schedule.record_query();
+        }
         let snapshot = self.snapshot(context, policy, reads)?;
         let checked = if query.skip_unreadable {
             Ok(())
@@ -123,15 +122,6 @@ impl ViewIndex {
             self.refresh_later(context);
         }
         output
-    }
-
-    fn record_query(&self) {
-        if self.kind != ViewKind::Custom
-            && !self.policy.is_eager()
-            && self.catch_ups_left.load(Ordering::Relaxed) != CATCH_UPS_MAX
-        {
-            self.catch_ups_left.store(CATCH_UPS_MAX, Ordering::Relaxed);
-        }
     }
 
     fn snapshot(
@@ -354,7 +344,7 @@ mod tests {
         let world = world();
         world.db.options.jobs.stop();
         world.view.refresh_later(&world.db);
-        assert!(!world.view.is_queued.load(Ordering::Acquire));
+        assert!(world.view.schedule.try_queue_refresh());
     }
 
     #[test]

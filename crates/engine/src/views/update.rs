@@ -228,7 +228,7 @@ struct QueuedRefresh(Arc<ViewIndex>);
 
 impl Drop for QueuedRefresh {
     fn drop(&mut self) {
-        self.0.is_queued.store(false, Ordering::Release);
+        self.0.schedule.dequeue_refresh();
     }
 }
 
@@ -290,7 +290,7 @@ impl ViewIndex {
 
     /// Queues a background refresh of a lazy view, unless one is queued.
     pub(super) fn refresh_later(self: &Arc<Self>, context: &Arc<Context>) {
-        if self.is_queued.swap(true, Ordering::AcqRel) {
+        if !self.schedule.try_queue_refresh() {
             return;
         }
         let (view, later) = (Arc::clone(self), Arc::clone(context));
