@@ -188,6 +188,21 @@ fn a_locked_key_is_awaited_while_the_runtime_of_the_handle_is_idle() {
 }
 
 #[test]
+fn a_locked_key_is_awaited_outside_of_tokio() {
+    let test = Fixture::new();
+    let held = test.disk.hold_syncs();
+    test.runtime
+        .spawn(push_and_count(test.notes.clone(), &["hot"]));
+    test.expect_free_thread();
+    let (notes, (sender, receiver)) = (test.notes.clone(), std::sync::mpsc::channel());
+    let get = async move { notes.get_key("hot").into_u64().await.unwrap() };
+    std::thread::spawn(move || sender.send(bonsaidb_core::request::block_on(get)));
+    receiver.recv_timeout(20 * STEP).unwrap_err();
+    drop(held);
+    assert_eq!(receiver.recv_timeout(TIMEOUT), Ok(Some(1)));
+}
+
+#[test]
 fn a_failed_sync_unlocks_the_keys_unchanged() {
     let test = Fixture::new();
     let held = test.disk.hold_syncs();

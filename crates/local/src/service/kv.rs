@@ -31,8 +31,13 @@ pub(super) async fn execute(local: &LocalService, mut request: Request) -> core:
     }
     // A current-thread runtime runs tasks only while it is driven, and the caller may be on another one.
     let runtime = match Handle::try_current() {
-        Ok(current) if runtime.runtime_flavor() == RuntimeFlavor::CurrentThread => current,
-        _ => runtime.clone(),
+        _ if runtime.runtime_flavor() != RuntimeFlavor::CurrentThread => runtime.clone(),
+        Ok(current) => current,
+        Err(_) => {
+            return Ok(Box::pin(submit_in_order(local.clone(), request))
+                .await?
+                .await?);
+        }
     };
     let queued = runtime.spawn(metered_task(submit_in_order(local.clone(), request)));
     Ok(queued.await.map_err(Error::from)??.await?)
