@@ -186,6 +186,7 @@ impl SessionHandle {
         let grants = storage.grants(&registration.authentication, &proof)?;
         let additional = match registration.authentication {
             SessionAuthentication::Identity(_) => &sessions.baseline,
+            #[allow(clippy::match_wildcard_for_single_variants)] // Features add variants.
             _ => &Permissions::default(),
         };
         let additional = Permissions::merged([additional, permissions]);

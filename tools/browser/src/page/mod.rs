@@ -48,7 +48,7 @@ fn behaviours() -> BTreeMap<String, (Behaviour, Browser)> {
         Vec::<(&str, Behaviour)>::new(),
     );
     bonsaidb_testkit::conformance!(listed, all);
-    bonsaidb_testkit::publishing!(listed, secure);
+    bonsaidb_testkit::pubsub!(listed, secure);
     let all = all
         .into_iter()
         .map(|(name, run)| (format!("ws::{name}"), (run, Browser::new(false))));

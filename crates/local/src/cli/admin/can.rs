@@ -28,7 +28,7 @@ impl Can {
     ///
     /// # Errors
     ///
-    /// [`core::Error::PermissionDenied`] if there are none, [`core::Error::UserNotFound`].
+    /// [`bonsaidb_core::Error::PermissionDenied`] if there are none, [`bonsaidb_core::Error::UserNotFound`].
     pub async fn execute_async<SC: AsyncStorageConnection>(self, storage: &SC) -> Result<()> {
         let (action, resource) = (
             &self.action,
