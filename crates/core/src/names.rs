@@ -146,9 +146,16 @@ impl de::Visitor<'_> for NameVisitor {
     }
 }
 
-crate::impl_from! { for Name:
-    |text: &'static str| Self(Text::Static(text));
-    |text: String| Self(Text::Shared(Arc::new(text.into_boxed_str())));
+impl From<&'static str> for Name {
+    fn from(text: &'static str) -> Self {
+        Self(Text::Static(text))
+    }
+}
+
+impl From<String> for Name {
+    fn from(text: String) -> Self {
+        Self(Text::Shared(Arc::new(text.into_boxed_str())))
+    }
 }
 
 impl From<Cow<'static, str>> for Name {

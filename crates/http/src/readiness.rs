@@ -3,7 +3,6 @@
 
 use std::fmt::Write;
 
-use bonsaidb_local::Result;
 use bonsaidb_local::statistics::{Health, Writing};
 
 /// With less free disk space, the next transactions may fail.
@@ -13,8 +12,8 @@ const FREE_BYTES_MIN: u64 = 16 << 20;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Checks(pub Vec<(&'static str, Option<&'static str>)>);
 
-impl From<Result<Health>> for Checks {
-    fn from(health: Result<Health>) -> Self {
+impl From<Result<Health, bonsaidb_local::Error>> for Checks {
+    fn from(health: Result<Health, bonsaidb_local::Error>) -> Self {
         let [storage, log, disk] = match health {
             Err(_) => ["is closed", "is not known", "is not known"].map(Some),
             Ok(health) => {

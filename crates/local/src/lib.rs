@@ -121,4 +121,4 @@ use bonsaidb_engine::{
 use bonsaidb_store::varint;
 
 /// A result whose error is an [`Error`] by default.
-pub type Result<T, E = Error> = std::result::Result<T, E>;
+type Result<T, E = Error> = std::result::Result<T, E>;

@@ -13,3 +13,5 @@ mod recovery;
 
 pub use incremental::{BackupInfo, IncrementalBackups, UnreadableBackup};
 pub use recovery::{RecoveredCollection, RecoveredDatabase, recover_database};
+
+type Result<T, E = bonsaidb_local::Error> = std::result::Result<T, E>;

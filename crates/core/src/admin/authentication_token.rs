@@ -67,9 +67,9 @@ impl SerializedCollection for AuthenticationToken {
 mod login {
     use super::{AuthenticationToken, Duration, SensitiveString, TimestampAsNanoseconds, verifier};
     use crate::auth::challenge::{self, request_hash, verify_hash};
-    use crate::connection::{
-        AsyncConnection, Connection, IdentityReference, TokenChallengeAlgorithm,
-    };
+    #[cfg(feature = "async")]
+    use crate::connection::AsyncConnection;
+    use crate::connection::{Connection, IdentityReference, TokenChallengeAlgorithm};
     use crate::document::CollectionDocument;
     use crate::schema::SerializedCollection;
     use crate::{Error, Result};
@@ -155,6 +155,7 @@ mod login {
         /// # Errors
         ///
         /// The errors of [`create`](Self::create).
+        #[cfg(feature = "async")]
         pub async fn create_async<C: AsyncConnection>(
             identity: IdentityReference<'_>,
             database: &C,
@@ -163,7 +164,7 @@ mod login {
         }
     }
 
-    #[bonsaidb_macros::twin(methods)]
+    #[bonsaidb_macros::twin(methods, optional)]
     impl AuthenticationToken {
         /// Makes a token that expires after `lifetime`, rounded up to a second. Its sessions end then, too.
         ///

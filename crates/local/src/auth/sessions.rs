@@ -7,6 +7,7 @@
 
 use std::collections::HashMap;
 use std::io;
+#[cfg(feature = "token-authentication")]
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
@@ -184,9 +185,9 @@ impl SessionHandle {
         let admin_commits = storage.version();
         let proof = lock(&registration.proof).clone();
         let grants = storage.grants(&registration.authentication, &proof)?;
+        #[allow(clippy::match_wildcard_for_single_variants)] // Features add variants.
         let additional = match registration.authentication {
             SessionAuthentication::Identity(_) => &sessions.baseline,
-            #[allow(clippy::match_wildcard_for_single_variants)] // Features add variants.
             _ => &Permissions::default(),
         };
         let additional = Permissions::merged([additional, permissions]);

@@ -11,9 +11,9 @@ use bonsaidb_core::schema::Qualified;
 use bonsaidb_engine::changeset::State;
 use bonsaidb_engine::progress::ProgressReporter;
 use bonsaidb_engine::transactions::retention;
+use bonsaidb_local::Storage;
 use bonsaidb_local::config::BackupProgress;
 use bonsaidb_local::internal::{self, Omissions, Source};
-use bonsaidb_local::{Result, Storage};
 
 use super::archive::{Archive, Damage};
 use super::changed::ChangedKeys;
@@ -24,6 +24,7 @@ use super::fallback::Fallback;
 use super::manifest::{Manifest, StoredDatabase};
 use super::run::{MergeReader, Run, RunReader, RunWriter};
 use super::{changed, history, marks};
+use crate::Result;
 
 /// The number of similar-sized runs that one run replaces. It bounds both the run count and the write amplification.
 const TIER_FANOUT: usize = 8;

@@ -12,12 +12,13 @@ use bonsaidb_core::document::Revision;
 use bonsaidb_core::schema::{Qualified, SchemaName};
 use bonsaidb_core::{AnyError, hex};
 use bonsaidb_engine::compression;
+use bonsaidb_local::Error;
 use bonsaidb_local::config::Compression;
 use bonsaidb_local::internal::{Container, ObjectStore};
-use bonsaidb_local::{Error, Result};
 use serde::{Deserialize, Serialize};
 
 use super::keyring::Keyring;
+use crate::Result;
 
 /// The pseudo-schema and database under which a location holds the repository.
 static SCHEMA: LazyLock<SchemaName> = LazyLock::new(|| SchemaName::new("bonsaidb", "backups"));

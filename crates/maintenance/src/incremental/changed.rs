@@ -8,9 +8,10 @@ use bonsaidb_core::transaction::Changes;
 use bonsaidb_engine::changeset::{KEYS, key_of};
 use bonsaidb_engine::kv::row_key_of;
 use bonsaidb_engine::transactions;
-use bonsaidb_local::Result;
 use bonsaidb_local::internal::Source;
 use bonsaidb_store::{Reservation, Usage};
+
+use crate::Result;
 
 /// The keys may use 1/N of the memory budget. Beyond that, a full copy is hardly slower.
 const BUDGET_DIVISOR: usize = 4;

@@ -12,12 +12,13 @@
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::internal::{Lineage, foreign_backup};
-use bonsaidb_local::{Error, Result, Storage};
+use bonsaidb_local::{Error, Storage};
 
 use super::archive::{Archive, Damage, ObjectId, at, format_number};
 use super::dedup::DedupWriter;
 use super::manifest::Manifest;
 use super::marks;
+use crate::Result;
 
 /// The container of the claims: empty objects named `NUMBER-STORAGE`.
 const CLAIMS: &str = "claims";

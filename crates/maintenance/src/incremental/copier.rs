@@ -11,14 +11,15 @@ use bonsaidb_core::schema::{CollectionName, Qualified};
 use bonsaidb_engine::changeset::{KEYS, State, key_of, split_key};
 use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::progress::ProgressReporter;
+use bonsaidb_local::Error;
 use bonsaidb_local::config::BackupProgress;
 use bonsaidb_local::internal::{Omissions, PAGE_BYTES, Source};
-use bonsaidb_local::{Error, Result};
 use bonsaidb_store as store;
 
 use super::changed::ChangedKeys;
 use super::fallback::Fallback;
 use super::run::{Run, RunWriter, document_value};
+use crate::Result;
 
 /// The number of changes between progress reports.
 const PROGRESS_INTERVAL: u64 = 10_000;

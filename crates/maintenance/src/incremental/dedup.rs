@@ -2,10 +2,9 @@
 
 use std::collections::HashSet;
 
-use bonsaidb_local::Result;
-
 use super::archive::{Archive, ObjectId};
 use super::run::Run;
+use crate::Result;
 
 /// A writer that skips objects which the repository already has.
 pub(super) struct DedupWriter<'a> {

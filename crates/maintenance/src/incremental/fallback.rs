@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_engine::changeset::{State, split_key};
-use bonsaidb_local::Result;
 
 use super::archive::{Archive, Damage};
 use super::manifest::StoredDatabase;
 use super::run::{MergeReader, Row, Run};
+use crate::Result;
 
 /// A forward-only cursor over the replaced runs.
 pub(super) struct Fallback<'a> {

@@ -5,13 +5,13 @@
 
 use bonsaidb_engine::changeset::{KEYS, State, key_of};
 use bonsaidb_engine::transactions::history;
-use bonsaidb_local::Result;
 use bonsaidb_local::internal::{Omissions, Source};
 use serde::{Deserialize, Serialize};
 
 use super::changed;
 use super::dedup::DedupWriter;
 use super::run::{Run, RunWriter};
+use crate::Result;
 
 /// The size of a sort batch.
 const BATCH_BYTES: usize = 64 << 20;

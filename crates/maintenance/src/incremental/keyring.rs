@@ -8,11 +8,12 @@ use std::collections::BTreeMap;
 use std::io;
 
 use bonsaidb_local::internal::{self, ObjectStore, Vault};
-use bonsaidb_local::{Error, Result, Storage, StorageId};
+use bonsaidb_local::{Error, Storage, StorageId};
 use bonsaidb_store::{DecryptError, MasterKeys};
 use zeroize::Zeroizing;
 
 use super::archive::{Damage, ObjectId, at, format_number, numbers};
+use crate::Result;
 
 /// The container of the keys.
 const KEYS: &str = "keys";

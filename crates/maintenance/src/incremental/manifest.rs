@@ -6,14 +6,15 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::SchemaName;
 use bonsaidb_engine::write::IdCounters;
+use bonsaidb_local::Storage;
 use bonsaidb_local::internal::{self, shard_name};
-use bonsaidb_local::{Result, Storage};
 use serde::{Deserialize, Serialize};
 
 use super::archive::{Archive, Damage, ObjectId, object_error};
 use super::dedup::DedupWriter;
 use super::history::History;
 use super::run::Run;
+use crate::Result;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Manifest {

@@ -11,10 +11,11 @@ use std::io;
 
 use bonsaidb_core::hex;
 use bonsaidb_engine::Engine;
-use bonsaidb_local::{Error, Result};
+use bonsaidb_local::Error;
 use bonsaidb_store::{Read, Scope, Snapshot};
 
 use super::manifest::StoredDatabase;
+use crate::Result;
 
 /// Maps a repository id to its marks, separated by a space.
 const MARKS_TABLE: &str = "backups";

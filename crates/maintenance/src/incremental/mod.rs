@@ -28,12 +28,13 @@ use std::time::SystemTime;
 
 use archive::Archive;
 use bonsaidb_local::internal::AnyBackupLocation;
-use bonsaidb_local::{Error, RestoreOptions, Result, Storage};
+use bonsaidb_local::{Error, RestoreOptions, Storage};
 use keyring::Keyring;
 use manifest::Manifest;
 pub use verify::UnreadableBackup;
 
 use self::claim::Claim;
+use crate::Result;
 
 /// A repository of incremental backups of one storage.
 ///

@@ -1,9 +1,10 @@
 //! The stub that replaces backup encryption in builds without the feature `encryption`.
 
+use bonsaidb_local::Storage;
 use bonsaidb_local::internal::{self, ObjectStore};
-use bonsaidb_local::{Result, Storage};
 
 use super::archive::{Damage, ObjectId};
+use crate::Result;
 
 #[derive(Default)]
 pub(super) struct Keyring;

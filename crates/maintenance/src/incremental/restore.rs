@@ -12,13 +12,14 @@ use bonsaidb_engine::tables::split_row_key;
 use bonsaidb_local::internal::{
     self, AnyBackupLocation, Omissions, RestoreSource, RestoreWriter, restore_all, shard_name,
 };
-use bonsaidb_local::{Error, RestoreOptions, Result, Storage};
+use bonsaidb_local::{Error, RestoreOptions, Storage};
 
 use super::IncrementalBackups;
 use super::archive::Archive;
 use super::claim::record_restore;
 use super::manifest::{Manifest, StoredDatabase};
 use super::run::{MergeReader, split_document};
+use crate::Result;
 
 /// Restores the databases of a backup.
 pub(super) fn restore(

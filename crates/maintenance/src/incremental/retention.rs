@@ -2,11 +2,10 @@
 
 use std::collections::HashSet;
 
-use bonsaidb_local::Result;
-
 use super::UnreadableBackup;
 use super::archive::{Archive, ObjectId};
 use super::manifest::Manifest;
+use crate::Result;
 
 /// Retains backups from the newest on, until `count` are readable. Returns the unreadable ones among them.
 pub(super) fn keep_last(archive: Archive<'_>, count: usize) -> Result<Vec<UnreadableBackup>> {

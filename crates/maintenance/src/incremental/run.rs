@@ -8,7 +8,7 @@ use std::vec;
 
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_engine::changeset::{self, Changeset, KEYS, State, split_key};
-use bonsaidb_local::{Error, Result};
+use bonsaidb_local::Error;
 use bonsaidb_store::varint;
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,7 @@ use super::archive::{Archive, Damage, ObjectId, object_error};
 use super::dedup::DedupWriter;
 use super::history;
 use super::manifest::StoredDatabase;
+use crate::Result;
 
 /// The target size of an object. A reader holds one object per run in memory.
 const OBJECT_BYTES: u64 = 1 << 20;

@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 
-use bonsaidb_local::{Error, Result};
+use bonsaidb_local::Error;
 
 use super::archive::{Archive, Damage, ObjectId};
 use super::manifest::Manifest;
 use super::run::{Run, RunReader};
+use crate::Result;
 
 /// A backup that is partly or wholly unreadable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

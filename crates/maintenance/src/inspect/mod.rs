@@ -57,9 +57,11 @@ use bonsaidb_engine::tables::{stored_collections, table_name};
 use bonsaidb_engine::views::{StoredView, stored_views};
 use bonsaidb_engine::{json, stored_indexes, stored_schema};
 use bonsaidb_local::internal;
-use bonsaidb_local::{Error, Result, Storage, UnreadableDocument};
+use bonsaidb_local::{Error, Storage, UnreadableDocument};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 use serde_json::Value;
+
+use crate::Result;
 
 /// A snapshot of a database, read through its stored metadata.
 pub struct Inspection {

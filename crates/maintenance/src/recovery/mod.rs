@@ -14,10 +14,11 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_engine::documents::packed;
 use bonsaidb_engine::recovery_marker::UNFINISHED_RECOVERY_KEY;
 use bonsaidb_engine::tables::META_TABLE;
-use bonsaidb_local::Result;
 use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_local::internal;
 use bonsaidb_store::{self as store, Mark, Store};
+
+use crate::Result;
 
 /// The marker row of a database that is salvaged and not repaired yet.
 const UNFINISHED: Mark<'_> = Mark {

@@ -22,13 +22,14 @@ use bonsaidb_engine::tables::{
 use bonsaidb_engine::transactions::history::HISTORY_TABLE;
 use bonsaidb_engine::transactions::{KeyRecord, TRANSACTIONS_TABLE};
 use bonsaidb_engine::views::stored_views;
+use bonsaidb_local::Error;
 use bonsaidb_local::internal::id_above_counter;
-use bonsaidb_local::{Error, Result};
 use bonsaidb_store::{
     ALL_KEYS, Database, Direction, Read, Salvaged, Scope, Snapshot, TableId, TableKey, continue_if,
 };
 
 use super::{RecoveredCollection, RecoveredDatabase, UNFINISHED};
+use crate::Result;
 
 /// The number of row changes per transaction.
 const BATCH_ROWS: usize = 10_000;
