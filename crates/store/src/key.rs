@@ -56,8 +56,13 @@ impl Ord for Key {
             return self.bytes().cmp(other.bytes());
         };
         for (one, other) in one.as_chunks().0.iter().zip(other.as_chunks().0) {
-            if one != other {
-                return u64::from_be_bytes(*one).cmp(&u64::from_be_bytes(*other));
+            // Two branches take fewer instructions in a search than `cmp`.
+            let (one, other) = (u64::from_be_bytes(*one), u64::from_be_bytes(*other));
+            if one > other {
+                return Ordering::Greater;
+            }
+            if one < other {
+                return Ordering::Less;
             }
         }
         length.cmp(other_length)
