@@ -1,4 +1,4 @@
-//! A test that every documented Prometheus metric changes under load.
+//! A test that each documented Prometheus metric of a single server is nonzero after a scripted workload.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Tests of the integrity check `verify`: consistency between documents, views and the transaction log.
+//! Tests of the integrity check `verify`: consistency between documents, views, key-value entries and the transaction log.
 
 use std::ops::Bound;
 use std::path::Path;

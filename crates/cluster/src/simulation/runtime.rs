@@ -1,5 +1,5 @@
 //! The async runtime of Raft groups in unit tests. During a simulation it is single-threaded, and a seed determines all
-//! randomness.
+//! randomness. The harness that runs a simulation for many seeds is here too.
 
 use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};

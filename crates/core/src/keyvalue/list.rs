@@ -1,4 +1,4 @@
-//! Prefix scans over the keys of the key-value store.
+//! The request and the builder that list the keys of the key-value store by prefix.
 
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Conformance tests of the permission matrix: every action, attempted with and without its grant.
+//! Conformance tests of the permission matrix: every action but `Connect`, attempted with and without its grant.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{AuthenticationToken, PermissionGroup, Role, User};

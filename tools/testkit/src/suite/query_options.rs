@@ -1,4 +1,4 @@
-//! Conformance tests of query options, such as order and limit: all combinations against a model.
+//! Conformance tests of query options, such as order and limit: their combinations against a model.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::schema::SerializedCollection;

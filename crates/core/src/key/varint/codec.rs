@@ -1,4 +1,4 @@
-//! Strict decoding of order-preserving varints. The decoder of `ordered_varint` accepts overflow, trailing bytes and
+//! Encoding and strict decoding of order-preserving varints. The decoder of `ordered_varint` accepts overflow, trailing bytes and
 //! overlong forms, so two different keys could decode as one. This one re-encodes the result, and requires the same
 //! bytes.
 
