@@ -97,15 +97,10 @@ impl Draft {
     /// Validates the draft against a write set admitted after its plan began. Returns false on a conflict.
     fn validate_against(&mut self, newer: &Writes) -> bool {
         for (table, keys) in self.read_set.tables() {
-            let Some(writes) = newer.table(table) else {
-                continue;
-            };
-            let touched = if keys.len() <= writes.len() {
-                keys.iter().any(|key| writes.get(key).is_some())
-            } else {
-                writes.iter().any(|(key, _)| keys.contains(key))
-            };
-            if touched {
+            if newer
+                .table(table)
+                .is_some_and(|writes| keys.intersects(writes))
+            {
                 return false;
             }
         }

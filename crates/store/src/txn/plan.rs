@@ -187,6 +187,12 @@ impl<'a> Plan<'a> {
         self.draft.read_set.add(table, key);
     }
 
+    /// Adds a key range to the read set, which prevents phantoms. If a concurrent transaction puts or deletes any key in it, this one
+    /// is planned again.
+    pub fn guard_range(&mut self, table: TableId, range: KeyRange<'_>) {
+        self.draft.read_set.add_range(table, range);
+    }
+
     /// Inserts or replaces the value under `key`.
     pub fn put(&mut self, table: TableId, key: Vec<u8>, value: Vec<u8>) {
         if self.validate_size(table, key.len(), value.len()) {
