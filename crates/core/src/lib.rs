@@ -34,7 +34,6 @@ mod conversions;
 mod debug_fields;
 pub mod document;
 mod error;
-#[cfg(feature = "json")]
 pub mod filter;
 pub mod handle;
 #[doc(hidden)]
@@ -49,6 +48,7 @@ mod names;
 pub mod networking;
 #[doc(hidden)]
 pub mod opaque;
+mod path;
 pub mod permissions;
 pub mod pubsub;
 mod query;

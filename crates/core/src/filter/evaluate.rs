@@ -99,6 +99,7 @@ impl<'a> Scalar<'a> {
             Literal::Bool(value) => Self::Bool(*value),
             Literal::Number(number) => Self::Number(*number),
             Literal::Text(text) => Self::Text(text),
+            _ => Self::Other,
         }
     }
 
@@ -155,7 +156,7 @@ impl Filter {
     /// [`BudgetExceeded`].
     pub fn matches(&self, document: Json<'_>, budget: &mut Budget) -> Result<bool, BudgetExceeded> {
         // A level of brackets is up to three levels of the tree.
-        self.matches_within(document, budget, 4 * DEPTH_MAX)
+        self.matches_within(document, budget, 2 * DEPTH_MAX)
     }
 
     fn matches_within(&self, root: Json<'_>, budget: &mut Budget, depth: usize) -> Evaluated<bool> {
@@ -170,6 +171,7 @@ impl Filter {
             Self::Or(all) => return any(all, |one| one.matches_within(root, budget, depth)),
             Self::Not(filter) => return Ok(!filter.matches_within(root, budget, depth)?),
             Self::Field(path, test) => (path, test),
+            Self::Invalid(_) => return Err(BudgetExceeded),
         };
         let node = budget.find(root, path)?;
         let value = Scalar::of(node.as_ref());
@@ -193,6 +195,7 @@ impl Filter {
             (Test::Any(filter), Some(Node::Array(items))) => {
                 any(items, |item| filter.matches_within(*item, budget, depth))
             }
+            (Test::EndsWith(suffix), Some(Node::Text(whole))) => Ok(whole.ends_with(suffix)),
             (Test::IsMissing, node) => Ok(node.is_none()),
             _ => Ok(false),
         }

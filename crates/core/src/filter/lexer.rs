@@ -4,8 +4,9 @@ use super::parse::ParseError;
 use super::{Literal, Number};
 
 /// Operators and punctuation, longest first.
-const SYMBOLS: [&str; 16] = [
-    "==", "!=", "<=", ">=", "&&", "||", "<", ">", "!", "(", ")", "[", "]", ",", ".", "@",
+const SYMBOLS: [&str; 18] = [
+    "$id", "::", "==", "!=", "<=", ">=", "&&", "||", "<", ">", "!", "(", ")", "[", "]", ",", ".",
+    "@",
 ];
 
 #[derive(Clone, Debug, PartialEq)]
@@ -42,6 +43,9 @@ fn token(text: &str) -> Result<(Token<'_>, usize), &'static str> {
             let (text, length) =
                 quoted(text, quote).ok_or("text with valid escapes and a closing quote")?;
             Ok((Token::Literal(Literal::Text(text)), length))
+        }
+        Some('-') if !text[1..].starts_with(|next: char| next.is_ascii_digit() || next == '.') => {
+            Ok((Token::Symbol("-"), 1))
         }
         Some('-' | '0'..='9') => {
             let length =

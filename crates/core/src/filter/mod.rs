@@ -26,35 +26,48 @@
 //! Numbers compare exactly, whatever their types. Text compares by code points. Values of different kinds, and missing ones, are unequal
 //! and have no order.
 
+mod display;
+#[cfg(feature = "json")]
 mod evaluate;
+#[cfg(feature = "json")]
 mod lexer;
+mod limits;
+mod literal;
 mod number;
+#[cfg(feature = "json")]
 mod parse;
-#[cfg(test)]
+#[cfg(all(test, feature = "json"))]
 mod tests;
+mod update;
+
+use std::ops::{BitAnd, BitOr, Not};
 
 use serde::{Deserialize, Serialize};
 
+#[cfg(feature = "json")]
 pub use self::evaluate::{Budget, BudgetExceeded};
+pub use self::limits::{CHANGES_MAX, DEPTH_MAX, PARTS_MAX, SEGMENTS_MAX};
+pub use self::literal::Literal;
 pub use self::number::Number;
-pub use self::parse::ParseError;
-pub use crate::json::Segment;
+#[cfg(feature = "json")]
+pub use self::parse::{ParseError, parse_paths};
+pub use self::update::{Change, Edit, Update};
+pub use crate::path::{DisplayPath, Path, Segment};
 
-/// The maximum nesting of parentheses and negations in a filter's text.
-const DEPTH_MAX: usize = 32;
-
-/// A condition on a document.
+/// A condition on a document. `&`, `|` and `!` combine filters, and keep the tree within [`DEPTH_MAX`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Filter {
     /// A conjunction. True if empty.
-    And(Vec<Self>),
+    And(#[serde(deserialize_with = "limits::list")] Vec<Self>),
     /// A disjunction. False if empty.
-    Or(Vec<Self>),
+    Or(#[serde(deserialize_with = "limits::list")] Vec<Self>),
     /// A negation.
-    Not(Box<Self>),
+    Not(#[serde(deserialize_with = "limits::nested")] Box<Self>),
     /// The value at a path passes a test. The empty path is the document itself.
-    Field(Vec<Segment>, Test),
+    Field(#[serde(deserialize_with = "limits::list")] Path, Test),
+    /// The remains of a filter that exceeded a limit while it was built, with the reason. Binding refuses it.
+    Invalid(String),
 }
 
 /// A condition on one value.
@@ -64,15 +77,17 @@ pub enum Test {
     /// A comparison with a constant.
     Compare(Comparison, Literal),
     /// A comparison with the value at another path.
-    CompareField(Comparison, Vec<Segment>),
+    CompareField(Comparison, #[serde(deserialize_with = "limits::list")] Path),
     /// It equals one of these.
-    In(Vec<Literal>),
+    In(#[serde(deserialize_with = "limits::list")] Vec<Literal>),
     /// It is text that begins with this.
     StartsWith(String),
+    /// It is text that ends with this.
+    EndsWith(String),
     /// It is text with this part, or a list with this element.
     Contains(Literal),
     /// It is a list with an element that matches. Paths in the filter begin at the element.
-    Any(Box<Filter>),
+    Any(#[serde(deserialize_with = "limits::nested")] Box<Filter>),
     /// The value is missing.
     IsMissing,
 }
@@ -89,18 +104,22 @@ pub enum Comparison {
     GreaterOrEqual,
 }
 
-/// A constant.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
-#[allow(missing_docs)] // as in JSON
-pub enum Literal {
-    Null,
-    Bool(bool),
-    Number(Number),
-    Text(String),
+/// A sort key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Order {
+    /// The value to sort by.
+    #[serde(deserialize_with = "limits::list")]
+    pub path: Path,
+    /// Whether the greatest value comes first.
+    pub descending: bool,
 }
 
 impl Filter {
+    /// The filter that matches every document.
+    pub const TRUE: Self = Self::And(Vec::new());
+    /// The filter that matches no document.
+    pub const FALSE: Self = Self::Or(Vec::new());
+
     /// Returns the paths that the filter reads, from the document's root. List elements have the index 0.
     pub fn paths(&self) -> Vec<Vec<Segment>> {
         match self {
@@ -113,6 +132,48 @@ impl Filter {
                 filter.paths().into_iter().map(within).collect()
             }
             Self::Field(path, _) => vec![path.clone()],
+            Self::Invalid(_) => Vec::new(),
+        }
+    }
+}
+
+impl Default for Filter {
+    fn default() -> Self {
+        Self::TRUE
+    }
+}
+
+macro_rules! junction {
+    ($trait:ident, $method:ident, $variant:ident) => {
+        impl $trait for Filter {
+            type Output = Self;
+
+            fn $method(self, other: Self) -> Self {
+                let mut all = match self {
+                    Self::$variant(all) if all.is_empty() => return other,
+                    Self::$variant(all) => all,
+                    one => vec![one.nestable()],
+                };
+                match other {
+                    Self::$variant(mut more) => all.append(&mut more),
+                    one => all.push(one.nestable()),
+                }
+                Self::$variant(all)
+            }
+        }
+    };
+}
+
+junction!(BitAnd, bitand, And);
+junction!(BitOr, bitor, Or);
+
+impl Not for Filter {
+    type Output = Self;
+
+    fn not(self) -> Self {
+        match self {
+            Self::Not(inner) => *inner,
+            other => Self::Not(Box::new(other.nestable())),
         }
     }
 }

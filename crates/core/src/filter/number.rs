@@ -4,6 +4,8 @@ use std::cmp::Ordering;
 
 use serde::{Deserialize, Serialize};
 
+use crate::serialization::Value;
+
 /// A number of any of Rust's types. Comparisons are by value, without rounding.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[allow(missing_docs)] // the variants are named after their types
@@ -13,8 +15,29 @@ pub enum Number {
     Float(f64),
 }
 
+impl From<Number> for Value {
+    fn from(number: Number) -> Self {
+        match number {
+            Number::Unsigned(number) => number.into(),
+            Number::Signed(number) => number.into(),
+            Number::Float(number) => Self::Float(number),
+        }
+    }
+}
+
 impl Number {
+    /// Returns the number that a value is, if it is one.
+    pub const fn of(value: &Value) -> Option<Self> {
+        match *value {
+            Value::Unsigned(number) => Some(Self::Unsigned(number)),
+            Value::Negative(number) => Some(Self::Signed(number)),
+            Value::Float(number) => Some(Self::Float(number)),
+            _ => None,
+        }
+    }
+
     /// Parses digits as JSON has them, or `inf`, `-inf` or `NaN`.
+    #[cfg(feature = "json")]
     pub(super) fn parse(text: &str) -> Option<Self> {
         let unsigned = text.parse().map(Self::Unsigned);
         let signed = unsigned.or_else(|_| text.parse().map(Self::Signed));

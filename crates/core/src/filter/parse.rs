@@ -4,7 +4,10 @@
 use std::str::FromStr;
 
 use super::lexer::{Token, tokens};
-use super::{Comparison, DEPTH_MAX, Filter, Literal, Number, Segment, Test};
+use super::{Comparison, Filter, Literal, Number, Order, Path, Segment, Test};
+
+/// The maximum nesting of parentheses and negations.
+pub(super) const BRACKETS_MAX: usize = 32;
 
 /// The maximum length of a filter's text.
 const TEXT_BYTES_MAX: usize = 16 << 10;
@@ -58,22 +61,38 @@ impl FromStr for Filter {
     type Err = ParseError;
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
-        if text.len() > TEXT_BYTES_MAX {
-            return Err(ParseError::new(text, 0, "at most 16 KiB"));
-        }
-        let mut parser = Parser {
-            text,
-            tokens: tokens(text)?,
-            next: 0,
-            depth: 0,
-            outer_bytes: 0,
-        };
+        let mut parser = Parser::new(text)?;
         let filter = parser.or()?;
         match parser.peek(0) {
             Token::End => Ok(filter),
             _ => Err(parser.expected("`&&`, `||` or the end")),
         }
     }
+}
+
+impl Order {
+    /// Parses sort keys, such as `-created, lower(name), $id`. A `-` means descending.
+    ///
+    /// # Errors
+    ///
+    /// [`ParseError`].
+    pub fn parse_list(text: &str) -> Result<Vec<Self>, ParseError> {
+        Parser::new(text)?.separated(|parser| {
+            Ok(Self {
+                descending: parser.symbol("-"),
+                path: parser.path()?,
+            })
+        })
+    }
+}
+
+/// Parses paths, such as `title, address.city`.
+///
+/// # Errors
+///
+/// [`ParseError`].
+pub fn parse_paths(text: &str) -> Result<Vec<Path>, ParseError> {
+    Parser::new(text)?.separated(Parser::path)
 }
 
 struct Parser<'a> {
@@ -88,6 +107,29 @@ struct Parser<'a> {
 type Parsed<T> = Result<T, ParseError>;
 
 impl<'a> Parser<'a> {
+    fn new(text: &'a str) -> Parsed<Self> {
+        if text.len() > TEXT_BYTES_MAX {
+            return Err(ParseError::new(text, 0, "at most 16 KiB"));
+        }
+        Ok(Self {
+            text,
+            tokens: tokens(text)?,
+            next: 0,
+            depth: 0,
+            outer_bytes: 0,
+        })
+    }
+
+    /// Parses the whole text as items between commas.
+    fn separated<T>(mut self, item: fn(&mut Self) -> Parsed<T>) -> Parsed<Vec<T>> {
+        let mut items = vec![item(&mut self)?];
+        while *self.peek(0) != Token::End {
+            self.expect(",", "`,` or the end")?;
+            items.push(item(&mut self)?);
+        }
+        Ok(items)
+    }
+
     fn peek(&self, ahead: usize) -> &Token<'a> {
         self.tokens
             .get(self.next + ahead)
@@ -125,7 +167,7 @@ impl<'a> Parser<'a> {
     }
 
     fn nested(&mut self, parse: fn(&mut Self) -> Parsed<Filter>) -> Parsed<Filter> {
-        if self.depth == DEPTH_MAX {
+        if self.depth == BRACKETS_MAX {
             return Err(self.expected("fewer levels of brackets"));
         }
         self.depth += 1;
@@ -167,8 +209,10 @@ impl<'a> Parser<'a> {
         let has_root = *self.peek(0) == Token::Symbol("@");
         let path = self.path()?;
         let test = if let Some((comparison, _)) = self.comparison() {
-            match self.peek(0) {
-                Token::Symbol("@") => Test::CompareField(comparison, self.path()?),
+            match (self.peek(0), self.peek(1)) {
+                (Token::Symbol("@" | "$id"), _) | (Token::Name(_), Token::Symbol("(")) => {
+                    Test::CompareField(comparison, self.path()?)
+                }
                 _ => Test::Compare(comparison, self.value()?),
             }
         } else if self.take(&Token::Name("in")) {
@@ -176,9 +220,9 @@ impl<'a> Parser<'a> {
         } else if self.symbol(".") {
             let bytes = path_bytes(&path) + SEGMENT_BYTES;
             self.outer_bytes += bytes;
-            let test = self.method()?;
+            let filter = self.method(path);
             self.outer_bytes -= bytes;
-            test
+            return filter;
         } else if has_root {
             return Ok(Filter::Not(Box::new(Filter::Field(path, Test::IsMissing))));
         } else {
@@ -192,6 +236,8 @@ impl<'a> Parser<'a> {
         let test = match self.comparison() {
             Some((_, mirrored)) => Test::Compare(mirrored, literal),
             None if self.take(&Token::Name("in")) => Test::Contains(literal),
+            None if literal == Literal::Bool(true) => return Ok(Filter::TRUE),
+            None if literal == Literal::Bool(false) => return Ok(Filter::FALSE),
             None => return Err(self.expected("an operator such as `==`")),
         };
         Ok(Filter::Field(self.path()?, test))
@@ -204,9 +250,22 @@ impl<'a> Parser<'a> {
         found.map(|(_, comparison, mirrored)| (comparison, mirrored))
     }
 
-    fn path(&mut self) -> Parsed<Vec<Segment>> {
+    fn path(&mut self) -> Parsed<Path> {
+        let function = match (self.peek(0), self.peek(1)) {
+            (Token::Name("lower"), Token::Symbol("(")) => Segment::Lower,
+            (Token::Name("len"), Token::Symbol("(")) => Segment::Length,
+            _ => return self.plain_path(),
+        };
+        self.next += 2;
+        let mut path = self.plain_path()?;
+        path.push(function);
+        self.expect(")", "`)`").map(|()| path)
+    }
+
+    fn plain_path(&mut self) -> Parsed<Path> {
         let mut path = match self.peek(0) {
             Token::Symbol("@") => Vec::new(),
+            Token::Symbol("$id") => vec![Segment::Id],
             Token::Name(name) => vec![Segment::Name((*name).to_owned())],
             _ => return Err(self.expected("a field, as in `total > 10`")),
         };
@@ -221,6 +280,12 @@ impl<'a> Parser<'a> {
                     (Some(Segment::Name((*name).to_owned())), 2)
                 }
                 (Token::Symbol("["), Token::Literal(key), Token::Symbol("]")) => (segment(key), 3),
+                (Token::Symbol("::"), Token::Name(name), _) => {
+                    (Some(Segment::Member((*name).to_owned())), 2)
+                }
+                (Token::Symbol("::"), Token::Literal(Literal::Text(name)), _) => {
+                    (Some(Segment::Member(name.clone())), 2)
+                }
                 (Token::Symbol("." | "["), ..) => (None, 0),
                 _ => return Ok(path),
             };
@@ -229,24 +294,36 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn method(&mut self) -> Parsed<Test> {
+    fn method(&mut self, mut path: Path) -> Parsed<Filter> {
         let (start, name) = (self.next, self.peek(0).clone());
         self.next += 2;
         let test = match name {
             Token::Name("any") => Test::Any(Box::new(self.nested(Self::or)?)),
             Token::Name("contains") => Test::Contains(self.value()?),
             Token::Name("is_missing") => Test::IsMissing,
-            Token::Name("starts_with") => match self.literal() {
+            Token::Name("all") => Test::Any(Box::new(!self.nested(Self::or)?)),
+            Token::Name("is_empty") => {
+                path.push(Segment::Length);
+                Test::Compare(Comparison::Equal, Literal::Number(Number::Unsigned(0)))
+            }
+            Token::Name(name @ ("starts_with" | "ends_with")) => match self.literal() {
+                Some(Literal::Text(text)) if name == "ends_with" => Test::EndsWith(text),
                 Some(Literal::Text(text)) => Test::StartsWith(text),
                 _ => return Err(self.expected_at(start + 2, "text in quotes")),
             },
             _ => {
                 return Err(
-                    self.expected_at(start, "`any`, `contains`, `is_missing` or `starts_with`")
+                    self.expected_at(start, "`all`, `any`, `contains`, `ends_with`, `is_empty`, `is_missing` or `starts_with`")
                 );
             }
         };
-        self.expect(")", "`)`").map(|()| test)
+        self.expect(")", "`)`")?;
+        let filter = Filter::Field(path, test);
+        Ok(if name == Token::Name("all") {
+            !filter
+        } else {
+            filter
+        })
     }
 
     fn list(&mut self) -> Parsed<Vec<Literal>> {
@@ -280,8 +357,8 @@ impl<'a> Parser<'a> {
 
 fn path_bytes(path: &[Segment]) -> usize {
     let bytes = |segment: &Segment| match segment {
-        Segment::Name(name) => SEGMENT_BYTES + name.len(),
-        Segment::Index(_) => SEGMENT_BYTES,
+        Segment::Name(name) | Segment::Member(name) => SEGMENT_BYTES + name.len(),
+        _ => SEGMENT_BYTES,
     };
     path.iter().map(bytes).sum()
 }

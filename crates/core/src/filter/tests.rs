@@ -96,8 +96,8 @@ fn the_budget_ends_a_long_evaluation() {
     );
     let deepest = format!(
         "{}on{}",
-        "(off || on && ".repeat(DEPTH_MAX),
-        ")".repeat(DEPTH_MAX)
+        "(off || on && ".repeat(parse::BRACKETS_MAX),
+        ")".repeat(parse::BRACKETS_MAX)
     );
     assert_eq!(evaluate(&deepest, BUG), Ok(true));
 }

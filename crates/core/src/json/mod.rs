@@ -19,15 +19,6 @@ mod read;
 mod slot;
 mod unknown_fields;
 
-/// A step of a path.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Segment {
-    /// A field of a struct, a key of a map, or a variant of an enum.
-    Name(String),
-    /// An element of a list. -1 is the last one.
-    Index(i64),
-}
-
 #[cfg(test)]
 mod tests;
 mod write;
@@ -43,8 +34,8 @@ use self::patch::Absent;
 use self::read::{Mode, Reading};
 pub(crate) use self::slot::{Slot, Writable};
 use self::write::Writer;
+use crate::path::Segment;
 use crate::{Error, Result};
-use serde::Deserialize;
 
 const LOSSY_FORM: &str = "a field cannot hold its `$number` or `$some`: to store that object literally, write it as a `$map`";
 
@@ -178,6 +169,7 @@ pub(crate) fn check_path_erased(path: &[Segment], slot: &mut dyn Slot) -> Result
         .fold("null".to_owned(), |inner, segment| match segment {
             Segment::Name(name) => format!("{{{}:{inner}}}", serde_json::Value::from(&**name)),
             Segment::Index(_) => format!("[{inner}]"),
+            _ => "null".to_owned(),
         });
     let reading = Reading::new(Mode::Probe);
     let _ = slot.fill(reading.root(Json::parse(probe.as_bytes())?));
