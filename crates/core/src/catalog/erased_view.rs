@@ -1,6 +1,7 @@
 //! The object-safe, byte-level interface of a view (a map/reduce index), through which the engine calls the
 //! application's `map` and `reduce` functions without their Rust types.
 
+use crate::catalog::index::IndexDefinition;
 use crate::catalog::reductions::Shape;
 use crate::catalog::{Error, ViewKind, ViewUpdatePolicy};
 use crate::key::{KeyDescription, KeyLayout};
@@ -39,6 +40,10 @@ pub trait Serialized: Send + Sync {
     #[doc(hidden)]
     fn kind(&self) -> ViewKind {
         ViewKind::Custom
+    }
+    /// Returns the definition of an `#[index(..)]`, with which queries can use it.
+    fn index_definition(&self) -> Option<&IndexDefinition> {
+        None
     }
 
     /// Returns the name of the view.

@@ -3,6 +3,7 @@
 mod collection;
 mod conflicts;
 mod erased_view;
+pub mod index;
 mod json_codec;
 mod mapped_documents;
 pub mod reductions;

@@ -58,6 +58,26 @@ pub enum KeyLayout {
     },
     /// A key type of unknown layout, with a name for display.
     Other(String),
+    /// An `f32`.
+    F32,
+    /// An `f64`.
+    F64,
+    /// A `char`.
+    Char,
+    /// A decimal number.
+    Decimal,
+    /// An instant: seconds since 1970 in UTC (`i64`), and nanoseconds (`u32`).
+    Instant,
+    /// A date and time without a zone, encoded as the [`Instant`](Self::Instant) that it would be in UTC.
+    DateTime,
+    /// A date: days since 1970 (`i32`).
+    Date,
+    /// A time of day: seconds since midnight (`i64`), and nanoseconds (`u32`).
+    TimeOfDay,
+    /// A [`Lowercase`](super::Lowercase).
+    Lowercase,
+    /// A [`Reverse`](std::cmp::Reverse) of this.
+    Descending(Box<KeyField>),
 }
 
 /// A field of a composite key.
@@ -141,6 +161,9 @@ impl KeyLayout {
             (Self::Other(_), _)
             | (_, Self::Other(_))
             | (Self::Basic(KeyKind::Bytes), Self::Basic(KeyKind::String)) => true,
+            (Self::Descending(this), Self::Descending(former)) => {
+                this.length == former.length && this.layout.reads(&former.layout)
+            }
             (Self::Option(this), Self::Option(former)) => this.reads(former),
             (Self::Result(ok, error), Self::Result(former_ok, former_error)) => {
                 ok.reads(former_ok) && error.reads(former_error)
@@ -229,7 +252,9 @@ impl Display for KeyLayout {
                 )
             }
             Self::Other(name) => f.write_str(name),
-            Self::Uuid | Self::Duration | Self::SystemTime | Self::Timestamp => {
+            Self::Descending(field) => write!(f, "Reverse<{}>", field.layout),
+            Self::F32 | Self::F64 | Self::Char => f.write_str(&format!("{self:?}").to_lowercase()),
+            _ => {
                 write!(f, "{self:?}")
             }
         }

@@ -4,10 +4,13 @@
 //! for every type here:
 //!
 //! 1. **Order**: `a < b` exactly when `a`'s bytes sort before `b`'s.
-//! 2. **Round trip**: decoding the bytes of a value gives that value, whatever
+//! 2. **Round trip**: decoding the bytes of a value gives an equal value, whatever
 //!    [`ByteSource`] they come in.
 //! 3. **No panics**: bytes that no value encodes to are an error (or, where the error type is
 //!    [`Infallible`](std::convert::Infallible), some value), never a panic.
+//!
+//! Floats have a total order: -0 equals 0, and all NaNs are one value above infinity. [`Reverse`](std::cmp::Reverse) makes
+//! any key descend.
 //!
 //! The deprecated forms ([`OptionKeyV1`], [`TupleEncodingV1`]) exist to read data written long
 //! ago and keep only the last two.
@@ -27,12 +30,17 @@
 pub(crate) mod basic;
 mod bytes;
 mod composite;
+mod converted;
+pub(crate) mod decimal;
+pub(crate) mod descending;
 mod describe;
 #[cfg(feature = "compat")]
 mod enum_key;
+mod float;
 mod format;
 mod integer;
 mod layout;
+mod lowercase;
 mod non_zero;
 mod option;
 mod prefix;
@@ -57,6 +65,10 @@ pub use self::composite::{
     AllowNullBytes, CompositeKeyDecoder, CompositeKeyEncoder, CompositeKeyError,
     CompositeKeyFieldContainsNullByte, CompositeKeyNullHandler, DenyNullBytes, EscapeNullBytes,
 };
+pub(crate) use self::composite::{ByteRange, append_field};
+pub use self::converted::InvalidKey;
+#[doc(hidden)]
+pub use self::descending::append_sort_key;
 pub use self::describe::{
     CompositeKeyDescription, CompositeKind, KeyAttibuteValue, KeyDescription, KeyKind, KeyVisitor,
 };
@@ -66,6 +78,7 @@ pub use self::format::KeyFormat;
 pub use self::integer::IncorrectByteLength;
 pub(crate) use self::layout::is_fieldless;
 pub use self::layout::{KeyField, KeyLayout, KeyVariant};
+pub use self::lowercase::{Lowercase, lowercase};
 pub use self::non_zero::NonZeroKeyError;
 pub use self::prefix::IntoPrefixRange;
 pub(crate) use self::prefix::prefix_end;

@@ -17,7 +17,7 @@ where
 }
 
 /// Returns the range between `prefix` and `end`.
-fn prefix_range<O, B: ?Sized>(prefix: &B, end: Option<O>) -> RangeRef<'_, O, B> {
+pub(super) fn prefix_range<O, B: ?Sized>(prefix: &B, end: Option<O>) -> RangeRef<'_, O, B> {
     RangeRef {
         start: BoundRef::Included(MaybeOwned::Borrowed(prefix)),
         end: end.map_or(BoundRef::Unbounded, |end| {
@@ -35,7 +35,7 @@ pub(crate) fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Returns the first text after all that start with `prefix`, unless there are none.
-fn text_prefix_end(prefix: &str) -> Option<String> {
+pub(super) fn text_prefix_end(prefix: &str) -> Option<String> {
     let (start, next) = prefix.char_indices().rev().find_map(|(start, last)| {
         // A range of `char`s skips the surrogates.
         let next = (last..=char::MAX).nth(1)?;

@@ -1,9 +1,10 @@
-//! Key encoding of strings: their UTF-8 bytes, which sort by code point.
+//! Key encoding of strings: their UTF-8 bytes, which sort by code point. A `char` is its code point, as a `u32`.
 
 use std::borrow::Cow;
 use std::str::Utf8Error;
 use std::string::FromUtf8Error;
 
+use super::converted::converted_key;
 use super::{ByteSource, Key};
 use crate::key::basic::basic_encoding;
 
@@ -37,3 +38,5 @@ macro_rules! impl_text_encoding {
 impl_text_encoding!(String, String, FromUtf8Error);
 impl_text_encoding!(str, String, FromUtf8Error);
 impl_text_encoding!(Cow<'_, str>, Self, Utf8Error);
+
+converted_key!(char as u32, Char, |this| u32::from(*this), Self::from_u32);

@@ -19,6 +19,7 @@ use crate::AnyError;
     label = "no encoding for `{K}`",
     note = "pass a value of the type of the key, or one that it can be borrowed as, such as `str` for `String`",
     note = "a key of several fields is a tuple of all of them; `with_first_field` asks for the first alone",
+    note = "an index takes `Lowercase::new(text)` for `lower(..)`, and `Reverse(value)` for `desc(..)`",
     note = "a type of your own derives `Key`"
 )]
 pub trait KeyEncoding<K = Self>: Send + Sync {
@@ -97,8 +98,8 @@ pub trait KeyEncoding<K = Self>: Send + Sync {
     message = "`{Self}` cannot be a key",
     label = "not a key",
     note = "a type of your own derives it: `#[derive(Key, Clone, Debug)]`",
-    note = "numbers, text, bytes, times and tuples of keys are keys; floating-point numbers are not",
-    note = "`Uuid` is a key with the feature `uuid`"
+    note = "numbers, text, bytes, times and tuples of keys are keys",
+    note = "the types of `uuid`, `jiff`, `time`, `chrono` and `rust_decimal` are keys with the feature of that name"
 )]
 pub trait Key<'k>: KeyEncoding<Self> + Clone + Send + Sync {
     /// True if decoding from an owned `Vec<u8>` keeps it rather than copying from it.

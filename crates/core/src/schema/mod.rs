@@ -15,7 +15,7 @@ pub mod view;
 pub use self::{entry::AsyncEntry, list::AsyncList, migration::AsyncMigration};
 pub use crate::catalog::{
     Collection, CollectionSummary, DefaultSerialization, Schema, SchemaSummary, Schematic, View,
-    ViewSummary, reductions, versions,
+    ViewSummary, index, reductions, versions,
 };
 #[doc(hidden)]
 pub use crate::catalog::{DescribedCollection, NextId, upgrade};

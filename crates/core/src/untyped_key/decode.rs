@@ -1,7 +1,7 @@
 //! Schema-less key decoding for tools: from the stored bytes of a primary or index key to a dynamic value, guided by
 //! its stored type description ([`KeyLayout`]).
 //!
-//! Values follow serde's data model, except that times and UUIDs are strings.
+//! Values follow serde's data model, except that times, UUIDs, decimals and non-finite floats are strings.
 
 use ordered_varint::{Signed, Unsigned};
 
@@ -9,7 +9,7 @@ use crate::key::time::text;
 use crate::key::timestamp::Timestamp;
 use crate::key::{
     ByteSource, CompositeKeyDecoder, Key, KeyField, KeyKind, KeyLayout, KeyVariant,
-    UnknownEnumVariant, is_fieldless,
+    UnknownEnumVariant, decimal, descending, is_fieldless,
 };
 use crate::serialization::Value;
 use crate::{Error, Result};
@@ -74,6 +74,22 @@ impl KeyLayout {
                     None => text::duration(time),
                 })
             }
+            // The shortest digits of an `f32` are not those of the same number as an `f64`.
+            Self::F32 => float(read::<f32>(bytes)?.to_string().parse().map_err(invalid)?),
+            Self::F64 => float(read(bytes)?),
+            Self::Char => Value::Text(read::<char>(bytes)?.into()),
+            Self::Decimal => {
+                Value::Text(decimal::decode(bytes).ok_or_else(|| invalid("not a decimal"))?)
+            }
+            Self::Instant => Value::Text(time(bytes, text::date_time_text)? + "Z"),
+            Self::DateTime => Value::Text(time(bytes, text::date_time_text)?),
+            Self::Date => Value::Text(text::date_text(read::<i32>(bytes)?.into())),
+            Self::TimeOfDay => Value::Text(time(bytes, text::time_text)?),
+            Self::Lowercase => Value::Text(read(bytes)?),
+            Self::Descending(field) => {
+                let ascending = descending::decode(bytes, field.length).map_err(invalid)?;
+                field.layout.decode(&ascending)?
+            }
             Self::Other(name) => {
                 return Err(invalid(format!("unknown key encoding for `{name}`")));
             }
@@ -87,6 +103,19 @@ pub(super) fn invalid(error: impl std::fmt::Display) -> Error {
 
 fn read<K: for<'k> Key<'k>>(bytes: &[u8]) -> Result<K> {
     K::from_ord_bytes(ByteSource::Borrowed(bytes)).map_err(invalid)
+}
+
+fn float(number: f64) -> Value {
+    if number.is_finite() {
+        Value::Float(number)
+    } else {
+        Value::Text(number.to_string())
+    }
+}
+
+fn time(bytes: &[u8], format: fn(i128, i128) -> String) -> Result<String> {
+    let (seconds, nanos) = read::<(i64, u32)>(bytes)?;
+    Ok(format(seconds.into(), nanos.into()))
 }
 
 fn tagged(variant: &str, value: Value) -> Value {

@@ -13,8 +13,8 @@ use crate::key::range::{Bound, Range};
 use crate::key::time::text;
 use crate::key::timestamp::Timestamp;
 use crate::key::{
-    CompositeKeyEncoder, KeyEncoding, KeyField, KeyKind, KeyLayout, KeyVariant, VarInt,
-    is_fieldless, prefix_end,
+    CompositeKeyEncoder, KeyEncoding, KeyField, KeyKind, KeyLayout, KeyVariant, VarInt, decimal,
+    descending, is_fieldless, lowercase, prefix_end,
 };
 use crate::serialization::Value;
 use crate::{Error, Result, hex};
@@ -76,6 +76,25 @@ impl KeyLayout {
                 let units = Signed::from(time.div_euclid(i128::from((*nanos).max(1))));
                 encoded(&units)?
             }
+            Self::F32 => encoded(&self.scalar(value, "1.5", |text| text.parse::<f32>().ok())?)?,
+            Self::F64 => encoded(&self.scalar(value, "1.5", |text| text.parse::<f64>().ok())?)?,
+            Self::Char => encoded(&self.scalar(value, "a", |text| text.parse::<char>().ok())?)?,
+            Self::Decimal => self.scalar(value, "12.50", decimal::encode)?,
+            Self::Instant => {
+                time(self.scalar(value, "2031-03-20T04:31:47Z", text::parse_instant)?)?
+            }
+            Self::DateTime => {
+                time(self.scalar(value, "2031-03-20T04:31:47", text::parse_date_time)?)?
+            }
+            Self::Date => {
+                let days = self.scalar(value, "2031-03-20", text::parse_date)?;
+                encoded(&i32::try_from(days).map_err(invalid)?)?
+            }
+            Self::TimeOfDay => time(self.scalar(value, "04:31:47", text::parse_time)?)?,
+            Self::Lowercase => lowercase(text_of(value)?).into_bytes(),
+            Self::Descending(field) => {
+                descending::encode(&field_bytes(field, value)?, field.length)
+            }
             Self::Other(name) => {
                 return Err(invalid(format!("unknown key encoding for `{name}`")));
             }
@@ -111,6 +130,13 @@ impl KeyLayout {
                 }
                 encoder.finish()
             }
+            Self::Descending(field) if field.length.is_none() => {
+                let mut start = self.parse(text)?;
+                start.pop(); // the terminator
+                start
+            }
+            // The key of 1 is a prefix of that of 1.05, but not of that of 1.5.
+            Self::Decimal => return Err(invalid("a decimal has no prefix: ask for a range")),
             _ => self.parse(text)?,
         };
         Ok(Range {
@@ -132,6 +158,7 @@ impl KeyLayout {
         match self {
             Self::Option(_) if text == NONE_TEXT => Value::None,
             Self::Option(inner) => inner.value(text),
+            Self::Descending(field) => field.layout.value(text),
             Self::Basic(KeyKind::Unit) if text.is_empty() => Value::Unit,
             Self::Composite(fields) => parse_fields(fields, &split(text)),
             Self::Enum { variants, .. } if !is_fieldless(variants) => {
@@ -176,9 +203,21 @@ impl KeyLayout {
             }
             Self::Enum { length, variants } if is_fieldless(variants) => *length,
             Self::Uuid => Some(16),
-            Self::Timestamp => Some(12),
+            Self::Timestamp | Self::Instant | Self::DateTime | Self::TimeOfDay => Some(12),
+            Self::F32 | Self::Char | Self::Date => Some(4),
+            Self::F64 => Some(8),
+            Self::Descending(field) => field.length,
             _ => None,
         }
+    }
+
+    /// Parses a text, or the digits of a number.
+    fn scalar<T>(&self, value: &Value, example: &str, parse: fn(&str) -> Option<T>) -> Result<T> {
+        parse(&value.to_string()).ok_or_else(|| {
+            invalid(format!(
+                "`{value}` is not a valid {self}, such as {example}"
+            ))
+        })
     }
 
     fn expected(&self, value: &Value) -> Error {
@@ -266,6 +305,11 @@ fn timestamp(text: &str) -> Result<i128> {
     nanos.ok_or_else(|| invalid(format!("`{text}` is not a timestamp: {example}")))
 }
 
+fn time((seconds, nanos): (i128, i128)) -> Result<Vec<u8>> {
+    let seconds = i64::try_from(seconds).map_err(invalid)?;
+    encoded(&(seconds, u32::try_from(nanos).map_err(invalid)?))
+}
+
 fn duration(text: &str) -> Result<Duration> {
     let nanos = text::parse_duration(text).and_then(|nanos| u128::try_from(nanos).ok());
     let nanos = nanos.ok_or_else(|| invalid(format!("`{text}` is not a duration, such as 1.5s")));
@@ -297,12 +341,15 @@ fn composite(fields: &[KeyField], value: &Value, encoder: &mut CompositeKeyEncod
 }
 
 fn field(field: &KeyField, value: &Value, encoder: &mut CompositeKeyEncoder) -> Result<()> {
-    let bytes = match &field.layout {
-        KeyLayout::Option(inner) if is_none(inner, value) => vec![0; field.length.unwrap_or(1)],
-        layout => layout.encode(value)?,
-    };
-    let appended = encoder.append(Cow::Owned(bytes), field.length);
+    let appended = encoder.append(Cow::Owned(field_bytes(field, value)?), field.length);
     appended.map_err(invalid)
+}
+
+fn field_bytes(field: &KeyField, value: &Value) -> Result<Vec<u8>> {
+    match &field.layout {
+        KeyLayout::Option(inner) if is_none(inner, value) => Ok(vec![0; field.length.unwrap_or(1)]),
+        layout => layout.encode(value),
+    }
 }
 
 /// The name of a variant, and its fields if it has any.

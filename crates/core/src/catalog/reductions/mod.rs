@@ -45,6 +45,8 @@
 //! # }
 //! ```
 
+#[cfg(feature = "rust_decimal")]
+mod decimal;
 mod selectors;
 mod shape;
 mod sums;
@@ -53,6 +55,8 @@ use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
+#[cfg(feature = "rust_decimal")]
+pub use self::decimal::DecimalSum;
 pub use self::selectors::{First, Last, Max, Min};
 pub use self::shape::Shape;
 pub use self::sums::{Average, FloatSum, Number, Sum, Summand};

@@ -16,8 +16,11 @@ mod decoder;
 mod encoder;
 mod error;
 mod nulls;
+mod range;
 
 pub use self::decoder::CompositeKeyDecoder;
 pub use self::encoder::CompositeKeyEncoder;
 pub use self::error::{CompositeKeyError, CompositeKeyFieldContainsNullByte};
 pub use self::nulls::{AllowNullBytes, CompositeKeyNullHandler, DenyNullBytes, EscapeNullBytes};
+pub(super) use self::nulls::{append_escaped, unescaped};
+pub(crate) use self::range::{ByteRange, append_field};

@@ -119,7 +119,7 @@ fn needs_escape(bytes: &[u8]) -> bool {
     bytes.iter().any(|&byte| byte <= LAST_ESCAPED)
 }
 
-fn append_escaped(bytes: &[u8], escaped: &mut Vec<u8>) {
+pub(in crate::key) fn append_escaped(bytes: &[u8], escaped: &mut Vec<u8>) {
     let mut rest = bytes;
     while let Some(index) = rest.iter().position(|&byte| byte <= LAST_ESCAPED) {
         escaped.extend_from_slice(&rest[..index]);
@@ -129,7 +129,7 @@ fn append_escaped(bytes: &[u8], escaped: &mut Vec<u8>) {
     escaped.extend_from_slice(rest);
 }
 
-fn unescaped(escaped: &[u8]) -> Result<Vec<u8>, CompositeKeyError> {
+pub(in crate::key) fn unescaped(escaped: &[u8]) -> Result<Vec<u8>, CompositeKeyError> {
     let mut bytes = Vec::with_capacity(escaped.len());
     let mut rest = escaped;
     while let Some(index) = rest.iter().position(|&byte| byte <= LAST_ESCAPED) {

@@ -2,6 +2,9 @@
 //! [`SystemTime`](std::time::SystemTime), and the types of [`limited`], which count whole units
 //! (seconds, days, ...) and so take fewer bytes.
 //!
+//! With the features `jiff`, `time` and `chrono`, the instants, dates and civil times of these crates are keys too, with
+//! the same bytes in all three. The key of a time with a zone or an offset is its instant alone.
+//!
 //! The aliases here are the ones to use: durations ([`Seconds`], ...), timestamps that count from
 //! 1970 ([`SecondsSinceUnixEpoch`], ...), and timestamps that count from
 //! [`BonsaiEpoch`], whose keys are the shortest for dates of these decades
@@ -15,10 +18,16 @@
 //! assert!(now.as_ord_bytes().unwrap().len() <= 5);
 //! ```
 
+#[cfg(feature = "chrono")]
+mod chrono;
 mod error;
+#[cfg(feature = "jiff")]
+mod jiff;
 pub mod limited;
 mod standard;
 pub(crate) mod text;
+#[cfg(feature = "time")]
+mod time_crate;
 
 use self::limited::{
     BonsaiEpoch, LimitedResolutionDuration, LimitedResolutionTimestamp, UnixEpoch,

@@ -21,12 +21,34 @@ pub(crate) fn duration(nanos: i128) -> String {
 
 /// Formats nanoseconds since 1970 as a UTC timestamp, such as `2031-03-20T04:31:47Z`.
 pub(crate) fn rfc3339(nanos: i128) -> String {
-    let seconds = nanos.div_euclid(NANOS_PER_SECOND);
-    let (year, month, day) = date(seconds.div_euclid(SECONDS_PER_DAY));
-    let second = seconds.rem_euclid(SECONDS_PER_DAY);
-    let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
-    let fraction = fraction(nanos.rem_euclid(NANOS_PER_SECOND).unsigned_abs());
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}Z")
+    date_time_text(
+        nanos.div_euclid(NANOS_PER_SECOND),
+        nanos.rem_euclid(NANOS_PER_SECOND),
+    ) + "Z"
+}
+
+/// Formats seconds since 1970 and nanoseconds without a zone, such as `2031-03-20T04:31:47`.
+pub(crate) fn date_time_text(seconds: i128, nanos: i128) -> String {
+    let date = date_text(seconds.div_euclid(SECONDS_PER_DAY));
+    format!(
+        "{date}T{}",
+        time_text(seconds.rem_euclid(SECONDS_PER_DAY), nanos)
+    )
+}
+
+/// Formats days since 1970, such as `2031-03-20`.
+pub(crate) fn date_text(days: i128) -> String {
+    let (year, month, day) = date(days);
+    let sign = if year < 0 { "-" } else { "" };
+    format!("{sign}{:04}-{month:02}-{day:02}", year.abs())
+}
+
+/// Formats seconds since midnight and nanoseconds, such as `04:31:47`. A leap second has 10^9 nanoseconds or more.
+pub(crate) fn time_text(seconds: i128, nanos: i128) -> String {
+    let (hour, minute) = (seconds / 3600, seconds / 60 % 60);
+    let second = seconds % 60 + nanos / NANOS_PER_SECOND;
+    let fraction = fraction((nanos % NANOS_PER_SECOND).unsigned_abs());
+    format!("{hour:02}:{minute:02}:{second:02}{fraction}")
 }
 
 /// The point and the digits after it; nothing if they are zeros.
@@ -64,23 +86,56 @@ pub(crate) fn parse_duration(text: &str) -> Option<i128> {
     }
 }
 
-/// Parses the output of [`rfc3339`], or a date without a time.
+/// Like [`parse_instant`], as nanoseconds since 1970, and without leap seconds.
 pub(crate) fn parse_timestamp(text: &str) -> Option<i128> {
-    let (date, time) = text.split_once('T').unwrap_or((text, "00:00:00Z"));
-    let (sign, date) = match date.strip_prefix('-') {
-        Some(date) => (-1, date),
-        None => (1, date),
-    };
-    let [year, month, day] = numbers(date, '-')?;
-    let (hour_and_minute, second) = time.strip_suffix('Z')?.rsplit_once(':')?;
-    let [hour, minute] = numbers(hour_and_minute, ':')?;
-    let second = parse_seconds(second)?;
-    let days = days_since_1970(sign * year, month, day)?;
-    if hour > 23 || minute > 59 || second >= 60 * NANOS_PER_SECOND {
-        return None;
+    let (seconds, nanos) = parse_instant(text)?;
+    (nanos < NANOS_PER_SECOND).then_some(seconds * NANOS_PER_SECOND + nanos)
+}
+
+/// Parses a time of RFC 3339, or a date in UTC, into seconds since 1970 and nanoseconds. The name of a zone may follow
+/// the offset, in brackets (RFC 9557).
+pub(crate) fn parse_instant(text: &str) -> Option<(i128, i128)> {
+    if !text.contains(':') {
+        return parse_date_time(text);
     }
-    let seconds = days * SECONDS_PER_DAY + hour * 3600 + minute * 60;
-    Some(seconds * NANOS_PER_SECOND + second)
+    let named = text.split_once('[').filter(|_| text.ends_with(']'));
+    let text = named.map_or(text, |(time, _)| time);
+    if let Some(utc) = text.strip_suffix('Z') {
+        return parse_date_time(utc);
+    }
+    let (local, offset) = text.split_at(text.rfind(['+', '-'])?);
+    let sign = if offset.starts_with('-') { -1 } else { 1 };
+    let offset = &offset[1..];
+    let (offset, _) = parse_time(offset).or_else(|| parse_time(&format!("{offset}:00")))?;
+    let (seconds, nanos) = parse_date_time(local.trim_end())?;
+    Some((seconds - sign * offset, nanos))
+}
+
+/// Parses the output of [`date_time_text`], or a date.
+pub(crate) fn parse_date_time(text: &str) -> Option<(i128, i128)> {
+    let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00:00"));
+    let (seconds, nanos) = parse_time(time)?;
+    Some((parse_date(date)? * SECONDS_PER_DAY + seconds, nanos))
+}
+
+/// Parses the output of [`date_text`].
+pub(crate) fn parse_date(text: &str) -> Option<i128> {
+    let sign = if text.starts_with('-') { -1 } else { 1 };
+    let [year, month, day] = numbers(text.strip_prefix(['+', '-']).unwrap_or(text), '-')?;
+    days_since_1970(sign * year, month, day)
+}
+
+/// Parses the output of [`time_text`].
+pub(crate) fn parse_time(text: &str) -> Option<(i128, i128)> {
+    let (hour_and_minute, second) = text.rsplit_once(':')?;
+    let [hour, minute] = numbers(hour_and_minute, ':')?;
+    let nanos = parse_seconds(second)?;
+    let second = (nanos / NANOS_PER_SECOND).min(59);
+    let is_valid = hour < 24 && minute < 60 && nanos < 61 * NANOS_PER_SECOND;
+    is_valid.then_some((
+        hour * 3600 + minute * 60 + second,
+        nanos - second * NANOS_PER_SECOND,
+    ))
 }
 
 /// Parses `N` unsigned numbers separated by `separator`.

@@ -1,0 +1,173 @@
+//! The definition of an `#[index(..)]` as data, from which the query planner derives key ranges and sort orders.
+//!
+//! The functions here take and return the *field key* of a column: the ascending key bytes of the field, of its element
+//! for [`Entries::EachElement`], and in lower case for a [`lower`](IndexColumn::lower) column.
+
+use std::ops::Bound;
+
+use crate::filter::{Filter, Segment};
+use crate::key::range::Range;
+use crate::key::{ByteRange, ByteSource, CompositeKeyDecoder, append_field, descending};
+
+/// The first byte in the key of a `Some`.
+const SOME: u8 = 1;
+
+/// The columns, condition and reductions of an index.
+#[derive(Clone, Debug, PartialEq)]
+pub struct IndexDefinition {
+    /// The parts of the key. One column is the key itself, and several are a composite key.
+    pub columns: Vec<IndexColumn>,
+    /// The condition of a partial index. Other documents have no entry.
+    pub condition: Option<Filter>,
+    /// The parts of the value. One reduction is the value itself, and several are a tuple.
+    pub reductions: Vec<IndexReduction>,
+}
+
+/// One part of an index's key.
+#[derive(Clone, Debug, PartialEq)]
+pub struct IndexColumn {
+    /// The path of the field, in serde's names.
+    pub path: Vec<Segment>,
+    /// The entries that a document has.
+    pub entries: Entries,
+    /// Whether text is in [lower case](crate::key::lowercase).
+    pub lower: bool,
+    /// Whether the column sorts in descending order.
+    pub descending: bool,
+    /// The length in bytes of the stored column, if it is fixed.
+    pub length: Option<usize>,
+}
+
+/// The number of index entries that a field yields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Entries {
+    /// One entry.
+    One,
+    /// One for each distinct element of a list (a multikey index).
+    EachElement,
+    /// One for a `Some`, and none for a `None` (a sparse index). The field key is that of the `Option`.
+    IfSome,
+}
+
+/// One part of an index's value.
+#[derive(Clone, Debug, PartialEq)]
+pub struct IndexReduction {
+    /// The function.
+    pub kind: ReductionKind,
+    /// The path of the reduced field, in serde's names; empty for a count.
+    pub path: Vec<Segment>,
+}
+
+/// The built-in [reductions](super::reductions).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs)] // the variants are named after their types
+pub enum ReductionKind {
+    Count,
+    Sum,
+    Min,
+    Max,
+    Average,
+    First,
+    Last,
+}
+
+impl IndexDefinition {
+    /// Returns the half-open range of the index keys whose first columns have the field keys `leading`, and whose next
+    /// column, if there is one, lies within `next`. The bounds need not be valid keys. Returns `None` for an empty range.
+    #[must_use]
+    pub fn key_range(
+        &self,
+        leading: &[&[u8]],
+        next: (Bound<&[u8]>, Bound<&[u8]>),
+    ) -> Option<Range<Vec<u8>>> {
+        let (leading, next) = match leading {
+            [before @ .., last] if leading.len() == self.columns.len() => {
+                (before, (Bound::Included(*last), Bound::Included(*last)))
+            }
+            _ => (leading, next),
+        };
+        let column = self.columns.get(leading.len())?;
+        let range = column.stored_range(ByteRange::new(next));
+        if self.columns.len() == 1 {
+            return range.finish();
+        }
+        let mut prefix = Vec::new();
+        for (column, field) in self.columns.iter().zip(leading) {
+            append_field(&mut prefix, &column.stored(field)?, column.length);
+        }
+        range.after_prefix(&prefix, column.length).finish()
+    }
+
+    /// Returns the field keys in an index key, or in its leading columns. Returns `None` if it is malformed.
+    #[must_use]
+    pub fn split_key(&self, key: &[u8]) -> Option<Vec<Vec<u8>>> {
+        if let [only] = &self.columns[..] {
+            return Some(vec![only.field_key(key)?]);
+        }
+        let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(key));
+        let mut fields = Vec::with_capacity(self.columns.len());
+        for column in &self.columns {
+            if decoder.consumed() == key.len() && column.length != Some(0) {
+                break;
+            }
+            fields.push(column.field_key(&decoder.field(column.length).ok()?)?);
+        }
+        decoder.finish().is_ok().then_some(fields)
+    }
+}
+
+impl IndexColumn {
+    /// Returns the stored form of a field key, unless no entry can have it.
+    fn stored(&self, mut field: &[u8]) -> Option<Vec<u8>> {
+        if self.entries == Entries::IfSome {
+            field = field.strip_prefix(&[SOME])?;
+        }
+        if self.length.is_some_and(|length| length != field.len()) {
+            None
+        } else if self.descending {
+            Some(descending::encode(field, self.length))
+        } else {
+            Some(field.to_vec())
+        }
+    }
+
+    /// The inverse of [`stored`](Self::stored).
+    fn field_key(&self, stored: &[u8]) -> Option<Vec<u8>> {
+        let mut field = if self.descending {
+            descending::decode(stored, self.length).ok()?
+        } else {
+            stored.to_vec()
+        };
+        if self.entries == Entries::IfSome {
+            field.insert(0, SOME);
+        }
+        Some(field)
+    }
+
+    /// Converts a range of field keys to the range of their stored forms.
+    fn stored_range(&self, ByteRange { mut start, mut end }: ByteRange) -> ByteRange {
+        if self.entries == Entries::IfSome {
+            let content = |bound: Vec<u8>| match &bound[..] {
+                [] | [0, ..] => Some(Vec::new()),
+                [SOME, content @ ..] => Some(content.to_vec()),
+                _ => None,
+            };
+            (start, end) = (start.and_then(content), end.and_then(content));
+        }
+        if self.descending {
+            let mirror = |bound: Option<_>| bound.map_or_else(Vec::new, |bound| self.mirror(bound));
+            (start, end) = (Some(mirror(end)), Some(mirror(start)));
+        }
+        ByteRange { start, end }
+    }
+
+    /// Returns the bound below which a descending column stores exactly the keys from `bound` on.
+    fn mirror(&self, mut bound: Vec<u8>) -> Vec<u8> {
+        let length = self.length.unwrap_or(bound.len());
+        let is_included = bound.len() <= length;
+        bound.resize(length, 0);
+        let mut stored = descending::encode(&bound, self.length);
+        stored.extend(is_included.then_some(0));
+        stored
+    }
+}
