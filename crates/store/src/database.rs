@@ -319,6 +319,17 @@ impl Database {
         self.inner.files.bytes()
     }
 
+    /// Creates an anonymous temporary file, which is encrypted if the database is.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`].
+    pub fn spill_file(&self) -> Result<crate::SpillFile> {
+        self.inner
+            .files
+            .spill_file(self.inner.checkpointer.read_only)
+    }
+
     /// Returns whether the database is encrypted at rest.
     pub fn is_encrypted(&self) -> bool {
         self.inner.files.is_encrypted()

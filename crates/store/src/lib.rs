@@ -84,6 +84,7 @@ pub use self::database::Database;
 #[cfg(feature = "encryption")]
 pub use self::encryption::{DecryptError, MasterKeys, find_encrypted};
 pub use self::error::{Error, KeyGap};
+pub use self::files::SpillFile;
 pub use self::fs::{Backing, DiskFolder, Folder, MemoryFolder, OpenMode, write_secret};
 pub use self::histogram::{Durations, Histogram};
 pub use self::ids::{LogIndex, Scope, Sequence, TableId};

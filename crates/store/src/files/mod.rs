@@ -9,12 +9,14 @@
 mod damaged;
 mod encrypted;
 mod snapshot;
+mod spill;
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
+pub use self::spill::SpillFile;
 use crate::btree::{BTreeFile, FileInfo, was_closed};
 use crate::encryption::MasterKeys;
 use crate::error::{Error, Result};
@@ -31,6 +33,8 @@ pub(crate) const SNAPSHOT_FILE: &str = "data.redb.copy";
 /// A database that is being deleted.
 const DELETED_FILE: &str = "data.redb.deleted";
 
+/// A [`SpillFile`] that is being created. It is always empty.
+const SPILL_FILE: &str = "data.redb.spill";
 /// The buffer size for copying.
 const CHUNK_BYTES: usize = 16 << 10;
 
@@ -203,7 +207,7 @@ impl DatabaseFiles {
 
     /// Removes temporary files that cannot be resumed.
     pub(crate) fn remove_temp_files(&self) -> Result<()> {
-        for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE] {
+        for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE, SPILL_FILE] {
             self.remove_if_exists(leftover)?;
         }
         Ok(())

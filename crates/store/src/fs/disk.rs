@@ -1,6 +1,7 @@
 //! The implementation of the storage engine's virtual file system on the operating system's real files.
 
 use std::fs::{self, File, OpenOptions};
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -136,6 +137,20 @@ pub fn write_secret<E: From<io::Error>>(
     file.sync_all()?;
     fs::rename(&new, path)?;
     Ok(sync_parent(path)?)
+}
+
+/// Creates a file in `folder` that only its owner can open, and unlinks it.
+pub(crate) fn anonymous_file(folder: &Path) -> io::Result<Arc<dyn Backing>> {
+    let path = folder.join(format!("bonsaidb-{:x}", RandomState::new().hash_one(())));
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).create_new(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    let file = options.open(&path)?;
+    fs::remove_file(path)?;
+    #[cfg(not(unix))]
+    let file = std::sync::Mutex::new(file);
+    Ok(Arc::new(DiskFile(file)))
 }
 
 fn sync_parent(path: &Path) -> io::Result<()> {

@@ -15,6 +15,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub(crate) use self::disk::anonymous_file;
 pub use self::disk::{DiskFolder, write_secret};
 pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;

@@ -22,9 +22,9 @@ const CACHE_SHARE_MIN: usize = 16;
 #[derive(Debug)]
 pub struct MemoryBudget {
     bytes: usize,
-    reserved: [AtomicUsize; 4],
+    reserved: [AtomicUsize; 5],
     /// The most that was reserved for each purpose, up to a quarter of the budget.
-    peaks: [AtomicUsize; 4],
+    peaks: [AtomicUsize; 5],
     pub(crate) cache: PageCache,
 }
 
@@ -39,6 +39,8 @@ pub enum Usage {
     Entries,
     /// The upper levels of the trees of files.
     Branches,
+    /// The sort buffers and groups of queries.
+    Queries,
 }
 
 impl MemoryBudget {

@@ -1,0 +1,103 @@
+//! Spill files: anonymous temporary files for the runs of an external sort.
+//!
+//! 1. A file is unlinked before its first write, so a crash leaves no data behind.
+//! 2. The file of an encrypted database is encrypted, with a key of its own.
+//! 3. A read-only store writes nothing to its folder, and uses the temporary folder of the system.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::{DatabaseFiles, SPILL_FILE};
+use crate::error::{Error, Result};
+use crate::fs::{Backing, OpenMode, anonymous_file};
+use crate::sync::lock;
+
+/// The size of a block's header: its length and its CRC-32, little-endian.
+const HEADER_BYTES: usize = 8 + 4;
+
+/// An append-only sequence of checksummed blocks. Dropping it frees its space.
+#[derive(Debug)]
+pub struct SpillFile {
+    file: Arc<dyn Backing>,
+    /// The path to show in messages.
+    path: PathBuf,
+    end: u64,
+}
+
+impl SpillFile {
+    /// Returns the offset of the next block.
+    pub const fn end(&self) -> u64 {
+        self.end
+    }
+
+    /// Appends a block.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`].
+    pub fn append(&mut self, block: &[u8]) -> Result<()> {
+        let (length, checksum) = (block.len() as u64, crc32fast::hash(block));
+        let bytes = [&length.to_le_bytes()[..], &checksum.to_le_bytes(), block].concat();
+        let written = self.file.write(self.end, &bytes);
+        written.map_err(|source| self.error("write", source))?;
+        self.end += bytes.len() as u64;
+        Ok(())
+    }
+
+    /// Replaces `block` by the one at `offset`, and returns the offset of the next.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`], also if the block does not match its checksum.
+    pub fn read(&self, offset: u64, block: &mut Vec<u8>) -> Result<u64> {
+        self.read_checked(offset, block)
+            .map_err(|source| self.error("read", source))
+    }
+
+    fn read_checked(&self, offset: u64, block: &mut Vec<u8>) -> io::Result<u64> {
+        let mut header = [0; HEADER_BYTES];
+        self.file.read(offset, &mut header)?;
+        let [length @ .., _, _, _, _] = header;
+        let length = u64::from_le_bytes(length).min(self.end);
+        block.resize(usize::try_from(length).map_err(io::Error::other)?, 0);
+        let start = offset + HEADER_BYTES as u64;
+        self.file.read(start, block)?;
+        if !header.ends_with(&crc32fast::hash(block).to_le_bytes()) {
+            return Err(io::Error::other("a block does not match its checksum"));
+        }
+        Ok(start + length)
+    }
+
+    fn error(&self, action: &'static str, source: io::Error) -> Error {
+        let path = self.path.clone();
+        Error::Io {
+            action,
+            path,
+            source,
+        }
+    }
+}
+
+impl DatabaseFiles {
+    pub(crate) fn spill_file(&self, read_only: bool) -> Result<SpillFile> {
+        let name = self.path(SPILL_FILE);
+        let (file, path) = if read_only && self.folder.is_durable() {
+            let folder = std::env::temp_dir();
+            (anonymous_file(&folder), folder)
+        } else {
+            // The lock reserves the name.
+            let _reserved = lock(&self.is_deleted);
+            let file = self.folder.open(&name, OpenMode::Create);
+            let file = file.and_then(|file| self.folder.remove(&name).map(|()| file));
+            (file, self.folder.locate(&self.database))
+        };
+        let file = file.map_err(|source| Error::Io {
+            action: "create a temporary file in",
+            path: path.clone(),
+            source,
+        })?;
+        let file = self.init_encryption(&name, file, self.is_encrypted())?;
+        Ok(SpillFile { file, path, end: 0 })
+    }
+}
