@@ -35,6 +35,7 @@ mod debug_fields;
 pub mod document;
 mod error;
 pub mod filter;
+pub mod find;
 pub mod handle;
 #[doc(hidden)]
 pub mod hex;
@@ -57,6 +58,7 @@ pub mod request;
 pub mod schema;
 pub mod serialization;
 mod setters;
+mod statement;
 pub mod transaction;
 mod untyped_key;
 mod view_macros;

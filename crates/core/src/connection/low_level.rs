@@ -19,6 +19,7 @@ use crate::document::{
     CollectionDocument, CollectionHeader, Document, DocumentId, HasHeader, Header, OwnedDocument,
 };
 use crate::key::KeyEncoding;
+use crate::request::{Request, Response};
 use crate::schema::view::map::{
     MappedDocuments, MappedSerializedDocuments, MappedSerializedValue, MappedValue, Serialized,
     ViewMappings, decoded_value,
@@ -234,6 +235,15 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// The errors of the list or query. They may come with the first page.
     async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>> {
         unpaged::read_unpaged_async(self, selection).await
+    }
+
+    /// Executes a request. Queries by filter are built on this, so a wrapper must forward it to support them.
+    #[doc(hidden)]
+    async fn execute_request(&self, request: Request) -> Result<Response> {
+        Err(Error::unsupported(format_args!(
+            "this connection does not support `{}`: its type must forward `execute_request`",
+            request.name()
+        )))
     }
 
     /// Stores `contents` as a new document of `C`; without an `id` the next free one is assigned.

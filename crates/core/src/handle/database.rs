@@ -14,7 +14,7 @@ use crate::connection::{
 use crate::document::{DocumentId, Header, OwnedDocument};
 use crate::keyvalue::{AppliedWithKeys, KeyOperation, KeyRange, KeyTransaction, KeyValue, Output};
 use crate::pubsub::{PubSub, Subscriber};
-use crate::request::{CompactionTarget, PAGE_BYTES, Request, Service};
+use crate::request::{CompactionTarget, PAGE_BYTES, Request, Response, Service};
 use crate::schema::view::map::{MappedSerializedDocuments, MappedSerializedValue, Serialized};
 use crate::schema::{CollectionName, ViewName};
 use crate::transaction::{Executed, OperationResult, Transaction};
@@ -182,6 +182,10 @@ impl<S: AsyncService + HasSchema + HasSession> AsyncLowLevelConnection for S {
     async fn compact_collection_by_name(&self, collection: CollectionName) -> Result<()> {
         let request = Request::Compact(CompactionTarget::Collection(collection));
         self.call(request).await?.try_into()
+    }
+
+    async fn execute_request(&self, request: Request) -> Result<Response> {
+        self.call(request).await
     }
 
     async fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn AsyncPages>> {
