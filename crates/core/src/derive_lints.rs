@@ -37,6 +37,17 @@ pub trait IsListed {
 
 impl<T: View<Collection: ListsView<T>>> IsListed for &&Probe<T> {}
 
+/// Selected for a reference whose field lacks `#[references]`.
+pub trait IsUndeclaredReference {
+    /// Warns.
+    #[deprecated(
+        note = "the database does not check this reference: add `#[references(on_delete = restrict)]`, `cascade` or `clear`, or `#[references(unchecked)]`"
+    )]
+    fn check(&self) {}
+}
+
+impl<T: crate::schema::Reference> IsUndeclaredReference for &&Probe<T> {}
+
 /// The fallback for all other types.
 pub trait Fallback {
     /// Passes without a warning.

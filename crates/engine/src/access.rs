@@ -16,7 +16,7 @@ use crate::cursor::{distinct, documents};
 use crate::database::Engine;
 use crate::limits::{Budget, PageCapacity};
 use crate::sync::WaitPolicy;
-use crate::views::Reads;
+use crate::views::{Expired, Reads};
 use crate::write::{PendingWrite, Write};
 use crate::{Cursor, Error, Fold, Result, transactions};
 
@@ -94,14 +94,12 @@ impl<'a> Access<'a> {
             | Request::KeyExpiration(..) => self.submit_kv(&mut request)?.wait()?,
             Request::ListKeys(range) => kv.list(&range)?.into(),
             Request::Get(collection, id) => self.get(&collection, &id)?.into(),
-            Request::GetMultiple(collection, ids) => {
-                documents(engine, &engine.store.snapshot()?, &collection)?
-                    .get_multiple(&ids, self.policy.response_budget())?
-                    .into()
-            }
+            Request::GetMultiple(collection, ids) => self.get_multiple(&collection, ids)?.into(),
             Request::Count(collection, ids) => {
                 let snapshot = engine.store.snapshot()?;
-                Response::Number(documents(engine, &snapshot, &collection)?.count(&ids)?)
+                let documents = documents(engine, &snapshot, &collection)?;
+                let hidden = Expired::hidden(documents.collection, &snapshot)?;
+                Response::Number(documents.count(&ids, hidden.as_ref())?)
             }
             Request::Select(selection) => self.select(selection)?.into(),
             Request::Reduce(query) => Response::Reduced(self.reduce(query)?.into()),
@@ -141,7 +139,23 @@ impl<'a> Access<'a> {
         collection: &CollectionName,
         id: &DocumentId,
     ) -> Result<Option<OwnedDocument>> {
-        documents(self.engine, &self.engine.store.snapshot()?, collection)?.get(id)
+        let snapshot = self.engine.store.snapshot()?;
+        let documents = documents(self.engine, &snapshot, collection)?;
+        if Expired::is_expired(documents.collection, &snapshot, id)? {
+            return Ok(None);
+        }
+        documents.get(id)
+    }
+
+    fn get_multiple(
+        &self,
+        collection: &CollectionName,
+        ids: Vec<DocumentId>,
+    ) -> Result<Vec<OwnedDocument>> {
+        let snapshot = self.engine.store.snapshot()?;
+        let documents = documents(self.engine, &snapshot, collection)?;
+        let ids = Expired::remove_from(ids, documents.collection, &snapshot)?;
+        documents.get_multiple(&ids, self.policy.response_budget())
     }
 
     /// Reads a whole selection.
@@ -226,7 +240,7 @@ impl<'a> Access<'a> {
     fn select_deletions(&self, query: &ViewQuery) -> Result<(Vec<DocumentId>, Snapshot)> {
         let view = self.engine.view(&query.view)?;
         view.with_snapshot(self.engine, query, Reads::Mappings, |snapshot| {
-            let selected = view.select_query(&snapshot.index, query)?;
+            let selected = view.select_query(self.engine, snapshot, query)?;
             let ids = distinct(view.sources(&snapshot.index, selected)?);
             self.policy.check_deletions(&view.name.collection, &ids)?;
             Ok((ids, snapshot.documents.clone()))

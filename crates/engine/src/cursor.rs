@@ -18,7 +18,7 @@ use crate::database::Engine;
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{Documents, List};
 use crate::limits::PageCapacity;
-use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
+use crate::views::{Expired, Query, Reads, ViewIndex, ViewSnapshot};
 
 /// The unread part of a selection.
 pub struct Cursor(Option<Source>);
@@ -40,9 +40,9 @@ impl Cursor {
                 limit,
                 with_contents,
             } => {
-                engine.collection(&collection)?;
-                let list = List::new(ids, order, limit);
-                Source::Collection(collection, engine.store.snapshot()?, list, with_contents)
+                let (mut list, snapshot) = (List::new(ids, order, limit), engine.store.snapshot()?);
+                list.hidden = Expired::hidden(engine.collection(&collection)?, &snapshot)?;
+                Source::Collection(collection, snapshot, list, with_contents)
             }
             Selection::Mappings {
                 query,
@@ -51,7 +51,7 @@ impl Cursor {
                 let reads = reads(with_documents);
                 let view = engine.view(&query.view)?;
                 let snapshot = view.with_snapshot(engine, &query, reads, |now| Ok(now.clone()))?;
-                let query = view.select_query(&snapshot.index, &query)?;
+                let query = view.select_query(engine, &snapshot, &query)?;
                 Source::View(Arc::clone(view), snapshot, query, with_documents)
             }
         })))
@@ -72,7 +72,7 @@ impl Cursor {
         };
         let (view, mut page) = (engine.view(&query.view)?, Page::default());
         view.with_snapshot(engine, query, reads(with_documents), |snapshot| {
-            let query = &mut view.select_query(&snapshot.index, query)?;
+            let query = &mut view.select_query(engine, snapshot, query)?;
             if with_documents {
                 page = mappings_with_documents(engine, view, snapshot, query, &mut capacity)?;
             } else {

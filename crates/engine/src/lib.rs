@@ -11,6 +11,7 @@
 #![allow(rustdoc::private_intra_doc_links)]
 
 mod access;
+mod alarm;
 pub mod changeset;
 pub mod compression;
 mod context;

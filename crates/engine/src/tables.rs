@@ -77,6 +77,14 @@ pub fn read_row(snapshot: &Snapshot, table: &str, key: &[u8]) -> Result<Option<V
     Ok(table.map_or(Ok(None), |table| snapshot.get(table, key))?)
 }
 
+/// Whether a table has a row with this key, even a damaged one.
+pub fn has_row(reader: &dyn Read, table: TableId, key: &[u8]) -> Result<bool> {
+    match reader.visit_value(table, key, &mut |_| {}) {
+        Err(store::Error::Damaged { .. }) => Ok(true),
+        found => Ok(found?),
+    }
+}
+
 /// Whether a table is not empty.
 pub fn has_rows(reader: &impl Read, table: TableId) -> Result<bool> {
     has_rows_from(reader, table, &[])

@@ -139,6 +139,8 @@ const fn classify(error: &Error) -> (u16, &'static str) {
         Error::UserNotFound => (404, "user-not-found"),
         Error::DocumentConflict(..) => (409, "document-conflict"),
         Error::UniqueKeyViolation { .. } => (409, "unique-key-violation"),
+        Error::ReferenceNotFound(_) => (409, "reference-not-found"),
+        Error::DocumentReferenced(_) => (409, "document-referenced"),
         Error::IncompleteView(_) => (409, "incomplete-view"),
         Error::DatabaseNameAlreadyTaken(_) => (409, "database-name-already-taken"),
         Error::SchemaMismatch { .. } => (409, "schema-mismatch"),

@@ -19,6 +19,8 @@ mod building_views;
 #[cfg(feature = "full")]
 mod compression;
 #[cfg(feature = "full")]
+mod constraints;
+#[cfg(feature = "full")]
 mod damage;
 #[cfg(feature = "full")]
 mod damaged_documents;

@@ -165,7 +165,19 @@ mod tests {
             Error::Internal(text()),
             Error::TooManyLogins,
             Error::damaged(text()),
+            Error::ReferenceNotFound(reference()),
+            Error::DocumentReferenced(reference()),
         ]
+    }
+
+    fn reference() -> Box<bonsaidb_core::BrokenReference> {
+        Box::new(bonsaidb_core::BrokenReference {
+            collection: "private.bugs".parse().unwrap(),
+            id: None,
+            field: "team".to_owned(),
+            target: "private.teams".parse().unwrap(),
+            target_id: Some(DocumentId::from_u64(7)),
+        })
     }
 
     #[test]

@@ -3,10 +3,16 @@
 mod collection;
 mod conflicts;
 mod erased_view;
+mod expiry;
+mod foreign_key;
+mod implicit_index;
 pub mod index;
 mod json_codec;
 mod mapped_documents;
 pub mod reductions;
+mod reference;
+#[doc(hidden)]
+pub mod reference_field;
 mod schema;
 mod schematic;
 mod summary;
@@ -18,6 +24,7 @@ mod view_error;
 
 pub use collection::{Collection, Decode, DefaultSerialization};
 pub use erased_view::Serialized;
+pub use expiry::ExpiryTime;
 #[cfg(feature = "json")]
 pub(crate) use json_codec::ContentsSlot;
 #[cfg(feature = "json")]
@@ -26,6 +33,7 @@ pub use json_codec::JsonDocuments;
 pub use mapped_documents::{
     MappedDocument, MappedDocuments, MappedDocumentsIter, ViewMapping, ViewMappings,
 };
+pub use reference::Ref;
 pub use schema::Schema;
 pub use schematic::{DescribedCollection, HasSchema, NextId, Schematic};
 pub use summary::{CollectionSummary, Database, SchemaSummary, ViewSummary};

@@ -4,6 +4,7 @@ use std::any::TypeId;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 
+use crate::catalog::foreign_key::ForeignKey;
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
 use crate::key::{Key, KeyDescription, KeyEncoding, KeyLayout, NextValueError};
@@ -23,6 +24,7 @@ pub struct Schematic {
     /// may define views of another.
     views_by_collection: BTreeMap<CollectionName, Vec<ViewName>>,
     upgrades: Vec<BeginUpgrade>,
+    foreign_keys: Vec<ForeignKey>,
 }
 
 #[derive(Clone)]
@@ -58,7 +60,8 @@ impl Schematic {
     ///
     /// # Errors
     ///
-    /// [`Error::CollectionAlreadyDefined`], [`Error::ViewAlreadyRegistered`].
+    /// [`Error::CollectionAlreadyDefined`], [`Error::ViewAlreadyRegistered`], [`Error::InvalidRequest`] for a field with
+    /// `#[references]` whose target is missing, or that restricts an expiry.
     pub fn from_schema<S: Schema + ?Sized>() -> Result<Self> {
         Self::build(S::schema_name(), S::define_collections)
     }
@@ -66,6 +69,7 @@ impl Schematic {
     fn build(name: SchemaName, define: fn(&mut Self) -> Result<()>) -> Result<Self> {
         let mut schematic = Self::empty(name);
         define(&mut schematic)?;
+        schematic.check_foreign_keys()?;
         Ok(schematic)
     }
 
@@ -104,7 +108,7 @@ impl Schematic {
         schematic
     }
 
-    /// Returns the same collections, without views.
+    /// Returns the same collections, without views, expiry and foreign keys.
     #[doc(hidden)]
     #[must_use]
     pub fn without_views(&self) -> Self {
@@ -167,12 +171,29 @@ impl Schematic {
     /// Adds the erased form of the view with the type `type_id`.
     pub(crate) fn add_view(&mut self, type_id: TypeId, view: Box<dyn Serialized>) -> Result<()> {
         let name = view.view_name();
+        super::expiry::check_not_reserved(&name)?;
+        self.add_untyped_view(view)?;
+        self.view_types.insert(type_id, name);
+        Ok(())
+    }
+
+    pub(super) fn add_untyped_view(&mut self, view: Box<dyn Serialized>) -> Result<()> {
+        let name = view.view_name();
         if self.views.contains_key(&name) {
             return Err(Error::ViewAlreadyRegistered(name));
         }
-        self.view_types.insert(type_id, name);
         self.insert_view(view);
         Ok(())
+    }
+
+    pub(super) fn add_foreign_key(&mut self, key: ForeignKey) {
+        self.foreign_keys.push(key);
+    }
+
+    /// Returns the fields with `#[references]` of all collections.
+    #[doc(hidden)]
+    pub fn foreign_keys(&self) -> &[ForeignKey] {
+        &self.foreign_keys
     }
 
     fn insert_view(&mut self, view: Box<dyn Serialized>) {
@@ -191,6 +212,7 @@ impl Schematic {
             views: BTreeMap::new(),
             views_by_collection: BTreeMap::new(),
             upgrades: Vec::new(),
+            foreign_keys: Vec::new(),
         }
     }
 

@@ -264,3 +264,9 @@ where
 }
 
 impl<C: SerializedCollection> Eq for CollectionDocument<C> where C::Contents: Eq {}
+
+impl<C: SerializedCollection> From<&CollectionDocument<C>> for crate::catalog::Ref<C> {
+    fn from(document: &CollectionDocument<C>) -> Self {
+        Self::new(document.header.id.clone())
+    }
+}

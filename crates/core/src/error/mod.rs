@@ -1,5 +1,6 @@
 //! The error type of all connections. `docs/reference/errors.md` lists its messages.
 
+mod broken_reference;
 #[doc(hidden)]
 pub mod display;
 mod incomplete_view;
@@ -9,6 +10,7 @@ use std::fmt::Display;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::broken_reference::BrokenReference;
 pub use self::incomplete_view::IncompleteView;
 pub use self::insert::InsertError;
 use crate::actionable::PermissionDenied;
@@ -215,6 +217,14 @@ pub enum Error {
         /// The file, database or document at fault, and the remedy.
         message: String,
     },
+    /// A write refers to a document that does not exist at the end of its transaction.
+    #[error("{0}, which does not exist: store that document first, or in the same transaction")]
+    ReferenceNotFound(Box<BrokenReference>),
+    /// A transaction deletes a document that a field with `on_delete = restrict` still refers to.
+    #[error(
+        "{0}, which therefore cannot be deleted: remove the reference first, or in the same transaction"
+    )]
+    DocumentReferenced(Box<BrokenReference>),
 }
 
 /// The class of an [`Error::Storage`].
@@ -344,6 +354,8 @@ impl Error {
             Self::Internal(..) => 40,
             Self::TooManyLogins => 41,
             Self::Storage { .. } => 42,
+            Self::ReferenceNotFound(..) => 43,
+            Self::DocumentReferenced(..) => 44,
         }
     }
 

@@ -13,12 +13,15 @@ pub mod view;
 
 #[cfg(feature = "async")]
 pub use self::{entry::AsyncEntry, list::AsyncList, migration::AsyncMigration};
+#[doc(hidden)]
+pub use crate::catalog::reference_field;
 pub use crate::catalog::{
     Collection, CollectionSummary, DefaultSerialization, Schema, SchemaSummary, Schematic, View,
     ViewSummary, index, reductions, versions,
 };
 #[doc(hidden)]
 pub use crate::catalog::{DescribedCollection, NextId, upgrade};
+pub use crate::catalog::{ExpiryTime, Ref, reference_field::Reference};
 pub use crate::error::InsertError;
 pub use crate::mapping::{Map, MappedValue};
 pub use crate::names::{

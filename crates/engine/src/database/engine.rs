@@ -171,7 +171,9 @@ impl Engine {
             commits.notify();
             on_commit();
         });
-        self.key_value.start()
+        self.key_value.start()?;
+        super::sweeper::start(self);
+        Ok(())
     }
 
     /// Returns a view. Fails if the schema lacks it, or it is unavailable on this replica.
@@ -222,6 +224,8 @@ impl Engine {
         // The successor of an outdated engine starts its own.
         if self.replica.set_migrated(remote_writes) && !self.is_outdated() {
             self.housekeeper.start();
+            // Other leaders may have stored documents that expire.
+            self.writer.expiry_alarm.request(std::time::Duration::ZERO);
         }
     }
 

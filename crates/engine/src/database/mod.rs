@@ -7,6 +7,7 @@ pub mod follower;
 pub mod kinds;
 pub mod recovery_marker;
 mod schema;
+mod sweeper;
 mod table_setup;
 #[cfg(test)]
 mod tests;

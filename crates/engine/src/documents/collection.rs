@@ -3,6 +3,7 @@
 
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::document::KeyId;
@@ -91,6 +92,8 @@ pub struct Collection {
     pub(crate) ids: IdAllocator,
     /// Finds the natural id in contents, if the collection has one.
     natural_id: Option<Decode>,
+    /// Set when the indexes open, if the documents expire.
+    pub(crate) expiry: OnceLock<Arc<super::ExpiryIndex>>,
 }
 
 impl Collection {
@@ -122,6 +125,7 @@ impl Collection {
                 .cloned()
                 .unwrap_or(KeyId::None),
             last_change: AtomicU64::new(0),
+            expiry: OnceLock::new(),
             greatest_id_key,
             gap_key,
             free_id_key,

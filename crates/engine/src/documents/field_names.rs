@@ -45,7 +45,7 @@ impl FieldNames {
     }
 
     /// Reads the longer of the copies that are intact.
-    fn load(&self, reader: &impl Read) -> Result<Dictionary> {
+    fn load(&self, reader: &(impl Read + ?Sized)) -> Result<Dictionary> {
         let (mut longest, mut damage) = (None, None);
         for table in &self.tables {
             match reader.get(*table, &self.key) {
@@ -70,7 +70,7 @@ impl FieldNames {
     #[inline]
     pub fn restore(
         &self,
-        reader: &impl Read,
+        reader: &(impl Read + ?Sized),
         stripped: &[u8],
         length: usize,
         contents: &mut Vec<u8>,

@@ -3,6 +3,7 @@
 pub mod changes;
 mod collection;
 mod convert;
+mod expiry_index;
 mod field_names;
 mod free_ids;
 mod id_allocator;
@@ -13,8 +14,9 @@ pub(crate) mod packing;
 mod read;
 
 pub use collection::{Collection, update};
+pub(crate) use expiry_index::ExpiryIndex;
 pub use id_allocator::IdFilter;
 pub(crate) use ids::IdAssigner;
 pub use packed::{push_revision, split_revision};
 pub use packing::Packing;
-pub use read::{Documents, List, direction, lost};
+pub use read::{Documents, Hidden, List, direction, lost};

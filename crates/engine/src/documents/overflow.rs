@@ -69,7 +69,7 @@ pub(crate) fn replace(
 
 /// Whether all pieces of contents of a known length exist and are readable.
 pub(crate) fn is_intact(
-    reader: &impl Read,
+    reader: &(impl Read + ?Sized),
     table: TableId,
     id: &[u8],
     length: usize,
@@ -83,7 +83,11 @@ pub(crate) fn is_intact(
 }
 
 /// Returns an upper bound of the length of contents, from their pieces alone.
-pub(crate) fn length_of_pieces(reader: &impl Read, table: TableId, id: &[u8]) -> Result<usize> {
+pub(crate) fn length_of_pieces(
+    reader: &(impl Read + ?Sized),
+    table: TableId,
+    id: &[u8],
+) -> Result<usize> {
     let mut count = 0;
     while !matches!(find(reader, table, id, count)?, Piece::Missing) {
         count += 1;
@@ -97,7 +101,7 @@ enum Piece {
     Missing,
 }
 
-fn find(reader: &impl Read, table: TableId, id: &[u8], number: usize) -> Result<Piece> {
+fn find(reader: &(impl Read + ?Sized), table: TableId, id: &[u8], number: usize) -> Result<Piece> {
     match reader.visit_value(table, &key(id, number), &mut |_| ()) {
         Ok(true) => Ok(Piece::Intact),
         Ok(false) => Ok(Piece::Missing),
@@ -108,7 +112,7 @@ fn find(reader: &impl Read, table: TableId, id: &[u8], number: usize) -> Result<
 
 /// Reads contents that [`encode`] has split.
 pub(crate) fn read(
-    reader: &impl Read,
+    reader: &(impl Read + ?Sized),
     table: TableId,
     id: &[u8],
     encodings: u8,

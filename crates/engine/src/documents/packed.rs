@@ -184,7 +184,7 @@ pub fn header(bytes: &[u8], id: DocumentId) -> Result<Header> {
 
 /// Decodes a document row.
 pub fn document(
-    reader: &impl Read,
+    reader: &(impl Read + ?Sized),
     packing: &Packing,
     bytes: &[u8],
     id: DocumentId,
@@ -200,7 +200,7 @@ pub fn document(
 /// Appends the contents of a stored document, and returns its header.
 #[inline]
 pub(crate) fn append_contents(
-    reader: &impl Read,
+    reader: &(impl Read + ?Sized),
     packing: &Packing,
     bytes: &[u8],
     id: DocumentId,

@@ -24,14 +24,18 @@ pub struct Documents<'a, R> {
 }
 
 /// The cursor of a range scan: the documents that remain to be read.
-#[derive(Debug)]
 pub struct List {
     ids: Range<DocumentId>,
     order: Sort,
     limit: usize,
     /// Whether a damaged page fails the scan, instead of appearing as one damaged document.
     pub fails_at_damaged_pages: bool,
+    /// The documents to omit.
+    pub hidden: Option<Hidden>,
 }
+
+/// A predicate that selects the ids of documents which a scan must omit.
+pub type Hidden = Box<dyn Fn(&[u8]) -> Result<bool> + Send + Sync>;
 
 impl List {
     /// Starts a scan of at most `limit` documents.
@@ -42,6 +46,7 @@ impl List {
             order,
             limit,
             fails_at_damaged_pages: false,
+            hidden: None,
         }
     }
 
@@ -176,7 +181,7 @@ impl<R: Read> Documents<'_, R> {
     }
 
     /// Counts the documents in a range of ids. O(n).
-    pub fn count(&self, ids: &Range<DocumentId>) -> Result<u64> {
+    pub fn count(&self, ids: &Range<DocumentId>, hidden: Option<&Hidden>) -> Result<u64> {
         if self.collection.documents == ABSENT {
             return Ok(0);
         }
@@ -185,8 +190,8 @@ impl<R: Read> Documents<'_, R> {
             .reader
             .range(documents, bounds(ids), Direction::Ascending)?;
         let mut count = 0;
-        entries.visit(|_, _| {
-            count += 1;
+        entries.visit(|id, _| {
+            count += u64::from(!hidden.map_or(Ok(false), |hidden| hidden(id))?);
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
         Ok(count)
@@ -215,6 +220,12 @@ impl<R: Read> Documents<'_, R> {
         }
         let (mut found, mut next) = (0, None);
         entries.visit_all(|key, bytes| {
+            if let Some(hidden) = &list.hidden
+                && !matches!(bytes, Err(store::Error::DamagedPage { .. }))
+                && hidden(key)?
+            {
+                return Ok(ControlFlow::Continue(()));
+            }
             let taken = bytes
                 .as_ref()
                 .ok()

@@ -61,6 +61,22 @@ impl<'a> EagerUpdates<'a> {
         Ok(())
     }
 
+    /// Returns the documents that hold the unique keys which this transaction emits.
+    pub fn key_holders(&self, plan: &Plan<'_>) -> Result<Vec<DocumentId>> {
+        let mut holders = Vec::new();
+        for (view, mapped) in self.views.iter().zip(&self.unique) {
+            for (id, emissions) in mapped {
+                for key in emissions.keys() {
+                    let entry = view.layout.entry_key(key, id);
+                    let stored = plan.get(view.tables()?.entries, &entry)?;
+                    let holder = stored.and_then(|stored| view.layout.source(&entry, &stored));
+                    holders.extend(holder.map(|holder| holder.id).filter(|holder| holder != id));
+                }
+            }
+        }
+        Ok(holders)
+    }
+
     /// Plans the unique views, after the last operation of the transaction.
     #[inline]
     pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
@@ -88,6 +104,7 @@ pub fn build_eager_views<'a>(
         return Ok(Vec::new());
     }
     crate::sort::sort_by(&mut views, |a, b| a.name.cmp(&b.name));
+    views.dedup_by(|a, b| a.name == b.name);
     loop {
         for view in &views {
             match view.build(context) {

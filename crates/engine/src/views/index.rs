@@ -39,6 +39,8 @@ pub struct ViewIndex {
     /// The key layout of the entries.
     pub layout: Layout,
     pub(crate) kind: ViewKind,
+    /// Whether the documents of the collection expire.
+    pub(super) has_expiry: bool,
     /// The document table; valid only for eager views. A replica may open a lazy view before that table exists.
     pub(super) documents: TableId,
     /// The compression of new values.
@@ -127,6 +129,7 @@ impl ViewIndex {
         collection: &Collection,
         tables: Option<Tables>,
         is_new: bool,
+        has_expiry: bool,
     ) -> Self {
         let policy = view.update_policy();
         let name = view.view_name();
@@ -138,6 +141,7 @@ impl ViewIndex {
             policy,
             layout: Layout::of(policy),
             kind: view.kind(),
+            has_expiry,
             documents: collection.documents,
             compression: collection.packing.compression,
             encryption_key: collection.encryption_key.clone(),

@@ -70,7 +70,13 @@ impl IndexKind for MapReduce {
                 }
                 _ => None,
             };
-            let index = ViewIndex::new(view, states, collection, tables, is_new);
+            let expiry = schematic.expiry_index(&name.collection);
+            let index = ViewIndex::new(view, states, collection, tables, is_new, expiry.is_some());
+            if expiry.is_some_and(|expiry| expiry.view_name() == name) {
+                collection
+                    .expiry
+                    .get_or_init(|| Arc::new(index.as_expiry_index(context, snapshot)));
+            }
             views.insert(name, Arc::new(index) as _);
         }
         Ok(views.into_values().collect())

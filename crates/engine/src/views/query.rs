@@ -15,7 +15,7 @@ use bonsaidb_store::{Read, Snapshot, TableId};
 use crate::context::Context;
 use crate::documents::packed::REVISION_BYTES;
 use crate::documents::packed::UNKNOWN;
-use crate::documents::{Documents, changes, direction};
+use crate::documents::{Documents, Hidden, changes, direction};
 use crate::limits::{Budget, PageCapacity};
 use crate::tables::continue_if;
 use crate::views::ViewIndex;
@@ -29,7 +29,6 @@ use crate::{Error, Result};
 const SEARCHED_CHANGES_MAX: usize = 4_096;
 
 /// The cursor of a view query: the entries that remain to be read.
-#[derive(Debug)]
 pub struct Query {
     entries: TableId,
     /// In the order in which they are read.
@@ -40,6 +39,8 @@ pub struct Query {
     is_point_lookup: bool,
     /// The entry at which a continued query resumes, and the number of its mappings to skip.
     resume_at: Option<(Vec<u8>, u32)>,
+    /// The documents whose mappings are omitted.
+    hidden: Option<Hidden>,
 }
 
 impl Query {
@@ -107,12 +108,26 @@ impl ViewIndex {
             limit: limit.map_or(usize::MAX, |limit| limit as usize),
             is_point_lookup: is_of_keys && self.layout == Layout::Unique,
             resume_at: None,
+            hidden: None,
         })
     }
 
-    /// Selects the entries of a query with all its options.
-    pub fn select_query(&self, index: &Snapshot, query: &ViewQuery) -> Result<Query> {
-        let mut selected = self.select(index, query.key.as_ref(), query.order, query.limit)?;
+    /// Selects the entries of a query with all its options, without those of expired documents.
+    pub fn select_query(
+        &self,
+        context: &Context,
+        snapshot: &ViewSnapshot,
+        query: &ViewQuery,
+    ) -> Result<Query> {
+        let mut selected = self.select(
+            &snapshot.index,
+            query.key.as_ref(),
+            query.order,
+            query.limit,
+        )?;
+        if let Some(expired) = self.expired(context, snapshot)? {
+            selected.hidden = Some(expired.bind(snapshot.documents.clone()));
+        }
         if let Some(Position { key, id, taken }) = &query.after {
             selected.begin_after(self.layout.entry_key(key, id), *taken);
         }
@@ -272,6 +287,11 @@ impl ViewIndex {
                 .map_or(0, |(_, taken)| *taken);
             self.layout
                 .decode(&self.name, (key, value), order, |mapping| {
+                    if let Some(hidden) = &query.hidden
+                        && hidden(&mapping.source.id)?
+                    {
+                        return Ok(ControlFlow::Continue(()));
+                    }
                     if skipped == 0 {
                         return each(mapping);
                     }

@@ -13,7 +13,7 @@ use bonsaidb_store as store;
 use crate::context::Context;
 use crate::user_code;
 use crate::views::reduce_tree::{Reader, RereduceChecks, TreeMaintainer};
-use crate::views::{Reads, ViewIndex};
+use crate::views::{Expired, Reads, ViewIndex, ViewSnapshot};
 use crate::{Error, Result};
 
 /// A query on a reduce tree.
@@ -55,17 +55,17 @@ impl<'a> Reduction<'a> {
     /// Runs a query on the tree. The first one after opening discards a tree that another reduce function built.
     pub fn run_query<T>(&self, request: &ViewQuery, query: &TreeQuery<'_, T>) -> Result<T> {
         let is_checked = &self.index.reduce_state.is_reduce_checked;
-        let checked = |reader: &Reader<'_>| {
+        let checked = |reader: &Reader<'_>, snapshot: &ViewSnapshot| {
             if reader.has_reduce_tree() && !is_checked.load(Ordering::Acquire) {
                 if !reader.matches_function()? {
                     return Ok(None);
                 }
                 is_checked.store(true, Ordering::Release);
             }
-            query(reader).map(Some)
+            self.query_unexpired(reader, snapshot, query).map(Some)
         };
         loop {
-            if let Some(output) = self.query_reduce_tree(request, &checked)? {
+            if let Some(output) = self.query_reduce_tree(request, checked)? {
                 return Ok(output);
             }
             tracing::info!(view = %self.index.name, "the reduce function has changed: rebuilding the reduce tree");
@@ -78,10 +78,38 @@ impl<'a> Reduction<'a> {
         }
     }
 
-    fn query_reduce_tree<T>(&self, request: &ViewQuery, query: &TreeQuery<'_, T>) -> Result<T> {
+    /// Runs a query without the entries of expired documents.
+    fn query_unexpired<T>(
+        &self,
+        reader: &Reader<'_>,
+        snapshot: &ViewSnapshot,
+        query: &TreeQuery<'_, T>,
+    ) -> Result<T> {
+        let (expired, documents) = if self.index.has_expiry && self.index.policy.is_eager() {
+            // The reader may be a plan, which is newer than the snapshot.
+            let collection = self.context.collection(&self.index.name.collection)?;
+            (Expired::find(collection, reader.source())?, reader.source())
+        } else {
+            (
+                self.index.expired(self.context, snapshot)?,
+                &snapshot.documents as _,
+            )
+        };
+        match &expired {
+            Some(expired) => query(&reader.without(expired, documents)?),
+            None => query(reader),
+        }
+    }
+
+    fn query_reduce_tree<T>(
+        &self,
+        request: &ViewQuery,
+        query: impl Fn(&Reader<'_>, &ViewSnapshot) -> Result<T>,
+    ) -> Result<T> {
         let (maintainer, policy) = (maintainer(self.index, self.context)?, request.access_policy);
         let (index, reads) = (self.index, Reads::ReduceTree(&maintainer));
         index.with_snapshot(self.context, request, reads, |snapshot| {
+            let query = &|reader: &Reader<'_>| query(reader, snapshot);
             let at_snapshot = maintainer.using(self.index.tables_at(&snapshot.index)?);
             if index.kind == ViewKind::Custom && index.reduce_state.checks.is_due() {
                 at_snapshot.check_rereduce(&snapshot.index)?;

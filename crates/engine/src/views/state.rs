@@ -88,7 +88,7 @@ impl State {
     }
 
     /// Reads the state under the key of a view.
-    pub fn read(reader: &impl Read, views: TableId, key: &[u8]) -> Result<Option<Self>> {
+    pub fn read(reader: &(impl Read + ?Sized), views: TableId, key: &[u8]) -> Result<Option<Self>> {
         let stored = match reader.get(views, key) {
             // A read-only storage cannot create the table.
             Err(store::Error::TableMissing { .. }) => None,

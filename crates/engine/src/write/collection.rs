@@ -15,6 +15,7 @@ use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_pot::Dictionary;
 use bonsaidb_store::{Plan, Read, Snapshot};
 
+use super::constraints::{Constraints, Deferred};
 use crate::changeset::{Changeset, key_of};
 use crate::context::Context;
 use crate::documents::IdAssigner;
@@ -30,6 +31,8 @@ pub(super) struct CollectionPlanner<'a> {
     pub collection: &'a Collection,
     pub eager: EagerUpdates<'a>,
     pub ids: IdAssigner,
+    /// Set if the collection has expiry or foreign keys.
+    pub deferred: Option<Box<Deferred<'a>>>,
     changes: ChangeList,
     /// The field names, if this plan has needed more than are cached.
     names: Option<Dictionary>,
@@ -42,12 +45,14 @@ impl<'a> CollectionPlanner<'a> {
         context: &'a Context,
         collection: &'a Collection,
         eager: &'a [Arc<ViewIndex>],
+        constraints: Option<&'a Constraints>,
     ) -> Self {
         Self {
             context,
             collection,
             eager: EagerUpdates::new(eager),
             ids: IdAssigner::default(),
+            deferred: constraints.map(|constraints| Box::new(Deferred::new(constraints))),
             changes: ChangeList::default(),
             names: None,
             before_images: context
@@ -63,6 +68,9 @@ impl<'a> CollectionPlanner<'a> {
         self.changes.clear();
         self.names = None;
         self.eager.clear();
+        if let Some(deferred) = &mut self.deferred {
+            **deferred = Deferred::new(deferred.constraints);
+        }
         if let Some(before_images) = &mut self.before_images {
             before_images.clear();
         }
@@ -151,13 +159,28 @@ impl<'a> CollectionPlanner<'a> {
         let Some(seen) = snapshot.get(self.collection.documents, id)? else {
             return Ok(false);
         };
+        if self.is_expired(plan, id)? {
+            return Ok(false);
+        }
         let stored = self.read_existing(plan, id)?;
         self.check_revision(id, &stored, &packed::revision(&seen, id)?)?;
         self.delete(plan, id, &stored)?;
         Ok(true)
     }
 
-    fn delete(&mut self, plan: &mut Plan<'_>, id: &DocumentId, stored: &[u8]) -> Result<()> {
+    /// Returns whether a document is stored, but has expired.
+    #[inline]
+    pub fn is_expired(&self, plan: &Plan<'_>, id: &[u8]) -> Result<bool> {
+        let Some(deferred) = &self.deferred else {
+            return Ok(false);
+        };
+        deferred
+            .expired(plan, self.collection)?
+            .map_or(Ok(false), |expired| expired.contains(plan, id))
+    }
+
+    /// Deletes a document, given its guarded row.
+    pub fn delete(&mut self, plan: &mut Plan<'_>, id: &DocumentId, stored: &[u8]) -> Result<()> {
         self.record_before_image(plan, id, Ok(Some(stored)))?;
         plan.delete(self.collection.documents, id.to_vec());
         let before = packed::overflow_length(stored, id)?;
@@ -169,6 +192,9 @@ impl<'a> CollectionPlanner<'a> {
             Vec::new(),
         );
         self.record_change(id);
+        if let Some(deferred) = &mut self.deferred {
+            deferred.record_deletion(id);
+        }
         self.eager.plan(plan, self.context, id, None)
     }
 
@@ -178,7 +204,8 @@ impl<'a> CollectionPlanner<'a> {
     }
 
     fn read_existing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Vec<u8>> {
-        self.read_row(plan, id)?.ok_or_else(|| {
+        let is_live = !self.is_expired(plan, id)?;
+        self.read_row(plan, id)?.filter(|_| is_live).ok_or_else(|| {
             let collection = self.collection.name.clone();
             core::Error::DocumentNotFound(collection, Box::new(id.clone())).into()
         })
@@ -273,8 +300,16 @@ impl<'a> CollectionPlanner<'a> {
                 header: header.clone(),
                 contents: CowBytes::from(contents),
             };
-            self.eager
-                .plan(plan, self.context, &header.id, Some(&document))?;
+            let mut index = |plan: &mut Plan<'_>| {
+                self.eager
+                    .plan(plan, self.context, &header.id, Some(&document))
+            };
+            match &mut self.deferred {
+                Some(deferred) => {
+                    deferred.record_store(plan, self.collection, &header.id, index)?
+                }
+                None => index(plan)?,
+            }
         }
         Ok(self.updated(header))
     }

@@ -4,6 +4,9 @@
 //! token is idempotent: a retry gets the recorded result of the first attempt.
 
 mod collection;
+mod constraints;
+mod eviction;
+mod integrity;
 mod pending;
 mod restored;
 #[cfg(test)]
@@ -19,10 +22,13 @@ use bonsaidb_core::keyvalue::{AppliedWithKeys, Command::Get, KeyTransaction};
 use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_core::transaction::{Command, Operation, WriteToken};
 use bonsaidb_store::{Error::WouldBlock, Pending, Snapshot};
+use constraints::Constraints;
+pub(crate) use eviction::EVICTION_BATCH;
 pub use pending::PendingWrite;
 pub use restored::{IdCounters, Restored};
 use transaction::TransactionPlanner;
 
+use crate::alarm::Alarm;
 use crate::context::Context;
 use crate::idempotency::IdempotentWrite;
 use crate::kv::KeyValueStore;
@@ -54,6 +60,10 @@ pub struct Writer {
     key_value: Arc<KeyValueStore>,
     /// Only collections with eager views have an entry.
     eager: BTreeMap<CollectionName, Vec<Arc<ViewIndex>>>,
+    /// Only collections with expiry or foreign keys have an entry.
+    constraints: BTreeMap<CollectionName, Constraints>,
+    /// The timer that deletes expired documents.
+    pub(crate) expiry_alarm: Arc<Alarm>,
 }
 
 impl Writer {
@@ -63,17 +73,28 @@ impl Writer {
         views: &BTreeMap<ViewName, Arc<ViewIndex>>,
     ) -> Self {
         let mut eager = BTreeMap::<_, Vec<_>>::new();
+        let mut constraints = BTreeMap::new();
         for name in context.schematic.collections() {
+            if let Some(found) = Constraints::of(name, &context.schematic, views) {
+                constraints.insert(name.clone(), found);
+            }
             for view in context.schematic.eager_views_in_collection(name) {
                 let index = views.get(&view.view_name()).cloned();
                 eager.entry(name.clone()).or_default().extend(index);
             }
         }
         Self {
+            expiry_alarm: Alarm::new(Arc::clone(&context.options.jobs)),
             context,
             key_value,
             eager,
+            constraints,
         }
+    }
+
+    /// Returns whether a write to a collection may run `map` functions or cascades.
+    pub fn has_side_effects(&self, collection: &CollectionName) -> bool {
+        self.eager.contains_key(collection) || self.constraints.contains_key(collection)
     }
 
     /// Returns the eager and unique views of a collection.

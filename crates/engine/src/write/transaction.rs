@@ -9,6 +9,7 @@ use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{Pending, Plan, Snapshot};
 
 use super::collection::CollectionPlanner;
+
 use super::{Restored, Writer};
 use crate::sync::WaitPolicy;
 use crate::transactions::{COLLECTIONS_MAX, Record, history};
@@ -17,13 +18,15 @@ use crate::{Error, Result};
 
 /// The state of one transaction across its attempts.
 pub(super) struct TransactionPlanner<'a> {
-    writer: &'a Writer,
-    collections: Vec<CollectionPlanner<'a>>,
+    pub writer: &'a Writer,
+    pub collections: Vec<CollectionPlanner<'a>>,
+    /// The memory of the writes that constraints have added.
+    pub implied_bytes: usize,
     record: Record,
     /// The number of changed documents and keys.
     pub changed: u64,
     /// Set if the transaction is part of a restore.
-    restored: Option<&'a Restored>,
+    pub restored: Option<&'a Restored>,
 }
 
 /// An operation with its collection resolved and its contents hashed.
@@ -43,6 +46,7 @@ impl<'a> TransactionPlanner<'a> {
             collections: Vec::with_capacity(1),
             record: Record::default(),
             changed: 0,
+            implied_bytes: 0,
             restored,
         }
     }
@@ -83,7 +87,7 @@ impl<'a> TransactionPlanner<'a> {
     }
 
     /// Returns the position of a collection in this transaction, adding it if needed.
-    fn position(&mut self, name: &CollectionName) -> Result<u32> {
+    pub fn position(&mut self, name: &CollectionName) -> Result<u32> {
         let has_name = |one: &CollectionPlanner<'_>| one.collection.name == *name;
         let position = if let Some(position) = self.collections.iter().rposition(has_name) {
             position
@@ -93,6 +97,7 @@ impl<'a> TransactionPlanner<'a> {
                 &self.writer.context,
                 collection,
                 self.writer.eager_views(name),
+                self.writer.constraints.get(name),
             );
             self.collections.push(writes);
             self.collections.len() - 1
@@ -105,7 +110,7 @@ impl<'a> TransactionPlanner<'a> {
     }
 
     /// Adds a changed document to the log record.
-    fn record_change(&mut self, collection: u32, id: &DocumentId, is_deleted: bool) {
+    pub fn record_change(&mut self, collection: u32, id: &DocumentId, is_deleted: bool) {
         let documents = self.collections[collection as usize].collection.documents;
         self.record.push(documents, id, is_deleted);
         self.changed += 1;
@@ -118,6 +123,9 @@ impl<'a> TransactionPlanner<'a> {
         steps: &[Step],
         operations: &[Operation],
     ) -> Result<Vec<OperationResult>> {
+        if !self.writer.constraints.is_empty() {
+            self.free_ids(plan, operations)?;
+        }
         let mut results = Vec::with_capacity(steps.len());
         for (step, operation) in steps.iter().zip(operations) {
             let collection = &mut self.collections[step.collection as usize];
@@ -160,8 +168,9 @@ impl<'a> TransactionPlanner<'a> {
                     writes.record_change(position, id, true);
                 }
             }
+            let selected = writes.changed;
             writes.finish(plan)?;
-            Ok(writes.changed)
+            Ok(selected)
         })
     }
 
@@ -172,7 +181,10 @@ impl<'a> TransactionPlanner<'a> {
         wait: WaitPolicy,
         mut plan_all: impl FnMut(&mut Self, &mut Plan<'_>) -> Result<T>,
     ) -> Result<Pending<T, Error>> {
-        let views = self.collections.iter().flat_map(|one| one.eager.views);
+        let views = self.collections.iter().flat_map(|one| match &one.deferred {
+            Some(deferred) => &deferred.constraints.affected_views,
+            None => one.eager.views,
+        });
         let _paused = build_eager_views(&self.writer.context, views, repairs)?;
         let may_lease = wait != WaitPolicy::Inline;
         let pending = self.writer.context.store.try_submit(may_lease, |plan| {
@@ -187,6 +199,13 @@ impl<'a> TransactionPlanner<'a> {
                 if let Some(index) = index {
                     for one in &self.collections {
                         one.collection.record_change(index);
+                        if let Some(time) = one
+                            .deferred
+                            .as_ref()
+                            .and_then(|deferred| deferred.next_expiry)
+                        {
+                            self.writer.expiry_alarm.request(time);
+                        }
                     }
                 }
                 self.writer.context.count_writes(self.changed);
@@ -207,10 +226,14 @@ impl<'a> TransactionPlanner<'a> {
         }
         self.record = Record::default();
         self.changed = 0;
+        self.implied_bytes = 0;
     }
 
     /// Plans the effects of the whole transaction, including its log record.
     pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<()> {
+        if !self.writer.constraints.is_empty() {
+            self.enforce_constraints(plan)?;
+        }
         for one in &mut self.collections {
             one.finish(plan)?;
         }

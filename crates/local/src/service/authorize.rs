@@ -164,6 +164,11 @@ fn redact(database: &Database, mut error: Error) -> Error {
                 }
             }
         }
+        Error::ReferenceNotFound(broken) | Error::DocumentReferenced(broken) => {
+            let broken = &mut **broken;
+            broken.id.take_if(|id| !may_get(&broken.collection, id));
+            broken.target_id.take_if(|id| !may_get(&broken.target, id));
+        }
         _ => {}
     }
     error

@@ -288,7 +288,7 @@ pub(super) fn is_quick_to_plan(database: &Database, operations: &[Operation]) ->
         && !engine.store.submit_would_block()
         && operations
             .iter()
-            .all(|one| engine.writer.eager_views(&one.collection).is_empty())
+            .all(|one| !engine.writer.has_side_effects(&one.collection))
 }
 
 fn is_small(operations: &[Operation]) -> bool {

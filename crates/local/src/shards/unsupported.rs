@@ -19,6 +19,13 @@ pub(crate) fn check_schema(database: &str, schematic: &Schematic, shards: u16) -
             "database `{database}` has {shards} shards: turn on the feature `shards` of `bonsaidb`"
         )));
     }
+    if let Some(key) = schematic.foreign_keys().first().filter(|_| shards > 1) {
+        return Err(Error::unsupported(format!(
+            "sharded database `{database}` cannot enforce the references in field `{}` of `{}`, because a transaction has one shard: \
+             write `#[references(unchecked)]`, or keep the collections in a database without shards",
+            key.field, key.index.collection
+        )));
+    }
     let unique = schematic
         .views()
         .find(|view| shards > 1 && view.update_policy() == ViewUpdatePolicy::Unique);

@@ -9,6 +9,7 @@ use bonsaidb_engine::tables::{META_TABLE, greatest_id_key, overflow_table, read_
 use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId};
 
 use super::Verifier;
+use super::references::ReferenceCheck;
 use crate::description::{Description, format_ids};
 use crate::documents::{Packing, overflow, packed};
 use crate::user_code;
@@ -25,6 +26,9 @@ impl Verifier<'_> {
         let mut rows =
             snapshot.range_past_damage(documents, store::ALL_KEYS, Direction::Ascending)?;
         let mut undecodable = None;
+        let mut references = self
+            .schematic
+            .map(|schematic| ReferenceCheck::new(snapshot, schematic, name));
         rows.visit_all(|id, value| {
             self.count_rows(1)?;
             let Ok(value) = value else {
@@ -37,6 +41,8 @@ impl Verifier<'_> {
                     if Revision::with_id(revision.id, &document.contents) == revision {
                         if let Err(error) = self.decode(name, &document) {
                             undecodable.get_or_insert((0, id.to_vec(), error)).0 += 1;
+                        } else if let Some(references) = &mut references {
+                            references.add(document)?;
                         }
                         return Ok(ControlFlow::Continue(()));
                     }
@@ -59,6 +65,9 @@ impl Verifier<'_> {
                 None,
                 format!("document {id} cannot be deserialized: {error}"),
             );
+        }
+        for detail in references.into_iter().flat_map(ReferenceCheck::finish) {
+            self.add(Some(name), None, detail);
         }
         self.check_overflow(name, documents)?;
         self.check_id_counter(name, documents)

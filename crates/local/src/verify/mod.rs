@@ -5,6 +5,7 @@
 
 mod documents;
 mod records;
+mod references;
 
 use std::fmt::{self, Display};
 
@@ -95,7 +96,7 @@ impl Database {
     ///
     /// It checks data pages and values against their checksums, documents against their revisions, view entries against
     /// the recorded and the recomputed mappings, reduce trees against their entries, and key-value entries against the
-    /// expiration index.
+    /// expiration index. It also reports dangling references in fields with `#[references]`.
     ///
     /// Reads and writes continue meanwhile. It reads the whole file, and maps every document for each view. Progress
     /// goes to [`on_verification_progress`](crate::config::Builder::on_verification_progress).

@@ -1,7 +1,10 @@
 //! `#[derive(Collection)]`: the implementations of `Collection` and of its serialization.
 
+mod expires;
 mod index;
+mod marked_field;
 mod natural_id;
+mod references;
 #[cfg(test)]
 mod tests;
 mod versions;
@@ -76,7 +79,14 @@ fn collection(
         .required("name", "collection(name = \"my-collection\")")?;
     let name_type = parse_quote!(#core::schema::CollectionName);
     let name = qualified_name(core, &name_type, arguments.authority.get(), name);
-    let schema = schema_parameter(arguments.views.is_empty() && indexes.is_empty());
+    let constraints = [
+        expires::expand(input, core),
+        references::expand(input, core),
+    ]
+    .concat();
+    let schema = schema_parameter(
+        arguments.views.is_empty() && indexes.is_empty() && constraints.is_empty(),
+    );
     let views = arguments.views.iter().map(ToTokens::to_token_stream);
     let views = views.chain(indexes.iter().map(|index| index.view.to_token_stream()));
     let encryption_key = encryption_key(arguments, core)?;
@@ -103,6 +113,7 @@ fn collection(
                 #schema: &mut #core::schema::Schematic,
             ) -> ::core::result::Result<(), #core::Error> {
                 #(#core::schema::Schematic::define_view(schema, #views)?;)*
+                #(#constraints)*
                 ::core::result::Result::Ok(())
             }
 

@@ -146,6 +146,7 @@ impl<'a> TreeMaintainer<'a> {
         Reader {
             rows: self.rows(reader),
             meta: None,
+            mask: None,
             reducer: self.reducer,
         }
     }

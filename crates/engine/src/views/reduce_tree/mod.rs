@@ -30,6 +30,7 @@ mod counts;
 mod dirty_log;
 mod hash;
 mod maintain;
+mod mask;
 mod node;
 mod propagate;
 mod read;

@@ -1,20 +1,23 @@
 //! Range aggregation on a reduce tree (a view's stored partial aggregates), which reads a few nodes at both edges of
 //! the range on each level.
 //!
-//! Bounds lie between view keys, so they never split a heavy key. A node with an oversized value is computed from its
-//! children.
+//! Bounds lie between view keys, so they never split a heavy key. A node with an oversized value or a
+//! [masked](super::mask) entry is computed from its children.
 
 use std::ops::ControlFlow;
 
 use bonsaidb_core::connection::SerializedQueryKey;
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
+use bonsaidb_store::Read;
 
 use crate::documents::direction;
 use crate::limits::Budget;
+use crate::views::Expired;
 use crate::views::entry::EntryRange;
 use crate::views::entry::after;
 use crate::views::reduce_tree::approx_eq;
+use crate::views::reduce_tree::mask::Mask;
 use crate::views::reduce_tree::record::{Meta, Record, Scope};
 use crate::views::reduce_tree::rows::{Rows, damaged, key_part, view_key};
 use crate::views::reduce_tree::values::{Group, Reducer, Results};
@@ -25,6 +28,7 @@ pub struct Reader<'a> {
     pub(super) rows: Rows<'a>,
     pub(super) meta: Option<Meta>,
     pub(super) reducer: Reducer<'a>,
+    pub(super) mask: Option<Mask<'a>>,
 }
 
 /// A callback for a terminated key and its reduction.
@@ -46,6 +50,29 @@ enum Next {
 }
 
 impl Reader<'_> {
+    /// Returns the snapshot or plan that holds the entries.
+    pub fn source(&self) -> &dyn Read {
+        self.rows.reader
+    }
+
+    /// Returns a reader that omits the entries of the `expired` ones of `documents`.
+    pub fn without<'r>(
+        &'r self,
+        expired: &'r Expired,
+        documents: &'r dyn Read,
+    ) -> Result<Reader<'r>> {
+        let mask = Mask::new(&self.rows, expired, documents)?;
+        Ok(Reader {
+            rows: self.rows,
+            meta: self
+                .meta
+                .clone()
+                .filter(|_| matches!(mask, Mask::Entries(_))),
+            reducer: self.reducer,
+            mask: Some(mask),
+        })
+    }
+
     /// Returns the reduced value of all entries that match.
     pub fn reduce(&self, key: Option<&SerializedQueryKey>) -> Result<Vec<u8>> {
         let mut results = Results::new(self.reducer);
@@ -56,8 +83,8 @@ impl Reader<'_> {
                 }
                 Some(SerializedQueryKey::Range(_)) => self.push_range(&range, &mut results)?,
                 None => match self.root() {
-                    Some(value) => return Ok(value),
-                    None => self.push_range(&range, &mut results)?,
+                    Some(value) if !self.is_masked(&[], None) => return Ok(value),
+                    _ => self.push_range(&range, &mut results)?,
                 },
             }
         }
@@ -115,16 +142,47 @@ impl Reader<'_> {
                 } else {
                     rest.start.clone_from(&end);
                 }
-                keys.push(EntryRange {
-                    start: key,
-                    end: Some(end),
-                });
+                if self.has_unmasked_entry(&key, &end)? {
+                    keys.push(EntryRange {
+                        start: key,
+                        end: Some(end),
+                    });
+                }
             }
         }
         if is_descending {
             keys.reverse();
         }
         Ok(keys)
+    }
+
+    /// Whether a range that is not empty has an entry that counts.
+    fn has_unmasked_entry(&self, from: &[u8], to: &[u8]) -> Result<bool> {
+        let Some(mask) = &self.mask else {
+            return Ok(true);
+        };
+        for row in self.rows.entries(from, Some(to))? {
+            let (entry, stored) = row?;
+            if !mask.contains(self.rows.layout, &entry, &stored)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether the stored value of a node over the entries `from..to` is invalid.
+    fn is_masked(&self, from: &[u8], to: Option<&[u8]>) -> bool {
+        self.mask
+            .as_ref()
+            .is_some_and(|mask| mask.overlaps(from, to))
+    }
+
+    /// Like [`is_masked`](Self::is_masked), for the documents `from..to` of a heavy key.
+    fn is_masked_within(&self, key: &[u8], from: &[u8], to: Option<&[u8]>) -> bool {
+        self.mask.as_ref().is_some_and(|mask| {
+            let (from, to) = entries_within(key, from, to);
+            mask.overlaps(&from, Some(&to))
+        })
     }
 
     pub const fn has_reduce_tree(&self) -> bool {
@@ -316,7 +374,9 @@ impl Reader<'_> {
         if record.is_heavy() {
             return self.push_heavy(start, record, results);
         }
-        if let Some(value) = &record.value {
+        if let Some(value) = &record.value
+            && !self.is_masked(start, end)
+        {
             return if start.is_empty() {
                 results.push(&self.rows.first_key()?, value)
             } else {
@@ -346,7 +406,9 @@ impl Reader<'_> {
 
     /// Pushes the result of a heavy key.
     fn push_heavy(&self, key: &[u8], record: &Record, results: &mut Results<'_>) -> Result<()> {
-        if let Some(value) = &record.value {
+        if let Some(value) = &record.value
+            && !self.is_masked_within(key, &[], None)
+        {
             return results.push(key, value);
         }
         let scope = Scope::inner(key.to_vec());
@@ -364,25 +426,25 @@ impl Reader<'_> {
     ) -> Result<()> {
         let key = scope.key();
         if level == 0 {
-            let to = to.map_or_else(|| after(key), |to| [key, to].concat());
-            return self.entries(&[key, from].concat(), Some(&to), results);
+            let (from, to) = entries_within(key, from, to);
+            return self.entries(&from, Some(&to), results);
         }
-        let mut oversized: Option<Vec<u8>> = None;
-        for node in self.rows.nodes(scope, level, from, to)? {
-            let (row, record) = node?;
+        let mut push = |(row, record): (Vec<u8>, Record), end: Option<&[u8]>| {
             let start = scope.item(&row);
-            if let Some(oversized) = oversized.take() {
-                self.push_inner(scope, level - 1, &oversized, Some(start), results)?;
-            }
             match &record.value {
-                Some(value) => results.push(key, value)?,
-                None => oversized = Some(start.to_vec()),
+                Some(value) if !self.is_masked_within(key, start, end) => results.push(key, value),
+                _ => self.push_inner(scope, level - 1, start, end, results),
             }
+        };
+        let mut pending = None;
+        for node in self.rows.nodes(scope, level, from, to)? {
+            let node = node?;
+            if let Some(before) = pending.take() {
+                push(before, Some(scope.item(&node.0)))?;
+            }
+            pending = Some(node);
         }
-        match oversized {
-            Some(oversized) => self.push_inner(scope, level - 1, &oversized, to, results),
-            None => Ok(()),
-        }
+        pending.map_or(Ok(()), |last| push(last, to))
     }
 
     /// Pushes a result for each key that has entries in `from..to`.
@@ -396,6 +458,11 @@ impl Reader<'_> {
         let mut group = Group::new(self.reducer);
         // The reduce function may run during the scan: no lock is held, and panics are caught.
         self.rows.entries(from, to)?.visit(|entry, stored| {
+            if let Some(mask) = &self.mask
+                && mask.contains(self.rows.layout, entry, stored)?
+            {
+                return Ok(ControlFlow::Continue(()));
+            }
             let part = key_part(entry)?;
             if *part != *key {
                 if !group.is_empty() {
@@ -437,7 +504,9 @@ impl Reader<'_> {
                 }
                 let mut results = Results::new(self.reducer);
                 self.push_heavy(start, &record, &mut results)?;
-                each(start, &results.finish()?)?;
+                if !results.is_empty() {
+                    each(start, &results.finish()?)?;
+                }
             }
         }
         match light {
@@ -445,4 +514,12 @@ impl Reader<'_> {
             None => Ok(()),
         }
     }
+}
+
+/// Returns the range of entries for the documents `from..to` of a terminated key.
+fn entries_within(key: &[u8], from: &[u8], to: Option<&[u8]>) -> (Vec<u8>, Vec<u8>) {
+    (
+        [key, from].concat(),
+        to.map_or_else(|| after(key), |to| [key, to].concat()),
+    )
 }

@@ -181,6 +181,10 @@ impl<'a> Results<'a> {
         self.values.push(key, value)
     }
 
+    pub const fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
     /// Returns the rereduction of all results, even of none.
     pub fn finish(&self) -> Result<Vec<u8>> {
         self.reducer.rereduce(&self.values)

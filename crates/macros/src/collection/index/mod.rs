@@ -365,7 +365,7 @@ fn tuple<T: ToTokens>(items: impl IntoIterator<Item = T>) -> TokenStream {
 }
 
 /// Returns the FNV-1a hash of a text without whitespace, so that it is stable across compiler versions.
-fn hash(text: &str) -> u64 {
+pub fn hash(text: &str) -> u64 {
     let bytes = text.bytes().filter(|byte| !byte.is_ascii_whitespace());
     bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)

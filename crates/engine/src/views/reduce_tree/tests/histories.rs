@@ -219,6 +219,7 @@ fn history(seed: u64, plan: &mut Plan<'_>, tables: Tables, other: TableId) {
         assert_eq!(reduce_tree, all(plan, other), "S9, {context}");
         assert_eq!(bench.violation(plan), None, "{context}");
         let reader = Reader {
+            mask: None,
             rows: bench.rows(plan),
             meta: Some(bench.meta()),
             reducer: reducer(&view),
@@ -473,6 +474,7 @@ fn calls_of_the_function_grow_with_the_height() {
         let mut most = (0, 0);
         for round in 0..200 {
             let reader = Reader {
+                mask: None,
                 rows: bench.rows(plan),
                 meta: Some(bench.meta()),
                 reducer: reducer(&view),
@@ -503,6 +505,7 @@ fn calls_of_the_function_grow_with_the_height() {
             assert!(calls.0 < 400 && calls.1 < 1_500, "{calls:?} for {number}");
         }
         let reader = Reader {
+            mask: None,
             rows: bench.rows(plan),
             meta: Some(bench.meta()),
             reducer: reducer(&view),

@@ -1,0 +1,176 @@
+//! The definition of document expiry (TTL): the time types that `#[expires]` accepts, and the index by expiry time.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use crate::Result;
+use crate::catalog::implicit_index::ImplicitIndex;
+use crate::catalog::{Schematic, Serialized};
+use crate::key::time::limited::{LimitedResolutionTimestamp, TimeEpoch, TimeResolution};
+use crate::key::timestamp::Timestamp;
+use crate::key::{KeyDescription, KeyEncoding};
+use crate::names::{CollectionName, Name, ViewName};
+
+/// The name of the index. It alone tells a tool without the program's types that a collection expires.
+const INDEX_NAME: &str = "_expiry";
+
+/// A field type that `#[expires]` accepts: a point in time, or an `Option` of one.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not a point in time, so it cannot have `#[expires]`",
+    label = "not a point in time",
+    note = "use `SystemTime`, a timestamp of BonsaiDb, or a time with an offset of `jiff`, `time` or `chrono` (by these features)",
+    note = "a type of your own implements `ExpiryTime`"
+)]
+pub trait ExpiryTime {
+    /// Returns the nanoseconds since the Unix epoch, negative before it. `None` never expires.
+    fn unix_nanos(&self) -> Option<i128>;
+}
+
+impl<T: ExpiryTime> ExpiryTime for Option<T> {
+    fn unix_nanos(&self) -> Option<i128> {
+        self.as_ref()?.unix_nanos()
+    }
+}
+
+impl ExpiryTime for SystemTime {
+    fn unix_nanos(&self) -> Option<i128> {
+        let since = self.duration_since(UNIX_EPOCH);
+        Some(since.map_or_else(|before| -nanos(before.duration()), nanos))
+    }
+}
+
+impl ExpiryTime for Timestamp {
+    fn unix_nanos(&self) -> Option<i128> {
+        Some(nanos((*self).into()))
+    }
+}
+
+impl<R: TimeResolution, E: TimeEpoch> ExpiryTime for LimitedResolutionTimestamp<R, E> {
+    fn unix_nanos(&self) -> Option<i128> {
+        match SystemTime::try_from(*self) {
+            Ok(time) => time.unix_nanos(),
+            // Beyond the range of the system's clock.
+            Err(_) => (*self < Self::default()).then_some(i128::MIN),
+        }
+    }
+}
+
+#[cfg(feature = "jiff")]
+impl ExpiryTime for jiff::Timestamp {
+    fn unix_nanos(&self) -> Option<i128> {
+        Some(self.as_nanosecond())
+    }
+}
+
+#[cfg(feature = "jiff")]
+impl ExpiryTime for jiff::ZonedDateTime {
+    fn unix_nanos(&self) -> Option<i128> {
+        self.timestamp().unix_nanos()
+    }
+}
+
+#[cfg(feature = "time")]
+impl ExpiryTime for time::OffsetDateTime {
+    fn unix_nanos(&self) -> Option<i128> {
+        Some(self.unix_timestamp_nanos())
+    }
+}
+
+#[cfg(feature = "time")]
+impl ExpiryTime for time::UtcDateTime {
+    fn unix_nanos(&self) -> Option<i128> {
+        Some(self.unix_timestamp_nanos())
+    }
+}
+
+#[cfg(feature = "chrono")]
+impl<Zone: chrono::TimeZone> ExpiryTime for chrono::DateTime<Zone> {
+    fn unix_nanos(&self) -> Option<i128> {
+        Some(
+            i128::from(self.timestamp()) * 1_000_000_000
+                + i128::from(self.timestamp_subsec_nanos()),
+        )
+    }
+}
+
+const fn nanos(duration: Duration) -> i128 {
+    duration.as_nanos().cast_signed()
+}
+
+/// Returns the index key of a time: a [`Timestamp`] between the years 1970 and 2554.
+fn index_key(unix_nanos: i128) -> Vec<u8> {
+    let since_epoch = Duration::from_nanos(u64::try_from(unix_nanos.max(0)).unwrap_or(u64::MAX));
+    (Timestamp::MIN + since_epoch)
+        .as_ord_bytes()
+        .unwrap_or_default()
+        .into_owned()
+}
+
+fn index_name(collection: CollectionName) -> ViewName {
+    ViewName {
+        collection,
+        name: Name::new(INDEX_NAME),
+    }
+}
+
+impl Schematic {
+    /// Lets documents expire `after` the time that `read` finds in their contents. `version` identifies the field.
+    #[doc(hidden)]
+    pub fn define_expiry(
+        &mut self,
+        collection: CollectionName,
+        version: u64,
+        after: Duration,
+        read: fn(&[u8]) -> Result<Option<i128>>,
+    ) -> Result<()> {
+        let key = move |time: i128| index_key(time.saturating_add(nanos(after)));
+        self.add_untyped_view(Box::new(ImplicitIndex {
+            name: index_name(collection),
+            version: version ^ u64::try_from(after.as_nanos()).unwrap_or(u64::MAX),
+            key: KeyDescription::for_key::<Timestamp>(),
+            layout: Timestamp::layout(),
+            keys: Box::new(move |contents| Ok(Vec::from_iter(read(contents)?.map(key)))),
+        }))
+    }
+
+    /// Returns the index by expiry time, if the documents of `collection` expire.
+    #[doc(hidden)]
+    pub fn expiry_index(&self, collection: &CollectionName) -> Option<&dyn Serialized> {
+        self.view_by_name(&index_name(collection.clone())).ok()
+    }
+}
+
+/// Fails for a view of the program that has the name of the expiry index: it would delete documents.
+pub(super) fn check_not_reserved(view: &ViewName) -> Result<()> {
+    if view.name == Name::new(INDEX_NAME) {
+        return Err(crate::Error::ViewAlreadyRegistered(view.clone()));
+    }
+    Ok(())
+}
+
+#[cfg(all(test, feature = "jiff", feature = "time", feature = "chrono"))]
+mod tests {
+    use super::ExpiryTime;
+
+    #[test]
+    fn all_libraries_agree_on_a_time_with_an_offset() {
+        for nanos in [-1_500_000_001_i64, 1_800_000_000_123_456_789] {
+            let jiff = jiff::Timestamp::from_nanosecond(nanos.into())
+                .unwrap()
+                .to_zoned(jiff::tz::offset(2).to_time_zone());
+            let time = time::OffsetDateTime::from_unix_timestamp_nanos(nanos.into())
+                .unwrap()
+                .to_offset(time::UtcOffset::from_hms(2, 0, 0).unwrap());
+            let chrono = chrono::DateTime::from_timestamp_nanos(nanos)
+                .with_timezone(&chrono::FixedOffset::east_opt(7_200).unwrap());
+            assert_eq!(
+                [
+                    jiff.unix_nanos(),
+                    time.unix_nanos(),
+                    time.to_utc().unix_nanos(),
+                    chrono.unix_nanos()
+                ],
+                [Some(nanos.into()); 4]
+            );
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! The run-time definition of a foreign key (a field with `#[references]`), and its validation against the schema.
+
+use crate::catalog::Schematic;
+use crate::key::KeyLayout;
+use crate::names::{CollectionName, ViewName};
+use crate::record::DocumentId;
+use crate::{BrokenReference, Error, Result};
+
+/// Returns contents without the references whose index keys the predicate selects.
+pub type Clear = fn(&[u8], &dyn Fn(&[u8]) -> bool) -> Result<Vec<u8>>;
+
+/// The referential action: the effect of deleting a document on those that refer to it.
+#[derive(Clone, Copy, Debug)]
+pub enum OnDelete {
+    /// The deletion fails.
+    Restrict,
+    /// They are deleted too.
+    Cascade,
+    /// The reference is removed from them.
+    Clear(Clear),
+}
+
+/// A field whose ids must exist in a target collection.
+#[derive(Clone, Debug)]
+pub struct ForeignKey {
+    /// The index of the field. Its name includes the referring collection.
+    pub index: ViewName,
+    /// The Rust name of the field.
+    pub field: &'static str,
+    /// The collection that the field refers to.
+    pub target: CollectionName,
+    /// The type of the ids in the field.
+    pub id_layout: KeyLayout,
+    /// Whether the index keys are `Option`s of ids.
+    pub is_optional: bool,
+    /// The effect of deleting a target.
+    pub on_delete: OnDelete,
+}
+
+impl ForeignKey {
+    /// Returns the index key of the references to `id`.
+    pub fn index_key(&self, id: &[u8]) -> Vec<u8> {
+        [self.key_prefix(), id].concat()
+    }
+
+    /// Returns the id in an index key, or `None` for an empty reference.
+    pub fn target_id<'k>(&self, key: &'k [u8]) -> Option<&'k [u8]> {
+        key.strip_prefix(self.key_prefix())
+    }
+
+    /// Describes the reference from the document `id` to `target_id`, for an error.
+    pub fn broken(&self, id: DocumentId, target_id: DocumentId) -> Box<BrokenReference> {
+        Box::new(BrokenReference {
+            collection: self.index.collection.clone(),
+            id: Some(id),
+            field: self.field.to_owned(),
+            target: self.target.clone(),
+            target_id: Some(target_id),
+        })
+    }
+
+    /// The key encoding of `Option` marks `Some` with this byte.
+    const fn key_prefix(&self) -> &'static [u8] {
+        if self.is_optional { &[1] } else { &[] }
+    }
+
+    fn invalid(&self, reason: &str) -> Error {
+        let Self { field, target, .. } = self;
+        let collection = &self.index.collection;
+        Error::invalid_request(format!(
+            "field `{field}` of `{collection}` refers to `{target}`, {reason}"
+        ))
+    }
+}
+
+impl Schematic {
+    /// Returns the foreign keys that a deletion from `collection` can reach, directly or through cascades.
+    fn foreign_keys_reached_from<'a>(
+        &'a self,
+        collection: &'a CollectionName,
+    ) -> Vec<&'a ForeignKey> {
+        let (mut deleted, mut reached, mut next) = (vec![collection], Vec::new(), 0);
+        while let Some(&target) = deleted.get(next) {
+            next += 1;
+            for key in self
+                .foreign_keys()
+                .iter()
+                .filter(|key| key.target == *target)
+            {
+                reached.push(key);
+                if matches!(key.on_delete, OnDelete::Cascade)
+                    && !deleted.contains(&&key.index.collection)
+                {
+                    deleted.push(&key.index.collection);
+                }
+            }
+        }
+        reached
+    }
+
+    /// Fails if a target is missing, or if a foreign key could forbid an expiry.
+    pub(super) fn check_foreign_keys(&self) -> Result<()> {
+        for key in self.foreign_keys() {
+            match self.collection_key_layout(&key.target) {
+                Some(layout) if *layout == key.id_layout => {}
+                Some(_) => return Err(key.invalid("which has another type of ids in this schema")),
+                None => return Err(key.invalid(
+                    "which is not part of the schema: list it in `#[schema(collections = [..])]`",
+                )),
+            }
+            if self.expiry_index(&key.target).is_some() {
+                let mut reached = self.foreign_keys_reached_from(&key.target).into_iter();
+                if let Some(restricting) =
+                    reached.find(|key| matches!(key.on_delete, OnDelete::Restrict))
+                {
+                    return Err(restricting.invalid(&format!(
+                        "and would forbid the expiry of `{}`: choose `on_delete = cascade` or `clear`", key.target
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+}

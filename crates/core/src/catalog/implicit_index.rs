@@ -1,0 +1,84 @@
+//! The eager secondary index that `#[expires]` or `#[references]` adds to a collection. It has no Rust type, so that a
+//! program compiles only the function that reads the field.
+
+use crate::catalog::reductions::{Count, Reduction};
+use crate::catalog::{Error, Serialized, ViewKind, ViewUpdatePolicy};
+use crate::key::{KeyDescription, KeyLayout};
+use crate::names::{CollectionName, ViewName};
+use crate::record::BorrowedDocument;
+use crate::{Result, mapping, serialization};
+
+/// Decodes contents, and returns their index keys.
+type Keys = Box<dyn Fn(&[u8]) -> Result<Vec<Vec<u8>>> + Send + Sync>;
+
+/// An index that counts its entries.
+pub(crate) struct ImplicitIndex {
+    pub name: ViewName,
+    pub version: u64,
+    pub key: KeyDescription,
+    pub layout: KeyLayout,
+    pub keys: Keys,
+}
+
+impl Serialized for ImplicitIndex {
+    fn collection(&self) -> CollectionName {
+        self.name.collection.clone()
+    }
+
+    fn key_description(&self) -> KeyDescription {
+        self.key.clone()
+    }
+
+    fn key_layout(&self) -> KeyLayout {
+        self.layout.clone()
+    }
+
+    fn value_format(&self) -> Option<&'static str> {
+        Some("pot")
+    }
+
+    fn update_policy(&self) -> ViewUpdatePolicy {
+        ViewUpdatePolicy::Eager
+    }
+
+    fn version(&self) -> u64 {
+        self.version
+    }
+
+    fn kind(&self) -> ViewKind {
+        ViewKind::CountingIndex
+    }
+
+    fn view_name(&self) -> ViewName {
+        self.name.clone()
+    }
+
+    fn map(&self, document: &BorrowedDocument<'_>) -> Result<Vec<mapping::Serialized>, Error> {
+        let mut keys = (self.keys)(&document.contents)?;
+        keys.sort_unstable();
+        keys.dedup();
+        let one = encode(Count::ONE)?;
+        let mappings = keys.into_iter().map(|key| mapping::Serialized {
+            source: document.header.clone(),
+            key: key.into(),
+            value: one.clone().into(),
+        });
+        Ok(mappings.collect())
+    }
+
+    fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<(), Error> {
+        Ok((self.keys)(&document.contents).map(drop)?)
+    }
+
+    fn reduce(&self, mappings: &[(&[u8], &[u8])], _: bool) -> Result<Vec<u8>, Error> {
+        let mut counts = Vec::<Count>::with_capacity(mappings.len());
+        for (_, count) in mappings {
+            counts.push(serialization::from_slice(count).map_err(crate::Error::from)?);
+        }
+        Ok(encode(Count::reduce(counts.iter()))?)
+    }
+}
+
+fn encode(count: Count) -> Result<Vec<u8>> {
+    Ok(serialization::to_vec(&count)?)
+}

@@ -1,0 +1,134 @@
+//! The background deletion of expired documents, on the node that takes writes.
+//!
+//! A run deletes one batch from each collection, and returns the next expiry time to its [alarm](crate::alarm). Transactions
+//! report earlier times. An idle database is therefore never polled.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::ViewName;
+
+use super::Engine;
+use crate::alarm::now;
+use crate::views::Expired;
+use crate::write::EVICTION_BATCH;
+use crate::{Error, Result};
+
+/// The interval at which a follower tests whether it leads.
+const LEADERSHIP_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after a failure.
+const BACKOFF: Duration = Duration::from_secs(60);
+
+/// Starts the deletions, unless the database is read-only or nothing in it expires.
+pub(super) fn start(engine: &Arc<Engine>) {
+    let indexes = engine
+        .collections
+        .values()
+        .filter_map(|collection| collection.expiry.get());
+    let sweepers = indexes
+        .map(|index| Sweeper {
+            index: index.name.clone(),
+            skipped: None,
+        })
+        .collect::<Vec<_>>();
+    if !sweepers.is_empty() && !engine.options.read_only {
+        let (weak, sweepers) = (Arc::downgrade(engine), Mutex::new(sweepers));
+        // Runs never overlap, so the lock is always free.
+        let task = move || run(&*weak.upgrade()?, &mut sweepers.lock().ok()?);
+        engine.writer.expiry_alarm.start(Box::new(task));
+    }
+}
+
+/// Returns the time of the next run.
+fn run(engine: &Engine, sweepers: &mut [Sweeper]) -> Option<Duration> {
+    if engine.is_outdated() {
+        return None; // Its successor has its own sweepers.
+    }
+    if engine.is_follower() || (engine.store.is_replicated() && !engine.is_migrated()) {
+        return Some(now() + LEADERSHIP_INTERVAL);
+    }
+    let next = sweepers
+        .iter_mut()
+        .filter_map(|sweeper| match sweeper.sweep(engine) {
+            Ok(next) => next,
+            Err(error) if error.is_closed() => None,
+            Err(error) if error.is_not_leader() || engine.is_follower() => {
+                Some(now() + LEADERSHIP_INTERVAL)
+            }
+            Err(error) => {
+                engine.warn_if_failed("deleting expired documents", Err(error));
+                Some(now() + BACKOFF)
+            }
+        });
+    next.min()
+}
+
+/// The deletions of one collection.
+struct Sweeper {
+    index: ViewName,
+    /// The index row after the documents that could not be deleted, and the time of their retry.
+    skipped: Option<(Vec<u8>, Duration)>,
+}
+
+impl Sweeper {
+    /// Deletes one batch, and returns the time of the next.
+    fn sweep(&mut self, engine: &Engine) -> Result<Option<Duration>> {
+        engine.view(&self.index)?.build(engine)?;
+        // A transaction reports its time when it is admitted, so wait until it is visible.
+        engine.store.transact(|_| Ok::<_, Error>(()))?;
+        let snapshot = engine.store.snapshot()?;
+        let Some(expired) = Expired::now(engine.collection(&self.index.collection)?, &snapshot)?
+        else {
+            return Ok(None);
+        };
+        self.skipped.take_if(|(_, retry)| *retry <= now());
+        let (from, retry) = self.skipped.clone().unzip();
+        let (entries, next) =
+            expired.entries(&snapshot, &from.unwrap_or_default(), EVICTION_BATCH)?;
+        drop(snapshot);
+        let (Some(first), Some(last)) = (entries.first(), entries.last()) else {
+            return Ok(next.into_iter().chain(retry).min());
+        };
+        let ids = entries
+            .iter()
+            .map(|entry| entry.id.clone())
+            .collect::<Vec<_>>();
+        match self.delete_some(engine, &ids) {
+            Err(error) if is_of_document(&error) => {
+                if self.skipped.is_none() {
+                    engine.warn_if_failed("deleting an expired document", Err(error));
+                }
+                self.skipped = Some(([&first.row[..], &[0]].concat(), now() + BACKOFF));
+                Ok(Some(now()))
+            }
+            deleted => deleted.map(|()| Some(last.time)),
+        }
+    }
+
+    /// Deletes a prefix of `ids`. Fails only if the first one cannot be deleted.
+    fn delete_some(&self, engine: &Engine, mut ids: &[DocumentId]) -> Result<()> {
+        let (writer, collection) = (&engine.writer, &self.index.collection);
+        loop {
+            engine.check_open()?;
+            match (writer.evict(collection, ids), ids) {
+                (Err(Error::Core(core::Error::LimitExceeded(_))), [id]) => {
+                    while writer.prune(collection, id)? {
+                        engine.check_open()?;
+                    }
+                    return writer.evict(collection, ids);
+                }
+                (Err(error), [_, _, ..]) if is_of_document(&error) => {
+                    ids = &ids[..ids.len().div_ceil(8)]
+                }
+                (evicted, _) => return evicted,
+            }
+        }
+    }
+}
+
+/// Whether other documents may be deleted in spite of this error.
+fn is_of_document(error: &Error) -> bool {
+    matches!(error, Error::Core(_)) || error.is_damaged_data()
+}
