@@ -11,6 +11,8 @@ extern crate self as bonsaidb_core;
 
 #[cfg(feature = "async")]
 pub use async_trait;
+#[cfg(feature = "uuid")]
+pub use uuid;
 pub use {arc_bytes, ordered_varint, transmog};
 #[cfg(feature = "compat")]
 pub use {num_traits, transmog_pot};

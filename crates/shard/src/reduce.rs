@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bonsaidb_core::Result;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{AsyncPages, Page, Sort, ViewQuery};
+use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::request::{PAGE_BYTES, Request};
 use bonsaidb_engine::Fold;
 
@@ -73,12 +74,13 @@ impl Reduction<'_> {
         for number in 1..=self.shards.count() {
             let request = Request::ReduceGrouped(self.query.clone());
             let groups: Vec<Partial> = self.shards.call(number, request).await?.try_into()?;
-            let combine = |reducer: Reducer| {
+            let group_of = self.grouping()?;
+            let combine = move |reducer: Reducer| {
                 for mut group in groups {
-                    if let Some(total) = totals.get(&group.key[..]) {
+                    if let Some(total) = totals.get(group_of(&group.key)) {
                         group.value = reducer.combine_commutative(total, &group)?;
                     }
-                    totals.insert(group.key.to_vec(), group);
+                    totals.insert(group_of(&group.key).to_vec(), group);
                 }
                 Some(totals)
             };
@@ -94,6 +96,7 @@ impl Reduction<'_> {
         let mut totals = Vec::<Partial>::new();
         let mut pages = self.mappings(Sort::Ascending, None).await?;
         while let Some(page) = pages.next_page().await? {
+            let group_of = self.grouping()?;
             let add = move |reducer: Reducer| {
                 for group in page.mappings.chunk_by(|one, next| one.key == next.key) {
                     let mappings = group.iter().map(|one| (&one.key[..], &one.value[..]));
@@ -102,7 +105,7 @@ impl Reduction<'_> {
                         value: reducer.call(&mappings.collect::<Vec<_>>(), false)?,
                     };
                     match totals.last_mut() {
-                        Some(last) if last.key == group.key => {
+                        Some(last) if group_of(&last.key) == group_of(&group.key) => {
                             last.value = reducer.rereduce([&*last, &group])?;
                         }
                         _ => totals.push(group),
@@ -113,6 +116,15 @@ impl Reduction<'_> {
             totals = self.compute(add).await?;
         }
         Ok(totals)
+    }
+
+    fn grouping(&self) -> Result<impl Fn(&[u8]) -> &[u8] + use<>> {
+        let layout = self
+            .shards
+            .schematic()
+            .view_by_name(&self.query.view)?
+            .key_layout();
+        Ok(group_of(layout, self.query.group_level))
     }
 
     async fn mappings(&self, order: Sort, limit: Option<u32>) -> Result<Merge> {
@@ -129,5 +141,14 @@ impl Reduction<'_> {
             name: self.query.view.clone(),
         };
         self.shards.compute(|| work(reducer)).await
+    }
+}
+
+/// Returns the function from a key to the part that its group shares. The shards refuse a level that keys lack.
+fn group_of(layout: KeyLayout, level: Option<u8>) -> impl Fn(&[u8]) -> &[u8] {
+    move |key| {
+        level
+            .and_then(|level| layout.first_fields(key, level).ok())
+            .unwrap_or(key)
     }
 }

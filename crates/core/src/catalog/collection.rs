@@ -135,6 +135,14 @@ pub trait Collection: Send + Sync {
     /// [`Error::ViewAlreadyRegistered`](crate::Error::ViewAlreadyRegistered).
     fn define_views(schema: &mut Schematic) -> Result<()>;
 
+    /// Returns the function that makes the id of each pushed document, as the derive's `id = uuid_v7` does. Without one,
+    /// an id is the [successor](Key::next_value) of the greatest one so far.
+    ///
+    /// The database calls it, perhaps several times for one document. A push fails with a conflict if the id is in use.
+    fn id_generator() -> Option<fn() -> Self::PrimaryKey> {
+        None
+    }
+
     /// Returns the key documents are encrypted with, if they are.
     fn encryption_key() -> Option<KeyId> {
         None

@@ -98,7 +98,7 @@ impl IndexDefinition {
         range.after_prefix(&prefix, column.length).finish()
     }
 
-    /// Returns the field keys in an index key, or in its leading columns. Returns `None` if it is malformed.
+    /// Returns the field keys in an index key. Returns `None` if it is malformed.
     #[must_use]
     pub fn split_key(&self, key: &[u8]) -> Option<Vec<Vec<u8>>> {
         if let [only] = &self.columns[..] {
@@ -107,9 +107,6 @@ impl IndexDefinition {
         let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(key));
         let mut fields = Vec::with_capacity(self.columns.len());
         for column in &self.columns {
-            if decoder.consumed() == key.len() && column.length != Some(0) {
-                break;
-            }
             fields.push(column.field_key(&decoder.field(column.length).ok()?)?);
         }
         decoder.finish().is_ok().then_some(fields)

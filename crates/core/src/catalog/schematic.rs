@@ -35,6 +35,7 @@ struct CollectionDefinition {
     version: u16,
     encryption_key: Option<KeyId>,
     next_id: NextId,
+    generates_ids: bool,
     json: Option<JsonDocuments>,
     decode: Option<Decode>,
     decode_id: fn(&DocumentId) -> Result<()>,
@@ -93,6 +94,7 @@ impl Schematic {
                         "assigning new ids requires the application's types",
                     ))
                 },
+                generates_ids: false,
                 json: None,
                 decode: None,
                 decode_id: |_| Ok(()),
@@ -144,7 +146,8 @@ impl Schematic {
             format: C::format_name(),
             version: C::version(),
             encryption_key: C::encryption_key(),
-            next_id: |id| next_id::<C::PrimaryKey>(id, C::collection_name),
+            next_id: |id| next_id::<C::PrimaryKey>(id, C::id_generator(), C::collection_name),
+            generates_ids: C::id_generator().is_some(),
             json: C::json_documents(),
             decode: C::decoder(),
             decode_id: decode_id::<C::PrimaryKey>,
@@ -307,6 +310,13 @@ impl Schematic {
         Ok(definition.next_id)
     }
 
+    /// Returns whether a collection has an [id generator](Collection::id_generator), so that a new id ignores the last.
+    pub fn generates_ids(&self, collection: &CollectionName) -> bool {
+        self.collections
+            .get(collection)
+            .is_some_and(|definition| definition.generates_ids)
+    }
+
     /// Returns the view of this name.
     ///
     /// # Errors
@@ -385,8 +395,12 @@ fn decode_id<K: for<'k> Key<'k>>(id: &DocumentId) -> Result<()> {
 #[inline(never)]
 fn next_id<K: for<'k> Key<'k>>(
     id: Option<DocumentId>,
+    generator: Option<fn() -> K>,
     collection: fn() -> CollectionName,
 ) -> Result<DocumentId> {
+    if let Some(generate) = generator {
+        return DocumentId::new::<K, K>(&generate());
+    }
     let failed = |error: NextValueError| Error::DocumentPush(collection(), error);
     let last = match id {
         Some(id) => id

@@ -5,21 +5,21 @@ mod streams;
 
 use std::borrow::Borrow;
 
-use arc_bytes::serde::Bytes;
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
 use crate::connection::AsyncLowLevelConnection;
 use crate::connection::{
-    AccessPolicy, GroupedReductions, LowLevelConnection, MaybeOwned, QueryKey, RangeRef, Sort,
+    AccessPolicy, GroupedReductions, LowLevelConnection, MaybeOwned, QueryKey, Range, RangeRef,
+    Sort,
 };
 use crate::document::{CollectionDocument, OwnedDocument};
-use crate::key::{CompositeKey, IntoPrefixRange, KeyEncoding};
+use crate::key::{self, ByteSource, CompositeKey, FirstFields, IntoPrefixRange, KeyEncoding};
 use crate::mapping::Serialized;
 use crate::schema::reductions::WithCount;
 use crate::schema::view::map::{MappedDocuments, ViewMappings};
 use crate::schema::view::map::{MappedSerializedValue, decoded_value};
-use crate::schema::{SerializedCollection, SerializedView};
+use crate::schema::{MappedValue, SerializedCollection, SerializedView};
 use crate::{Error, Result};
 
 /// Queries of the view `V`, from
@@ -130,8 +130,36 @@ where
         V::Key: CompositeKey,
         First: KeyEncoding<<V::Key as CompositeKey>::First> + ?Sized,
     {
-        let start = V::Key::start(first).map(Bytes);
-        self.filtered::<V::Key>(QueryKey::Start(start.map_err(Error::key_serialization)))
+        self.filtered::<V::Key>(QueryKey::after_prefix::<(), ()>(
+            V::Key::start(first),
+            &Range::default(),
+        ))
+    }
+
+    /// Matches the composite keys that begin with the fields of the tuple `first`, such as `("DE", 2024)` in a view keyed
+    /// by `(String, u32, bool)`.
+    pub fn with_first_fields<First: FirstFields<V::Key>>(
+        self,
+        first: First,
+    ) -> AsyncView<'a, Cn, V, V::Key> {
+        self.with_first_fields_and_range::<First, First::Next>(first, ..)
+    }
+
+    /// Matches the composite keys that begin with the fields of the tuple `first`, and whose next field lies in `range`,
+    /// such as `("DE",)` and `2020..2025`. With `()`, the range is of the first field.
+    #[allow(clippy::needless_pass_by_value)] // both are mostly literals
+    pub fn with_first_fields_and_range<
+        First: FirstFields<V::Key>,
+        Next: KeyEncoding<First::Next>,
+    >(
+        self,
+        first: First,
+        range: impl Into<Range<Next>>,
+    ) -> AsyncView<'a, Cn, V, V::Key> {
+        self.filtered::<V::Key>(QueryKey::after_prefix::<First::Next, Next>(
+            first.encode_prefix(),
+            &range.into(),
+        ))
     }
 
     crate::setters! {
@@ -298,6 +326,28 @@ where
             .iter()
             .map(MappedSerializedValue::deserialized::<V>)
             .collect()
+    }
+
+    /// Like [`reduce_grouped`](Self::reduce_grouped), with one group for all keys that have the same first fields.
+    /// `First` is the tuple of their types, such as `(String,)` in a view keyed by `(String, u32)`. A group costs O(log n).
+    ///
+    /// # Errors
+    ///
+    /// The errors of [`reduce_grouped`](Self::reduce_grouped).
+    pub async fn reduce_grouped_by<First>(self) -> Result<Vec<MappedValue<First, V::Value>>>
+    where
+        First: FirstFields<V::Key> + for<'k> key::Key<'k>,
+    {
+        let mut query = self.checked_query().await?;
+        query.group_level = Some(First::COUNT);
+        let groups = self.connection.reduce_selected_grouped(query).await?;
+        let layout = <V::Key as KeyEncoding>::layout();
+        let decode = |group: &MappedSerializedValue| {
+            let first = ByteSource::Borrowed(layout.first_fields(&group.key, First::COUNT)?);
+            let first = First::from_ord_bytes(first).map_err(Error::key_serialization)?;
+            Ok(MappedValue::new(first, decoded_value::<V>(&group.value)?))
+        };
+        groups.iter().map(decode).collect()
     }
 
     /// Deletes the documents of the mappings that [`query`](Self::query) would return, in one transaction, and returns how many.

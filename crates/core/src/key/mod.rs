@@ -36,6 +36,7 @@ pub(crate) mod descending;
 mod describe;
 #[cfg(feature = "compat")]
 mod enum_key;
+mod first_fields;
 mod float;
 mod format;
 mod integer;
@@ -74,6 +75,7 @@ pub use self::describe::{
 };
 #[cfg(feature = "compat")]
 pub use self::enum_key::EnumKey;
+pub use self::first_fields::FirstFields;
 pub use self::format::KeyFormat;
 pub use self::integer::IncorrectByteLength;
 pub(crate) use self::layout::is_fieldless;
@@ -81,7 +83,8 @@ pub use self::layout::{KeyField, KeyLayout, KeyVariant};
 pub use self::lowercase::{Lowercase, lowercase};
 pub use self::non_zero::NonZeroKeyError;
 pub use self::prefix::IntoPrefixRange;
-pub(crate) use self::prefix::prefix_end;
+#[doc(hidden)]
+pub use self::prefix::prefix_end;
 pub use self::source::ByteSource;
 pub use self::traits::UnknownEnumVariant;
 pub use self::traits::{Key, KeyEncoding, NextValueError};

@@ -27,7 +27,7 @@ pub(super) fn prefix_range<O, B: ?Sized>(prefix: &B, end: Option<O>) -> RangeRef
 }
 
 /// Returns the first bytes after all that start with `prefix`, unless there are none.
-pub(crate) fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
+pub fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
     let last = prefix.iter().rposition(|&byte| byte < u8::MAX)?;
     let mut end = prefix[..=last].to_vec();
     end[last] += 1;

@@ -18,7 +18,7 @@ use crate::AnyError;
     message = "`{Self}` is not encoded as a key of type `{K}` is",
     label = "no encoding for `{K}`",
     note = "pass a value of the type of the key, or one that it can be borrowed as, such as `str` for `String`",
-    note = "a key of several fields is a tuple of all of them; `with_first_field` asks for the first alone",
+    note = "a key of several fields is a tuple of all of them; `with_first_field` and `with_first_fields` take the first ones",
     note = "an index takes `Lowercase::new(text)` for `lower(..)`, and `Reverse(value)` for `desc(..)`",
     note = "a type of your own derives `Key`"
 )]

@@ -6,7 +6,7 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::key::range::{Bound, MaybeOwned, Range, RangeRef};
-use crate::key::{ByteSource, Key, KeyEncoding, prefix_end};
+use crate::key::{ByteRange, ByteSource, CompositeKeyError, Key, KeyEncoding, KeyLayout};
 use crate::{Error, Result};
 
 /// A filter of the entries of a view by their keys.
@@ -18,8 +18,8 @@ pub enum QueryKey<'k, KOwned, KBorrowed: ?Sized = KOwned> {
     Range(RangeRef<'k, KOwned, KBorrowed>),
     /// Entries with one of these keys.
     Multiple(Vec<MaybeOwned<'k, KOwned, KBorrowed>>),
-    /// Entries whose encoded key starts with these bytes. An encoding error is deferred until the query runs.
-    Start(Result<Bytes>),
+    /// Entries whose encoded key lies in this range. An encoding error is deferred until the query runs.
+    Encoded(Result<Range<Bytes>>),
 }
 
 /// A [`QueryKey`] with its keys encoded.
@@ -39,7 +39,7 @@ impl<KOwned: Clone, KBorrowed: ?Sized> Clone for QueryKey<'_, KOwned, KBorrowed>
             Self::Matches(key) => Self::Matches(key.clone()),
             Self::Range(range) => Self::Range(range.clone()),
             Self::Multiple(keys) => Self::Multiple(keys.clone()),
-            Self::Start(start) => Self::Start(start.clone()),
+            Self::Encoded(range) => Self::Encoded(range.clone()),
         }
     }
 }
@@ -57,24 +57,66 @@ where
     pub fn serialized(&self) -> Result<SerializedQueryKey> {
         match self {
             Self::Matches(key) => encode(&**key).map(SerializedQueryKey::Matches),
-            Self::Range(range) => range
-                .as_ord_bytes()
-                .map(SerializedQueryKey::Range)
-                .map_err(Error::key_serialization),
+            Self::Range(range) => {
+                let range = range.as_ord_bytes().map_err(Error::key_serialization)?;
+                check_direction(&range, <KOwned as KeyEncoding>::layout)?;
+                Ok(SerializedQueryKey::Range(range))
+            }
             Self::Multiple(keys) => keys
                 .iter()
                 .map(|key| encode(&**key))
                 .collect::<Result<_, _>>()
                 .map(SerializedQueryKey::Multiple),
-            Self::Start(start) => {
-                let start = start.clone()?;
-                Ok(SerializedQueryKey::Range(Range {
-                    end: prefix_end(&start)
-                        .map_or(Bound::Unbounded, |end| Bound::Excluded(Bytes(end))),
-                    start: Bound::Included(start),
-                }))
-            }
+            Self::Encoded(range) => range.clone().map(SerializedQueryKey::Range),
         }
+    }
+}
+
+impl<KOwned> QueryKey<'_, KOwned> {
+    /// Matches the composite keys that begin with the encoded fields `prefix`, and whose next field lies in `next`.
+    pub(crate) fn after_prefix<Next: KeyEncoding, Given: KeyEncoding<Next>>(
+        prefix: Result<Vec<u8>, CompositeKeyError>,
+        next: &Range<Given>,
+    ) -> Self {
+        Self::Encoded(prefix.map_err(Error::key_serialization).and_then(|prefix| {
+            let next = next
+                .map_ref(|field| field)
+                .map_result(encode::<Next, Given>)?;
+            check_direction(&next, Next::layout)?;
+            Ok(composite_range(&prefix, &next, Next::LENGTH))
+        }))
+    }
+}
+
+fn composite_range(prefix: &[u8], next: &Range<Bytes>, length: Option<usize>) -> Range<Bytes> {
+    let Range { start, end } = next.map_ref(|bytes| &bytes[..]);
+    let range = ByteRange::new((start.into(), end.into())).after_prefix(prefix, length);
+    range
+        .finish()
+        .unwrap_or_else(|| Range::from(..Vec::new()))
+        .map(Bytes)
+}
+
+/// Refuses a range that is empty because it ascends in a descending field.
+fn check_direction(range: &Range<Bytes>, layout: fn() -> KeyLayout) -> Result<()> {
+    if let Bound::Included(start) | Bound::Excluded(start) = &range.start
+        && let Bound::Included(end) | Bound::Excluded(end) = &range.end
+        && start[..] > end[..]
+        && has_descending_field(&layout())
+    {
+        return Err(Error::invalid_request(
+            "the range ends before it starts: a descending field runs from `Reverse(greatest)` to `Reverse(least)`",
+        ));
+    }
+    Ok(())
+}
+
+fn has_descending_field(layout: &KeyLayout) -> bool {
+    match layout {
+        KeyLayout::Composite(fields) => fields
+            .iter()
+            .any(|field| has_descending_field(&field.layout)),
+        layout => matches!(layout, KeyLayout::Descending(_)),
     }
 }
 

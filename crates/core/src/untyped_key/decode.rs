@@ -95,6 +95,28 @@ impl KeyLayout {
             }
         })
     }
+
+    /// Returns the bytes of the first `count` fields of a composite key.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] if the layout or the key has fewer fields.
+    pub fn first_fields<'k>(&self, key: &'k [u8], count: u8) -> Result<&'k [u8]> {
+        let fields = match self {
+            Self::Composite(fields) => fields.get(..count.into()),
+            _ => None,
+        };
+        let fields = fields.ok_or_else(|| {
+            invalid(format!(
+                "{self} is not a composite of {count} or more fields"
+            ))
+        })?;
+        let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(key));
+        for field in fields {
+            decoder.field(field.length).map_err(invalid)?;
+        }
+        Ok(&key[..decoder.consumed()])
+    }
 }
 
 pub(super) fn invalid(error: impl std::fmt::Display) -> Error {

@@ -90,6 +90,8 @@ pub struct Collection {
     /// The key that the documents are to be encrypted with.
     pub encryption_key: KeyId,
     pub(crate) ids: IdAllocator,
+    /// Whether new ids are independent of earlier ones, and so need no reservation or high-water mark.
+    pub(super) generates_ids: bool,
     /// Finds the natural id in contents, if the collection has one.
     natural_id: Option<Decode>,
     /// Set when the indexes open, if the documents expire.
@@ -130,6 +132,7 @@ impl Collection {
             gap_key,
             free_id_key,
             ids: IdAllocator::new(schematic.next_id_function(name)?).with_filter(id_filter),
+            generates_ids: schematic.generates_ids(name),
             natural_id: schematic.natural_id_function(name),
         })
     }

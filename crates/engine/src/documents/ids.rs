@@ -59,6 +59,9 @@ impl IdAssigner {
         collection: &Collection,
         is_replicated: bool,
     ) -> Result<DocumentId> {
+        if collection.generates_ids {
+            return collection.ids.id_after(None);
+        }
         if self.pushed == 0 {
             // Conflict with a concurrent new gap, whose ids would otherwise be assigned twice.
             plan.guard(collection.meta, &collection.gap_key);
@@ -95,6 +98,9 @@ impl IdAssigner {
         collection: &Collection,
         id: &DocumentId,
     ) -> Result<()> {
+        if collection.generates_ids {
+            return Ok(());
+        }
         let attempt = &mut self.attempt;
         if attempt.greatest.as_ref() != Some(id) {
             collection.ids.record_unreserved(id);

@@ -255,8 +255,9 @@ impl ViewIndex {
         query: &ViewQuery,
         budget: Budget,
     ) -> Result<Vec<MappedSerializedValue>> {
-        Reduction::new(self, context).run_query(query, &|reader| {
-            reader.reduce_grouped(query.key.as_ref(), query.order, query.limit, budget)
+        Reduction::new(self, context).run_query(query, &|reader| match query.group_level {
+            Some(level) => reader.reduce_by_first_fields(query, level, budget),
+            None => reader.reduce_grouped(query.key.as_ref(), query.order, query.limit, budget),
         })
     }
 

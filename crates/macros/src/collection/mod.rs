@@ -33,6 +33,7 @@ arguments! {
     encryption_optional: Flag,
     primary_key: Once<Type>,
     natural_id: Once<Expr>,
+    id: Once<Path>,
     core: Once<Path>,
 }
 
@@ -41,11 +42,13 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let arguments = Arguments::read(&input.attrs)?;
     let core = core_path(&arguments.core);
     let natural_id = NaturalId::find(input, arguments.natural_id.get())?;
+    let generated_id = generated_id(&arguments, &core, natural_id.is_some())?;
     let primary_key = arguments
         .primary_key
         .get()
         .or(natural_id.as_ref().and_then(NaturalId::field_type))
         .cloned()
+        .or(generated_id)
         .unwrap_or_else(|| parse_quote!(::core::primitive::u64));
     let fields = index::fields(input);
     let (indexes, errors) = index::find(input, &fields);
@@ -62,6 +65,21 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
     let errors = errors.into_iter().chain(version_error);
     let errors = errors.map(Error::into_compile_error);
     Ok(quote!(#collection #serialization #(#indexes)* #(#errors)*))
+}
+
+/// Returns the type of the ids that `id = ..` generates.
+fn generated_id(arguments: &Arguments, core: &Path, has_natural_id: bool) -> Result<Option<Type>> {
+    let Some(id) = arguments.id.get() else {
+        return Ok(None);
+    };
+    let message = if !id.is_ident("uuid_v7") {
+        "expected `id = uuid_v7`; `primary_key = ..` gives the type of other ids"
+    } else if has_natural_id {
+        "an id is either generated or natural: remove `id` or `natural_id`"
+    } else {
+        return Ok(Some(parse_quote!(#core::uuid::Uuid)));
+    };
+    Err(Error::new_spanned(id, message))
 }
 
 fn collection(
@@ -96,6 +114,13 @@ fn collection(
         quote! {
             fn has_natural_id() -> ::core::primitive::bool {
                 true
+            }
+        }
+    });
+    let id_generator = arguments.id.get().map(|_| {
+        quote! {
+            fn id_generator() -> ::core::option::Option<fn() -> #primary_key> {
+                ::core::option::Option::Some(|| ::core::convert::From::from(#core::uuid::Uuid::now_v7()))
             }
         }
     });
@@ -134,6 +159,8 @@ fn collection(
             }
 
             #has_natural_id
+
+            #id_generator
 
             #version
         }

@@ -28,6 +28,7 @@ mod build;
 mod check;
 mod counts;
 mod dirty_log;
+mod groups;
 mod hash;
 mod maintain;
 mod mask;

@@ -265,7 +265,7 @@ impl Reader<'_> {
     }
 
     /// Pushes results which together cover the entries of the range.
-    fn push_range(&self, range: &EntryRange, results: &mut Results<'_>) -> Result<()> {
+    pub(super) fn push_range(&self, range: &EntryRange, results: &mut Results<'_>) -> Result<()> {
         let (from, to) = (&range.start[..], range.end.as_deref());
         if to.is_some_and(|to| to <= from) {
             return Ok(());
