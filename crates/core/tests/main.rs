@@ -11,6 +11,7 @@ mod key_order;
 mod key_prefix;
 mod key_ranges;
 mod key_time;
+mod key_types;
 mod key_value_builders;
 mod key_value_numbers;
 mod key_value_operations;
