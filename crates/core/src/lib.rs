@@ -36,6 +36,8 @@ mod conversions;
 mod debug_fields;
 pub mod document;
 mod error;
+pub mod evaluate;
+pub mod field;
 pub mod filter;
 pub mod find;
 pub mod handle;
@@ -56,6 +58,8 @@ pub mod permissions;
 pub mod pubsub;
 mod query;
 mod record;
+#[doc(hidden)]
+mod reflect;
 pub mod request;
 pub mod schema;
 pub mod serialization;

@@ -22,7 +22,7 @@ pub enum Segment {
     Member(String),
     /// The document's id. It can only be the first step. As text, `$id`.
     Id,
-    /// The text in lower case, by [`str::to_lowercase`]. It can only be the last step. As text, `lower(path)`.
+    /// The text in lower case, by [`lowercase`](crate::key::lowercase). It can only be the last step. As text, `lower(path)`.
     Lower,
     /// The number of elements of a list or map, or of bytes of a text. It can only be the last step. As text, `len(path)`.
     Length,

@@ -57,6 +57,11 @@ impl Dictionary {
         &self.bytes
     }
 
+    /// Returns the places of an entry's byte strings in the stored form.
+    pub(crate) fn parts(&self, entry: usize) -> Option<&[Range<usize>]> {
+        Some(self.entries.get(entry)?)
+    }
+
     /// Adds the entry at the start of `bytes`, and returns the remaining bytes.
     fn push<'b>(&mut self, bytes: &'b [u8]) -> Option<&'b [u8]> {
         let (mut parts, mut rest) = (Vec::new(), bytes);
@@ -153,7 +158,7 @@ impl Dictionary {
 
 /// Updates the number of atoms that remain in a value, after one atom.
 #[inline]
-const fn atoms_remaining(open: u64, header: Header) -> u64 {
+pub(crate) const fn atoms_remaining(open: u64, header: Header) -> u64 {
     open.saturating_sub(1).saturating_add(match header.kind {
         atom::LIST => header.argument,
         atom::MAP => header.argument.saturating_mul(2),

@@ -20,6 +20,7 @@ struct Details {
     message: String,
     /// From the innermost step to the outermost.
     path: Vec<Step>,
+    expected_names: &'static [&'static str],
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +35,7 @@ impl Error {
         Self(Box::new(Details {
             message: shortened(&message.to_string(), MESSAGE_MAX),
             path: Vec::new(),
+            expected_names: &[],
         }))
     }
 
@@ -57,6 +59,27 @@ impl Error {
     pub(crate) fn at_index(mut self, index: usize) -> Self {
         self.0.path.push(Step::Index(index));
         self
+    }
+
+    #[cold]
+    pub(crate) fn expecting(mut self, names: &'static [&'static str]) -> Self {
+        self.0.expected_names = names;
+        self
+    }
+
+    /// Returns the message without the field.
+    pub fn message(&self) -> &str {
+        &self.0.message
+    }
+
+    /// Returns the type's fields if a value was no struct, or its variants if a name was none of them. Otherwise it is empty.
+    pub fn expected_names(&self) -> &'static [&'static str] {
+        self.0.expected_names
+    }
+
+    /// Returns the number of steps of the path to the [field](Self::field).
+    pub fn depth(&self) -> usize {
+        self.0.path.len()
     }
 
     /// Returns the path of the field at fault, such as `items[2].price`, or `None` if that is the whole value.
@@ -109,6 +132,10 @@ impl serde::ser::Error for Error {
 }
 
 impl serde::de::Error for Error {
+    fn unknown_variant(variant: &str, expected: &'static [&'static str]) -> Self {
+        Self::new(&serde::de::value::Error::unknown_variant(variant, expected)).expecting(expected)
+    }
+
     fn custom<T: Display>(message: T) -> Self {
         Self::new(&message)
     }

@@ -27,6 +27,7 @@ mod half;
 mod reader;
 mod scalar;
 mod ser;
+mod stripped;
 mod value;
 mod writer;
 
@@ -36,6 +37,7 @@ pub use self::dictionary::{Dictionary, Unstripped};
 pub use self::error::Error;
 use self::error::Result;
 use self::reader::Reader;
+pub use self::stripped::{Extractor, FieldCursor, Scalar};
 pub use self::value::Value;
 use self::writer::Writer;
 

@@ -215,7 +215,7 @@ fn is_shortest_text(wide: f64, narrow: f32) -> bool {
 
 /// Returns the unmarked integer of at most 8 bytes at the start of `bytes`, and the remaining bytes.
 #[inline]
-fn short_integer(bytes: &[u8]) -> Option<(i128, &[u8])> {
+pub(crate) fn short_integer(bytes: &[u8]) -> Option<(i128, &[u8])> {
     let (first, after) = bytes.split_first()?;
     let length = usize::from(first & 7) + 1;
     let (content, rest) = after.split_at_checked(length)?;

@@ -154,6 +154,15 @@ pub trait Collection: Send + Sync {
         None
     }
 
+    /// Returns the types of the contents and the id, for queries. The derive supplies them.
+    #[doc(hidden)]
+    fn reflection() -> Option<&'static crate::reflect::Reflection>
+    where
+        Self: 'static,
+    {
+        None
+    }
+
     /// Returns the JSON codec. The derive supplies one if the contents implement serde's traits.
     #[doc(hidden)]
     fn json_documents() -> Option<JsonDocuments> {

@@ -3,6 +3,7 @@
 mod collection;
 mod conflicts;
 mod erased_view;
+mod evaluation;
 mod expiry;
 mod foreign_key;
 mod implicit_index;

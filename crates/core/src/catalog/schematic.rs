@@ -4,9 +4,11 @@ use std::any::TypeId;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 
+use crate::catalog::evaluation::{source, source_of};
 use crate::catalog::foreign_key::ForeignKey;
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
+use crate::evaluate::{Evaluator, Source};
 use crate::key::{Key, KeyDescription, KeyEncoding, KeyLayout, NextValueError};
 use crate::names::{CollectionName, SchemaName, ViewName};
 use crate::record::{BorrowedDocument, DocumentId, KeyId};
@@ -37,6 +39,7 @@ struct CollectionDefinition {
     next_id: NextId,
     generates_ids: bool,
     json: Option<JsonDocuments>,
+    source: std::sync::Arc<Source>,
     decode: Option<Decode>,
     decode_id: fn(&DocumentId) -> Result<()>,
     has_natural_id: bool,
@@ -85,6 +88,7 @@ impl Schematic {
         let collections = collections.into_iter().map(|described| {
             let definition = CollectionDefinition {
                 key: KeyDescription::Other(Cow::Owned(described.layout.to_string())),
+                source: source(None, described.layout.clone(), described.version, None),
                 layout: described.layout,
                 format: described.format,
                 version: described.version,
@@ -149,6 +153,7 @@ impl Schematic {
             next_id: |id| next_id::<C::PrimaryKey>(id, C::id_generator(), C::collection_name),
             generates_ids: C::id_generator().is_some(),
             json: C::json_documents(),
+            source: source_of::<C>(),
             decode: C::decoder(),
             decode_id: decode_id::<C::PrimaryKey>,
             has_natural_id: C::has_natural_id(),
@@ -245,6 +250,19 @@ impl Schematic {
     /// Returns the version of a collection's documents, or `None` for an unknown collection.
     pub fn collection_version(&self, collection: &CollectionName) -> Option<u16> {
         Some(self.collections.get(collection)?.version)
+    }
+
+    /// Returns an evaluator of filters, sort keys and updates on a collection's documents.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::CollectionNotFound`].
+    pub fn evaluator(&self, collection: &CollectionName) -> Result<Evaluator> {
+        let definition = self
+            .collections
+            .get(collection)
+            .ok_or(Error::CollectionNotFound)?;
+        Ok(Evaluator::new(definition.source.clone()))
     }
 
     /// Returns a collection's JSON codec, if it has one.

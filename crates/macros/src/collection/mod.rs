@@ -109,6 +109,13 @@ fn collection(
     let views = views.chain(indexes.iter().map(|index| index.view.to_token_stream()));
     let encryption_key = encryption_key(arguments, core)?;
     let format_name = format_name(arguments);
+    let reflection = crate::fields::reflection(
+        input,
+        core,
+        primary_key,
+        arguments.serialization.get().is_none(),
+    );
+    let paths = crate::fields::implementations(input, core);
     let version = versions.map(Versions::version);
     let has_natural_id = has_natural_id.then(|| {
         quote! {
@@ -145,6 +152,7 @@ fn collection(
             #encryption_key
 
             #format_name
+            #reflection
 
             fn json_documents() -> ::core::option::Option<#core::schema::json::JsonDocuments> {
                 #[allow(unused_imports)]
@@ -166,6 +174,7 @@ fn collection(
         }
 
         #view_markers
+        #paths
     })
 }
 

@@ -149,7 +149,7 @@ impl<'a, 'de> Fields<'a, 'de> {
         let left = match reader.token()? {
             Token::Map(count) => count,
             Token::List(count) => return visit_list(reader, count, visitor),
-            other => return Err(other.unexpected("a struct")),
+            other => return Err(other.unexpected("a struct").expecting(expected)),
         };
         reader.enter()?;
         let mut fields = Self {

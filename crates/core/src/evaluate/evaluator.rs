@@ -1,0 +1,198 @@
+//! `Evaluator`: the entry point for binding expressions to one collection, and the state that its rows share.
+
+use std::sync::Arc;
+
+use super::bind::Binder;
+use super::stored::StoredReader;
+use super::{Column, Contents, Predicate, Row, Updater, path_of};
+use crate::filter::{Filter, Path, Segment, Update};
+use crate::key::KeyLayout;
+use crate::reflect::{Boxed, Format, Reflection, Type};
+use crate::serialization::Value;
+use crate::{Error, Result};
+
+/// Applies a JSON merge patch to stored contents.
+type Patch = Box<dyn Fn(&[u8], &[u8]) -> Result<Vec<u8>> + Send + Sync>;
+
+/// The catalog's knowledge of a collection.
+pub(crate) struct Source {
+    pub reflection: Option<&'static Reflection>,
+    pub id_layout: KeyLayout,
+    /// The version of the current type.
+    pub version: u16,
+    /// Splits the version from stored contents.
+    pub split_version: fn(&[u8]) -> (u16, &[u8]),
+    pub patch: Option<Patch>,
+}
+
+crate::debug_fields!(self => Source { id_layout: self.id_layout, version: self.version });
+
+impl Source {
+    pub(super) fn format(&self) -> Option<Format> {
+        self.reflection?.format
+    }
+
+    /// Returns the type of decoded contents, unless they are dynamic.
+    pub(super) fn contents(&self) -> Option<Type> {
+        self.format()
+            .and(self.reflection)
+            .map(|reflection| Type(reflection.contents))
+    }
+
+    pub(super) fn id(&self) -> Option<Type> {
+        Some(Type(self.reflection?.id)).filter(|id| id.key().is_some())
+    }
+
+    pub(super) fn decode(&self, contents: &[u8]) -> Result<Boxed> {
+        if let Some(format) = self.format() {
+            return (format.deserialize)(contents);
+        }
+        let value = Value::from_slice((self.split_version)(contents).1);
+        Ok(Box::new(value.map_err(Error::serialization)?))
+    }
+
+    pub(super) fn decode_id(&self, id: &[u8]) -> Result<Boxed> {
+        match self.id().and_then(Type::key) {
+            Some(key) => (key.decode)(id),
+            None => Ok(Box::new(self.id_layout.decode(id)?)),
+        }
+    }
+}
+
+/// The work done so far, and its limit for the current row.
+#[derive(Debug, Default)]
+pub(super) struct Budget {
+    steps: u64,
+    limit: u64,
+}
+
+impl Budget {
+    const STEP_BYTES: usize = 16;
+    /// The steps of any row. It also gets 4 for each of its bytes, which are 64 passes over it.
+    const ROW_STEPS: u64 = 1 << 18;
+
+    /// Charges one step, and the examination of `bytes`.
+    #[inline]
+    pub fn spend(&mut self, bytes: usize) -> Result<()> {
+        self.steps += 1 + (bytes / Self::STEP_BYTES) as u64;
+        if self.steps > self.limit {
+            Err(exhausted())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Charges work that the size of the filter bounds.
+    #[inline]
+    pub fn count(&mut self) {
+        self.steps += 1;
+    }
+
+    #[inline]
+    pub fn begin_row(&mut self, bytes: usize) {
+        self.limit = self.steps + Self::ROW_STEPS + 4 * bytes as u64;
+    }
+}
+
+#[cold]
+fn exhausted() -> Error {
+    Error::limit_exceeded(
+        "the query takes too many steps for one document: use fewer conditions or changes",
+    )
+}
+
+/// Binds expressions to a collection, and evaluates them. [`Schematic::evaluator`](crate::schema::Schematic::evaluator) returns one.
+///
+/// It caches the layout of stored rows, so all rows must come from one database. A clone starts without that cache, and accepts
+/// what the original has bound. Binding and evaluation call the program's implementations of serde's traits and of `Key`.
+#[derive(Debug)]
+pub struct Evaluator {
+    pub(super) source: Arc<Source>,
+    pub(super) budget: Budget,
+    pub(super) stored: StoredReader,
+    /// A buffer for key bytes.
+    pub(super) key: Vec<u8>,
+}
+
+impl Clone for Evaluator {
+    fn clone(&self) -> Self {
+        Self::new(self.source.clone())
+    }
+}
+
+impl Evaluator {
+    pub(crate) fn new(source: Arc<Source>) -> Self {
+        Self {
+            source,
+            budget: Budget::default(),
+            stored: StoredReader::default(),
+            key: Vec::new(),
+        }
+    }
+
+    /// Binds a filter, in O(n log n) for n constants.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] for an unknown field, or a test or constant that does not fit its field. [`Error::LimitExceeded`].
+    pub fn predicate(&self, filter: &Filter) -> Result<Predicate> {
+        filter.check()?;
+        let binder = Binder::new(&self.source);
+        binder.predicate(&binder.root(), filter)
+    }
+
+    /// Binds the path of a value to select or to group by.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidRequest`] for an unknown field. [`Error::LimitExceeded`].
+    pub fn column(&self, path: &[Segment]) -> Result<Column> {
+        let binder = Binder::new(&self.source);
+        binder.column(&binder.root(), path)
+    }
+
+    /// Binds the path of a value to sort by.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`column`](Self::column), also for a type without an order.
+    pub fn ordered_column(&self, path: &[Segment]) -> Result<Column> {
+        let column = self.column(path)?;
+        column.require_order().map(|()| column)
+    }
+
+    /// Binds an update.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`predicate`](Self::predicate). [`Error::Unsupported`] if the type of the documents is unknown.
+    pub fn update(&self, update: &Update) -> Result<Updater> {
+        Updater::bind(&self.source, update)
+    }
+
+    /// Returns the canonical path of a nested field, given by its Rust names. `None` if it is not reflected.
+    pub fn path_of(&self, rust_names: &[&str]) -> Option<Path> {
+        path_of(self.source.contents()?, rust_names)
+    }
+
+    /// Returns the path of the field that is marked `#[natural_id]`.
+    pub fn natural_id(&self) -> Option<Path> {
+        self.path_of(&[self.source.reflection?.natural_id?])
+    }
+
+    /// Returns the work of all rows so far. A step is about one condition, one element of a list, or 16 bytes examined.
+    pub const fn steps(&self) -> u64 {
+        self.budget.steps
+    }
+
+    /// Begins the evaluation of a document. Its contents are read only when they are needed.
+    #[inline]
+    pub fn row<'a>(&'a mut self, id: &'a [u8], contents: Contents<'a>) -> Row<'a> {
+        self.budget.begin_row(match contents {
+            Contents::Plain(bytes) => bytes.len(),
+            Contents::Stripped(_, _, length) => length,
+            Contents::Decoded(_) => u32::MAX as usize,
+        });
+        Row::new(self, id, contents)
+    }
+}

@@ -1,0 +1,183 @@
+//! The fast path: single fields, read from the dictionary-stripped form of a row without decoding the others.
+//!
+//! It gives the decoded value, because all of this is checked first:
+//! 1. The type has serde's derived `Deserialize` and the default format, and the field has no function of its own.
+//! 2. The row is of the current version, and its shape has the field's name, or lacks an option that has no default.
+//! 3. One row of that shape has been decoded in full, so the shape has the fields that the type requires.
+//! 4. The stored value is one of the field's type.
+//!
+//! Any other row is decoded.
+
+use std::any::TypeId;
+
+use bonsaidb_pot::{Dictionary, Extractor, Scalar};
+
+use super::dynamic::float_key;
+use super::step::Step;
+use super::{Column, Source};
+use crate::filter::Segment;
+use crate::reflect::{Boxed, Codec, Role, Shape};
+
+/// The position of a field that must be decoded.
+pub(super) const UNREADABLE: usize = usize::MAX;
+/// The position of an option that is `None` because it is not stored.
+pub(super) const OMITTED: usize = usize::MAX - 1;
+
+/// The field of the document that a column begins with.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StoredField {
+    pub member: usize,
+    pub codec: &'static Codec,
+    pub kind: Kind,
+    /// The tag of `Some` in a key that is an integer, or 0 if the field is no option.
+    some: u128,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// The key is the distance from `min`, up to `span`.
+    Integer {
+        min: i64,
+        span: u64,
+    },
+    Bool,
+    F64,
+    String,
+    /// The whole field, of any other type.
+    Other,
+    /// A part or function of the field.
+    Part,
+}
+
+macro_rules! integer_kinds {
+    ($id:expr, $($type:ty),*) => {
+        match $id {
+            $(id if id == TypeId::of::<$type>() => Kind::Integer {
+                min: i128::from(<$type>::MIN).try_into().ok()?,
+                span: u64::MAX >> (64 - <$type>::BITS),
+            },)*
+            _ => Kind::Other,
+        }
+    };
+}
+
+impl StoredField {
+    pub fn of(column: &Column) -> Option<Self> {
+        let ([Segment::Name(_), below @ ..], &[Step::Field(structure, member), ..]) =
+            (column.path(), &*column.location.steps)
+        else {
+            return None;
+        };
+        let kind = match column.leaf.id() {
+            Some(id) if below.is_empty() && column.options <= 1 => match id {
+                _ if !column.is_key() => Kind::Other,
+                _ if id == TypeId::of::<bool>() => Kind::Bool,
+                _ if id == TypeId::of::<f64>() => Kind::F64,
+                _ if id == TypeId::of::<String>() => Kind::String,
+                _ => integer_kinds!(id, u8, u16, u32, u64, i8, i16, i32, i64),
+            },
+            _ => Kind::Part,
+        };
+        let mut field = Self {
+            member,
+            codec: structure.type_of(member).codec()?,
+            kind,
+            some: 0,
+        };
+        if field.is_word() && column.options == 1 {
+            field.some = 1 << (8 * (column.key_length()? - 1));
+        }
+        Some(field)
+    }
+
+    /// Returns whether the key fits an integer.
+    #[inline]
+    pub const fn is_word(&self) -> bool {
+        matches!(self.kind, Kind::Integer { .. } | Kind::Bool | Kind::F64)
+    }
+
+    /// Returns the key as a big-endian integer, if `scalar` is a value of the field's type.
+    #[inline]
+    pub fn word(&self, scalar: Scalar<'_>) -> Option<u128> {
+        let key = match (scalar, self.kind) {
+            (Scalar::Integer(number), Kind::Integer { min, span }) => {
+                u64::try_from(number - i128::from(min))
+                    .ok()
+                    .filter(|key| *key <= span)?
+            }
+            (Scalar::Bool(value), Kind::Bool) => value.into(),
+            (Scalar::Float(float), Kind::F64) => float_key(float),
+            (Scalar::None, _) if self.some != 0 => return Some(0),
+            _ => return None,
+        };
+        Some(self.some | u128::from(key))
+    }
+}
+
+/// The caches and buffers of the fast path.
+#[derive(Debug, Default)]
+pub(super) struct StoredReader {
+    /// For each shape that has been decoded, the position of each member. Empty if all must be decoded.
+    shapes: Vec<Option<Vec<usize>>>,
+    /// For each member, a value whose allocation is used again.
+    pub values: Vec<Option<Boxed>>,
+    /// For each member, the keys of unit variants by their numbers in the dictionary.
+    pub variants: Vec<Vec<Option<Vec<u8>>>>,
+    pub extractor: Extractor,
+    /// The plain form of a row.
+    pub restored: Vec<u8>,
+}
+
+impl StoredReader {
+    #[inline]
+    pub fn position(&self, shape: usize, member: usize) -> Option<usize> {
+        self.shapes.get(shape)?.as_ref()?.get(member).copied()
+    }
+
+    /// Records that a row of this shape has been decoded.
+    pub fn learn(&mut self, source: &Source, dictionary: &Dictionary, shape: usize) {
+        slot(&mut self.shapes, shape)
+            .get_or_insert_with(|| positions(source, dictionary, shape).unwrap_or_default());
+    }
+}
+
+/// Returns an element, and extends the list up to it.
+pub(super) fn slot<T: Default>(list: &mut Vec<T>, index: usize) -> &mut T {
+    if list.len() <= index {
+        list.resize_with(index + 1, T::default);
+    }
+    &mut list[index]
+}
+
+fn positions(source: &Source, dictionary: &Dictionary, shape: usize) -> Option<Vec<usize>> {
+    let Shape::Structure(structure) = source.contents()?.shape() else {
+        return None;
+    };
+    let head = dictionary.head(shape)?;
+    let (version, pot) = (source.split_version)(head);
+    if version != source.version || !source.reflection?.is_plain?() {
+        return None;
+    }
+    let (structure, names) = (
+        structure(),
+        dictionary.field_names(shape, head.len() - pot.len())?,
+    );
+    let positions = structure
+        .members
+        .iter()
+        .enumerate()
+        .map(|(number, member)| {
+            let name = Some(member.name().as_bytes());
+            let position = if names.get(number) == Some(&name) {
+                Some(number)
+            } else {
+                names.iter().position(|other| *other == name)
+            };
+            match (position, member.role(), structure.type_of(number).shape()) {
+                (Some(position), Role::Plain | Role::Defaulted, _) => position,
+                (None, Role::Plain, Shape::Option(_)) if !names.contains(&None) => OMITTED,
+                _ => UNREADABLE,
+            }
+        });
+    Some(positions.collect())
+}

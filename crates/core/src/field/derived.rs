@@ -1,0 +1,95 @@
+//! Support for the code that `#[derive(Fields)]` and `#[derive(Collection)]` generate.
+//!
+//! A derive cannot test whether a type implements a trait, but name resolution can: `Probe::<T>::KEY` is the inherent constant if
+//! its bounds hold, and otherwise that of [`Fallback`]. So every type of field compiles, and the result is constant data.
+
+use std::any::Any;
+pub use std::marker::PhantomData;
+pub use std::option::Option::{None, Some};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+pub use super::{Field, Fields, Static, Variant};
+use crate::Result;
+use crate::key::Key;
+use crate::reflect::{Boxed, Codec, Format, KeyCodec, Nested, has_derived_deserialize};
+pub use crate::reflect::{
+    Level, Member, Reflect, Reflection, Role, Shape, Structure, cast, cast_mut,
+};
+use crate::schema::SerializedCollection;
+
+/// A function of types, which may be undefined.
+pub trait Select<T: ?Sized> {
+    type Type;
+}
+
+/// Selects the type itself.
+impl<T> Select<T> for () {
+    type Type = T;
+}
+
+/// Selects the elements of what `S` selects.
+impl<T: ?Sized, S: Select<T, Type: Nested>> Select<T> for (S,) {
+    type Type = <S::Type as Nested>::Element;
+}
+
+/// Selects the contents of a collection.
+#[derive(Debug)]
+pub struct Contents;
+
+impl<C: SerializedCollection> Select<C> for Contents {
+    type Type = C::Contents;
+}
+
+#[derive(Debug)]
+pub struct Probe<T: ?Sized, S = ()>(PhantomData<S>, PhantomData<T>);
+
+pub trait Fallback {
+    const KEY: Option<&'static KeyCodec> = None;
+    const CODEC: Option<&'static Codec> = None;
+    const SHAPE: Shape = Shape::Leaf;
+    const SCALAR: Level = Level(None, None, Shape::Leaf);
+    const FORMAT: Option<Format> = None;
+    const IS_PLAIN: Option<fn() -> bool> = None;
+}
+
+impl<T: ?Sized, S> Fallback for Probe<T, S> {}
+
+impl<T, S: Select<T, Type: Key<'static> + 'static>> Probe<T, S> {
+    pub const KEY: Option<&'static KeyCodec> = Some(&KeyCodec::of::<S::Type>());
+}
+
+impl<T, S: Select<T, Type: Serialize + DeserializeOwned + Send + Sync + 'static>> Probe<T, S> {
+    pub const CODEC: Option<&'static Codec> = Some(&Codec::of::<S::Type>());
+}
+
+impl<T, S: Select<T, Type: Reflect>> Probe<T, S> {
+    pub const SHAPE: Shape = <S::Type as Reflect>::SHAPE;
+}
+
+impl<T, S: Select<T, Type: Key<'static> + Serialize + DeserializeOwned + 'static>> Probe<T, S> {
+    pub const SCALAR: Level = Level::scalar::<S::Type>();
+}
+
+impl<T: DeserializeOwned> Probe<T> {
+    pub const IS_PLAIN: Option<fn() -> bool> = Some(has_derived_deserialize::<T>);
+}
+
+impl<C: SerializedCollection + 'static> Probe<C> {
+    pub const FORMAT: Option<Format> = Some(Format {
+        deserialize: deserialize::<C>,
+        serialize: serialize::<C>,
+    });
+}
+
+fn deserialize<C: SerializedCollection + 'static>(contents: &[u8]) -> Result<Boxed> {
+    match C::deserialize(contents) {
+        Ok(contents) => Ok(Box::new(contents)),
+        Err(error) => Err(error),
+    }
+}
+
+fn serialize<C: SerializedCollection + 'static>(contents: &dyn Any) -> Result<Vec<u8>> {
+    C::serialize(cast(contents))
+}

@@ -1,0 +1,45 @@
+//! Typed paths to the fields of documents, from which the compiler checks conditions, orders and updates.
+//!
+//! `#[derive(Collection)]` gives a type its paths, and `#[derive(Fields)]` a nested type. The guide `docs/guide/filters.md` in the
+//! repository lists all conditions.
+//!
+//! ```
+//! use bonsaidb_core::field::{Fields, root};
+//! use bonsaidb_core::schema::Collection;
+//! use serde::{Deserialize, Serialize};
+//!
+//! #[derive(Serialize, Deserialize, Collection)]
+//! #[collection(name = "shops")]
+//! struct Shop {
+//!     stars: Option<u8>,
+//!     address: Address,
+//! }
+//!
+//! #[derive(Serialize, Deserialize, Fields)]
+//! struct Address {
+//!     #[serde(rename = "town")]
+//!     city: String,
+//! }
+//!
+//! let shop = root::<Shop>();
+//! let good = shop.stars.ge(4) & shop.address.city.eq("Bern");
+//! assert_eq!(good.to_string(), r#"stars >= 4 && address.town == "Bern""#);
+//! ```
+
+mod changes;
+mod columns;
+mod condition;
+#[doc(hidden)]
+pub mod derived;
+mod kinds;
+mod operand;
+mod paths;
+
+pub use bonsaidb_macros::Fields;
+
+pub use self::changes::Changes;
+pub use self::columns::{AsField, Columns, Orders, SortKey};
+pub use self::condition::{Condition, Element};
+pub use self::kinds::{Contains, Elements, Indexed, List, Map, Numeric, Text};
+pub use self::operand::{Constant, Operand};
+pub use self::paths::{Field, Fields, Root, Static, Variant, path_of, root};

@@ -1,0 +1,206 @@
+//! `#[derive(Fields)]`, which `#[derive(Collection)]` implies: the reflection table and the typed paths of a struct or enum.
+
+mod members;
+mod paths;
+mod probes;
+mod serde;
+
+use proc_macro2::TokenStream;
+use quote::{ToTokens, format_ident, quote};
+use syn::{Data, DeriveInput, Error, Fields, Meta, Path, Result, Type, parse_quote};
+
+use self::members::{Member, rust_name};
+use self::serde::Serde;
+use crate::arguments::{Once, arguments};
+use crate::core_path::core_path;
+
+arguments! {
+    "fields":
+    core: Once<Path>,
+}
+
+pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
+    let core = core_path(&Arguments::read(&input.attrs)?.core);
+    if let Some(kind) = unsupported(input) {
+        return Err(Error::new_spanned(
+            &input.ident,
+            format!("{kind} cannot derive `Fields`"),
+        ));
+    }
+    let is_collection = input
+        .attrs
+        .iter()
+        .any(|attribute| attribute.path().is_ident("collection"));
+    Ok(if is_collection {
+        TokenStream::new()
+    } else {
+        implementations(input, &core)
+    })
+}
+
+/// Names the kind of type whose fields cannot be passed as `&dyn Any`.
+fn unsupported(input: &DeriveInput) -> Option<&'static str> {
+    let is_packed = |meta: &Meta| matches!(meta, Meta::List(list) if list.path.is_ident("repr") && list.tokens.to_string().contains("packed"));
+    let is_unsized = |ty: &Type| {
+        matches!(ty, Type::Slice(_) | Type::TraitObject(_))
+            || matches!(ty, Type::Path(path) if path.path.is_ident("str"))
+    };
+    let (generics, bounds) = (&input.generics, &input.generics.where_clause);
+    match &input.data {
+        Data::Union(_) => Some("a union"),
+        Data::Struct(data) if data.fields.iter().any(|field| is_unsized(&field.ty)) => {
+            Some("an unsized type")
+        }
+        _ if quote!(#generics #bounds).to_string().contains('?') => {
+            Some("a type with unsized parameters")
+        }
+        _ if generics.lifetimes().next().is_some() => Some("a type with a lifetime"),
+        _ if input
+            .attrs
+            .iter()
+            .any(|attribute| is_packed(&attribute.meta)) =>
+        {
+            Some("a packed struct")
+        }
+        _ => None,
+    }
+}
+
+/// Implements `Reflect` and `Fields`, where that is possible.
+pub fn implementations(input: &DeriveInput, core: &Path) -> TokenStream {
+    if unsupported(input).is_some() {
+        return TokenStream::new();
+    }
+    let mut generics = input.generics.clone();
+    for parameter in generics.type_params_mut() {
+        parameter.bounds.push(parse_quote!('static));
+    }
+    let serde = Serde::read(&input.attrs);
+    let members = members::of(input, &serde);
+    let (ident, (parameters, arguments, bounds)) = (&input.ident, generics.split_for_impl());
+    let (structure, paths) = (
+        structure(&members, &serde),
+        paths::expand(input, &generics, &members),
+    );
+    let allowed = input
+        .attrs
+        .iter()
+        .filter(|attribute| attribute.path().is_ident("allow"));
+    quote! {
+        #(#allowed)*
+        #[allow(deprecated)]
+        const _: () = {
+            use #core::field::derived::{self as __, Fallback as _};
+
+            #[automatically_derived]
+            impl #parameters __::Reflect for #ident #arguments #bounds {
+                const SHAPE: __::Shape = __::Shape::Structure(|| const { &#structure });
+            }
+
+            #paths
+        };
+    }
+}
+
+fn structure(members: &[Member<'_>], serde: &Serde) -> TokenStream {
+    let (mut spellings, mut types, mut rows) = (Vec::new(), Vec::new(), Vec::new());
+    for member in members {
+        let ty = member
+            .field
+            .filter(|_| member.role != "Skipped")
+            .map(|field| &field.ty);
+        let spelling = ty.to_token_stream().to_string();
+        let index = spellings
+            .iter()
+            .position(|other| *other == spelling)
+            .unwrap_or(types.len());
+        if index == types.len() {
+            spellings.push(spelling);
+            types.push(ty.map_or_else(|| quote!(&[]), probes::levels));
+        }
+        let (rust_name, serde_name, role) = (
+            rust_name(&member.ident),
+            &member.serde_name,
+            format_ident!("{}", member.role),
+        );
+        rows.push(quote!(__::Member(#rust_name, #serde_name, #index, __::Role::#role)));
+    }
+    let tags = ["tag", "content"]
+        .into_iter()
+        .filter_map(|name| serde.text(name, ""));
+    let (get, get_mut) = (accessor(members, false), accessor(members, true));
+    quote!(__::Structure { members: &[#(#rows),*], types: &[#(#types),*], tags: &[#(#tags),*], get: #get, get_mut: #get_mut })
+}
+
+fn accessor(members: &[Member<'_>], is_mut: bool) -> TokenStream {
+    let (cast, borrow) = if is_mut {
+        (quote!(cast_mut), quote!(&mut))
+    } else {
+        (quote!(cast), quote!(&))
+    };
+    let members = members
+        .iter()
+        .filter(|member| member.role != "Skipped" && !(is_mut && member.field.is_none()));
+    let arms: Vec<_> = members.map(|Member { number, ident, field, variant, .. }| match (variant.map(|variant| &variant.ident), field) {
+        (None, _) => quote!(#number => #borrow __this.#ident),
+        (Some(variant), None) => quote!(#number => match __this { Self::#variant { .. } => __this, _ => return __::None }),
+        (Some(variant), Some(_)) => quote!(#number => match __this { Self::#variant { #ident: __field, .. } => __field, _ => return __::None }),
+    }).collect();
+    if arms.is_empty() {
+        return quote!(|_, _| __::None);
+    }
+    quote!(|__this, __number| {
+        let __this = __::#cast::<Self>(__this);
+        __::Some(match __number { #(#arms,)* _ => return __::None })
+    })
+}
+
+/// Returns `fn reflection()`, for `Collection`.
+pub fn reflection(
+    input: &DeriveInput,
+    core: &Path,
+    id: &Type,
+    has_default_format: bool,
+) -> Option<TokenStream> {
+    if input.generics.lifetimes().next().is_some() {
+        return None;
+    }
+    let fields = match &input.data {
+        Data::Struct(data) => &data.fields,
+        _ => &Fields::Unit,
+    };
+    let is_converted =
+        Serde::read(&input.attrs).has(&["from", "try_from", "remote", "transparent"]);
+    let is_plain = if has_default_format && matches!(fields, Fields::Named(_)) && !is_converted {
+        quote!(__::Probe::<Self>::IS_PLAIN)
+    } else {
+        quote!(__::None)
+    };
+    let marked = fields.members().zip(fields).find(|(_, field)| {
+        field
+            .attrs
+            .iter()
+            .any(|attribute| attribute.path().is_ident("natural_id"))
+    });
+    let natural_id = marked
+        .map(|(member, _)| rust_name(&member))
+        .map_or_else(|| quote!(__::None), |name| quote!(__::Some(#name)));
+    let (contents, id) = (quote!(__::Probe::<Self, __::Contents>), probes::levels(id));
+    Some(quote! {
+        fn reflection() -> ::core::option::Option<&'static #core::field::derived::Reflection>
+        where
+            Self: 'static,
+        {
+            use #core::field::derived::{self as __, Fallback as _};
+            __::Some(const {
+                &__::Reflection {
+                    format: __::Probe::<Self>::FORMAT,
+                    contents: &[__::Level(#contents::KEY, #contents::CODEC, #contents::SHAPE)],
+                    id: #id,
+                    natural_id: #natural_id,
+                    is_plain: #is_plain,
+                }
+            })
+        }
+    })
+}

@@ -1,0 +1,252 @@
+//! Access to single fields of a struct in the [stripped form](crate::dictionary), without restoring the others.
+#![allow(clippy::inline_always)] // A scan spends most of its time here.
+
+use std::ops::Range;
+
+use crate::atom::{self, Header, MAGIC, REPEATED_NAME_MAX};
+use crate::dictionary::{Dictionary, atoms_remaining};
+use crate::{reader, scalar};
+
+/// The size of each value that its first byte determines, or 0.
+static SIZES: [u8; 256] = {
+    let (mut sizes, mut argument) = ([0; 256], 0);
+    while argument < 16 {
+        sizes[(atom::SPECIAL | argument) as usize] = (argument <= atom::TRUE) as u8;
+        sizes[(atom::SIGNED | argument) as usize] = argument + 2;
+        sizes[(atom::UNSIGNED | argument) as usize] = argument + 2;
+        sizes[(atom::FLOAT | argument) as usize] = argument + 2;
+        sizes[(atom::BYTES | argument) as usize] = argument + 1;
+        argument += 1;
+    }
+    sizes
+};
+
+/// A value of one unmarked atom.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Scalar<'a> {
+    /// `None`.
+    None,
+    /// `true` or `false`.
+    Bool(bool),
+    /// An integer of up to 64 bits.
+    Integer(i128),
+    /// A float of any width.
+    Float(f64),
+    /// Text that has not been validated.
+    Text(&'a [u8]),
+    /// A unit variant, by its number in the dictionary.
+    Name(usize),
+}
+
+/// A position among the fields of a stripped struct. Moving backwards starts over.
+#[derive(Clone, Debug)]
+pub struct FieldCursor<'a> {
+    shape: usize,
+    atoms: &'a [u8],
+    position: usize,
+    offset: usize,
+    /// The number of the name after the last one before `offset`.
+    next_name: usize,
+}
+
+impl<'a> FieldCursor<'a> {
+    /// Returns a cursor at the first field, or `None` for malformed bytes.
+    #[inline]
+    pub fn new(stripped: &'a [u8]) -> Option<Self> {
+        let (shape, atoms) = Header::split(stripped)?;
+        Some(Self {
+            shape: shape.argument.try_into().ok()?,
+            atoms,
+            position: 0,
+            offset: 0,
+            next_name: 0,
+        })
+    }
+
+    /// Returns the number of the value's shape in its dictionary.
+    #[inline]
+    pub const fn shape(&self) -> usize {
+        self.shape
+    }
+
+    /// Returns the field at a position of [`Dictionary::field_names`], if it is a scalar.
+    #[inline(always)]
+    pub fn read(&mut self, position: usize) -> Option<Scalar<'a>> {
+        let rest = self.seek(position)?;
+        if let Some((number, _)) = scalar::short_integer(rest) {
+            return Some(Scalar::Integer(number));
+        }
+        let (header, after) = Header::split(rest).filter(|(header, _)| header.padding == 0)?;
+        let content = || after.get(..header.content_length().try_into().ok()?);
+        Some(match (header.kind, rest[0]) {
+            (_, atom::NONE) => Scalar::None,
+            (_, atom::FALSE | atom::TRUE) => Scalar::Bool(rest[0] == atom::TRUE),
+            (atom::FLOAT, _) => Scalar::Float(reader::float(content()?)?),
+            (atom::BYTES, _) => Scalar::Text(content()?),
+            _ if header.defines_symbol() => Scalar::Name(name_number(header, self.next_name)?),
+            _ => return None,
+        })
+    }
+
+    /// Moves to a field, and returns the bytes from there on.
+    #[inline(always)]
+    fn seek(&mut self, position: usize) -> Option<&'a [u8]> {
+        let (from, mut offset, mut next_name) = if position < self.position {
+            (0, 0, 0)
+        } else {
+            (self.position, self.offset, self.next_name)
+        };
+        for _ in from..position {
+            match SIZES[usize::from(*self.atoms.get(offset)?)] {
+                0 => (offset, next_name) = skip(self.atoms, offset, next_name)?,
+                size => offset += usize::from(size),
+            }
+        }
+        (self.position, self.offset, self.next_name) = (position, offset, next_name);
+        self.atoms.get(offset..)
+    }
+}
+
+fn name_number(header: Header, next: usize) -> Option<usize> {
+    Some(
+        usize::try_from(header.argument >> 1)
+            .ok()?
+            .checked_sub(1)
+            .unwrap_or(next),
+    )
+}
+
+#[inline(never)]
+fn skip(atoms: &[u8], offset: usize, next_name: usize) -> Option<(usize, usize)> {
+    walk(atoms, (offset, next_name), |_, _, _| Some(()))
+}
+
+/// Visits the header, the content and the name's number of each atom of one value. Returns the offset and the next name after it.
+#[inline(always)]
+fn walk(
+    atoms: &[u8],
+    (offset, mut next_name): (usize, usize),
+    mut visit: impl FnMut(Header, &[u8], Option<usize>) -> Option<()>,
+) -> Option<(usize, usize)> {
+    let (mut rest, mut open) = (atoms.get(offset..)?, 1);
+    while open > 0 {
+        let (header, content);
+        (header, rest) = Header::split(rest)?;
+        if header.defines_symbol() {
+            let number = name_number(header, next_name)?;
+            visit(header, &[], Some(number))?;
+            next_name = number.checked_add(1)?;
+        } else if header.kind == atom::SPECIAL && header.argument > atom::VARIANT.into() {
+            // The dictionary does not find the end of an open map, so the names after it are out of place.
+            return None;
+        } else {
+            (content, rest) = rest.split_at_checked(header.content_length().try_into().ok()?)?;
+            visit(header, content, None)?;
+        }
+        open = atoms_remaining(open, header);
+    }
+    Some((atoms.len() - rest.len(), next_name))
+}
+
+impl Dictionary {
+    /// Returns the bytes that the values of a shape begin with.
+    pub fn head(&self, shape: usize) -> Option<&[u8]> {
+        self.as_bytes().get(self.parts(shape)?.first()?.clone())
+    }
+
+    /// Returns the names of a shape's fields, if it is a struct that this crate has written from byte `start` on. A name is
+    /// `None` if it refers to one in an earlier field.
+    pub fn field_names(&self, shape: usize, start: usize) -> Option<Vec<Option<&[u8]>>> {
+        let root = self
+            .head(shape)?
+            .get(start..)?
+            .strip_prefix(&MAGIC)?
+            .strip_prefix(&[atom::VERSION_1])?;
+        Header::split(root)
+            .filter(|(header, _)| header.kind == atom::MAP && header.padding == 1)?;
+        Some(
+            self.parts(shape)?[1..]
+                .iter()
+                .map(|part| self.name(part))
+                .collect(),
+        )
+    }
+
+    fn name(&self, part: &Range<usize>) -> Option<&[u8]> {
+        let (header, name, _) = atom::split(self.as_bytes().get(part.clone())?)?;
+        header.defines_symbol().then_some(name)
+    }
+}
+
+/// The buffers for restoring single fields.
+#[derive(Debug, Default)]
+pub struct Extractor {
+    value: Vec<u8>,
+    /// The place in the dictionary of each symbol of the row. They are collected when one is referred to.
+    symbols: Vec<Range<usize>>,
+}
+
+impl Extractor {
+    /// Returns the field at a position of [`Dictionary::field_names`] as a value of its own. Returns `None` for damaged bytes,
+    /// and for names of more than 64 bytes.
+    pub fn extract(
+        &mut self,
+        dictionary: &Dictionary,
+        fields: &mut FieldCursor<'_>,
+        position: usize,
+    ) -> Option<&[u8]> {
+        let Self { value, symbols } = self;
+        fields.seek(position)?;
+        symbols.clear();
+        value.clear();
+        value.extend_from_slice(&MAGIC);
+        value.push(atom::VERSION_1);
+        walk(
+            fields.atoms,
+            (fields.offset, fields.next_name),
+            |mut header, content, number| {
+                let mut content = content;
+                if header.kind == atom::SYMBOL {
+                    if number.is_none() && symbols.is_empty() {
+                        collect_symbols(dictionary, fields, symbols)?;
+                    }
+                    let part = match number {
+                        Some(number) => dictionary.parts(number)?.first()?,
+                        None => symbols.get(usize::try_from(header.argument >> 1).ok()?)?,
+                    };
+                    content = dictionary
+                        .name(part)
+                        .filter(|name| name.len() <= REPEATED_NAME_MAX)?;
+                    header = Header::new(atom::SYMBOL, content.len() << 1);
+                }
+                header.padding += u8::from(value.len() == atom::ROOT);
+                header.push(value);
+                value.extend_from_slice(content);
+                Some(())
+            },
+        )?;
+        Some(value)
+    }
+}
+
+/// Lists the symbols that a row defines up to the end of the cursor's field.
+fn collect_symbols(
+    dictionary: &Dictionary,
+    fields: &FieldCursor<'_>,
+    symbols: &mut Vec<Range<usize>>,
+) -> Option<()> {
+    let mut at = (0, 0);
+    for part in dictionary
+        .parts(fields.shape)?
+        .get(1..fields.position + 2)?
+    {
+        symbols.extend(dictionary.name(part).map(|_| part.clone()));
+        at = walk(fields.atoms, at, |_, _, number| {
+            if let Some(number) = number {
+                symbols.push(dictionary.parts(number)?.first()?.clone());
+            }
+            Some(())
+        })?;
+    }
+    Some(())
+}
