@@ -57,13 +57,13 @@
 //! | `encryption` | encryption at rest |
 //! | `password-hashing`, `token-authentication` | logins by password, and by token |
 //! | `instrument` | a `tracing` span, at the level `TRACE`, around each operation of `local`, with the database in the field `db.namespace` |
-//! | `uuid` | `Uuid` as a key |
+//! | `uuid`, `jiff`, `time`, `chrono`, `rust_decimal` | the types of these crates as keys; `uuid` also generates ids |
 //! | `websockets` | WebSockets for `server` and `client` |
 //! | `http` | the module `http`: the JSON API, the console and metrics. Turns on `server` |
 //! | `hyper` | with `server` and `websockets`: `upgrade_websocket` for your own HTTP server |
 //! | `acme`, `pem` | with `server`: certificates by ACME, and from PEM files |
 //! | `local-full`, `server-full`, `client-full` | that module with its options, without `cluster` |
-//! | `full` | everything but `keystorage-s3` and `uuid` |
+//! | `full` | everything but `keystorage-s3` and the keys of other crates |
 //!
 //! # Where to read on
 //!

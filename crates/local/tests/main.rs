@@ -39,6 +39,7 @@ mod golden;
 #[cfg(feature = "full")]
 mod idempotency;
 #[cfg(feature = "full")]
+mod index_keys;
 mod invalid_ids;
 #[cfg(feature = "full")]
 mod key_callbacks;

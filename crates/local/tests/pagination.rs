@@ -345,6 +345,7 @@ impl Fixture {
                 limit,
                 access_policy,
                 skip_unreadable: false,
+                group_level: None,
             },
             with_documents: self.random.chance(50),
         };

@@ -2,6 +2,7 @@
 
 mod collection;
 mod conflicts;
+pub(crate) mod declared_index;
 mod erased_view;
 mod evaluation;
 mod expiry;

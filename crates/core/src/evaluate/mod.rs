@@ -32,6 +32,7 @@ mod column;
 mod dynamic;
 mod errors;
 mod evaluator;
+mod fingerprint;
 mod location;
 mod predicate;
 mod ranges;

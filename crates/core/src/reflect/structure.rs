@@ -14,6 +14,8 @@ use crate::serialization::Error;
 pub struct Structure {
     /// The fields of a struct, or each variant followed by its fields.
     pub members: &'static [Member],
+    /// For each member, a hash of its type and of the serde attributes that apply to it.
+    pub fingerprints: &'static [u64],
     /// The distinct types of the members.
     pub types: &'static [&'static [Level]],
     /// The names of serde's `tag` and `content`, as far as they are given.

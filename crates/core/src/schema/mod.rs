@@ -3,6 +3,8 @@
 #[doc(hidden)]
 pub mod contents;
 mod entry;
+#[doc(hidden)]
+pub mod index_support;
 pub mod json;
 mod list;
 mod migration;

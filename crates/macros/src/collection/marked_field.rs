@@ -4,7 +4,7 @@ use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
 use syn::{Attribute, Data, DeriveInput, Error, Field, Ident, Path, Result};
 
-use super::index::hash;
+use crate::syntax::hash;
 
 /// A named field of a struct, and its attribute.
 pub struct MarkedField<'a> {

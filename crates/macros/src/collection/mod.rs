@@ -50,7 +50,7 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
         .cloned()
         .or(generated_id)
         .unwrap_or_else(|| parse_quote!(::core::primitive::u64));
-    let fields = index::fields(input);
+    let fields = crate::syntax::fields(input);
     let (indexes, errors) = index::find(input, &fields);
     let (versions, version_error) =
         match Versions::find(&arguments.previous, &arguments.serialization) {

@@ -54,7 +54,7 @@ pub fn expand(input: &DeriveInput, core: &Path) -> Vec<TokenStream> {
     let marked = MarkedField::all(input, "references").into_iter();
     let defined = marked.map(|marked| define(&marked?, core));
     let defined = defined.map(|statement| statement.unwrap_or_else(Error::into_compile_error));
-    let fields = super::index::fields(input).into_iter();
+    let fields = crate::syntax::fields(input).into_iter();
     defined
         .chain(fields.filter_map(|field| warn_if_undeclared(field, core)))
         .collect()

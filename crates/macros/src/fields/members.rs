@@ -1,9 +1,11 @@
 //! The fields and variants of a type, numbered and named as its reflection table lists them.
 
+use quote::quote;
 use syn::ext::IdentExt;
 use syn::{Data, DeriveInput, Field, Fields, Variant};
 
 use super::serde::{Serde, renamed};
+use crate::syntax::hash;
 
 const SKIPS: &[&str] = &["skip", "skip_serializing", "skip_deserializing"];
 
@@ -17,6 +19,24 @@ pub struct Member<'a> {
     pub field: Option<&'a Field>,
     /// The variant that this is, or is a field of.
     pub variant: Option<&'a Variant>,
+}
+
+impl Member<'_> {
+    /// Returns a hash of the member's type, and of the serde attributes that apply to it.
+    pub fn fingerprint(&self, input: &DeriveInput) -> u64 {
+        let attributes = [
+            Some(&input.attrs),
+            self.variant.map(|variant| &variant.attrs),
+            self.field.map(|field| &field.attrs),
+        ];
+        let serde = attributes
+            .into_iter()
+            .flatten()
+            .flatten()
+            .filter(|attribute| attribute.path().is_ident("serde"));
+        let ty = self.field.map(|field| &field.ty);
+        hash(&quote!(#ty #(#serde)*).to_string())
+    }
 }
 
 pub fn rust_name(member: &syn::Member) -> String {

@@ -13,6 +13,7 @@ use self::members::{Member, rust_name};
 use self::serde::Serde;
 use crate::arguments::{Once, arguments};
 use crate::core_path::core_path;
+use crate::field_path::nested_fields;
 
 arguments! {
     "fields":
@@ -31,11 +32,9 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
         .attrs
         .iter()
         .any(|attribute| attribute.path().is_ident("collection"));
-    Ok(if is_collection {
-        TokenStream::new()
-    } else {
-        implementations(input, &core)
-    })
+    let implementations = (!is_collection).then(|| implementations(input, &core));
+    let nested = nested_fields(input, &core);
+    Ok(quote!(#implementations #nested))
 }
 
 /// Names the kind of type whose fields cannot be passed as `&dyn Any`.
@@ -79,7 +78,7 @@ pub fn implementations(input: &DeriveInput, core: &Path) -> TokenStream {
     let members = members::of(input, &serde);
     let (ident, (parameters, arguments, bounds)) = (&input.ident, generics.split_for_impl());
     let (structure, paths) = (
-        structure(&members, &serde),
+        structure(input, &members, &serde),
         paths::expand(input, &generics, &members),
     );
     let allowed = input
@@ -102,7 +101,7 @@ pub fn implementations(input: &DeriveInput, core: &Path) -> TokenStream {
     }
 }
 
-fn structure(members: &[Member<'_>], serde: &Serde) -> TokenStream {
+fn structure(input: &DeriveInput, members: &[Member<'_>], serde: &Serde) -> TokenStream {
     let (mut spellings, mut types, mut rows) = (Vec::new(), Vec::new(), Vec::new());
     for member in members {
         let ty = member
@@ -125,11 +124,12 @@ fn structure(members: &[Member<'_>], serde: &Serde) -> TokenStream {
         );
         rows.push(quote!(__::Member(#rust_name, #serde_name, #index, __::Role::#role)));
     }
+    let fingerprints = members.iter().map(|member| member.fingerprint(input));
     let tags = ["tag", "content"]
         .into_iter()
         .filter_map(|name| serde.text(name, ""));
     let (get, get_mut) = (accessor(members, false), accessor(members, true));
-    quote!(__::Structure { members: &[#(#rows),*], types: &[#(#types),*], tags: &[#(#tags),*], get: #get, get_mut: #get_mut })
+    quote!(__::Structure { members: &[#(#rows),*], fingerprints: &[#(#fingerprints),*], types: &[#(#types),*], tags: &[#(#tags),*], get: #get, get_mut: #get_mut })
 }
 
 fn accessor(members: &[Member<'_>], is_mut: bool) -> TokenStream {

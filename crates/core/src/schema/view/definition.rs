@@ -6,6 +6,8 @@ use std::borrow::Cow;
 
 use arc_bytes::serde::Bytes;
 
+use crate::catalog::declared_index::{BoundIndex, Declaration};
+use crate::catalog::index::IndexDefinition;
 use crate::catalog::{Schematic, Serialized};
 use crate::document::{BorrowedDocument, Header};
 use crate::key::{ByteSource, Key, KeyDescription, KeyEncoding, KeyLayout};
@@ -19,6 +21,7 @@ use crate::schema::{Collection, CollectionName, MapReduce, ViewName};
 struct ViewDefinition<V, S> {
     view: V,
     schema: S,
+    index: BoundIndex,
 }
 
 impl<V: SerializedView, S: MapReduce + ViewSchema<View = V>> Serialized for ViewDefinition<V, S> {
@@ -54,7 +57,7 @@ impl<V: SerializedView, S: MapReduce + ViewSchema<View = V>> Serialized for View
     }
 
     fn version(&self) -> u64 {
-        self.schema.version()
+        self.schema.version().wrapping_add(self.index.version)
     }
 
     fn is_approximate(&self) -> bool {
@@ -65,11 +68,18 @@ impl<V: SerializedView, S: MapReduce + ViewSchema<View = V>> Serialized for View
         self.schema.kind()
     }
 
+    fn index_definition(&self) -> Option<&IndexDefinition> {
+        self.index.definition.as_ref()
+    }
+
     fn view_name(&self) -> ViewName {
         self.view.view_name()
     }
 
     fn map(&self, document: &BorrowedDocument<'_>) -> Result<Vec<map::Serialized>, Error> {
+        if !self.index.covers(document)? {
+            return Ok(Vec::new());
+        }
         let emitted = self.schema.map(document)?;
         let mut mappings = Vec::with_capacity(emitted.len());
         for map::Map { source, key, value } in &emitted {
@@ -138,6 +148,33 @@ impl Schematic {
         V: SerializedView + 'static,
         S: MapReduce + ViewSchema<View = V> + 'static,
     {
-        self.add_view(TypeId::of::<V>(), Box::new(ViewDefinition { view, schema }))
+        let key = (
+            <V::Key as KeyEncoding>::layout as _,
+            <V::Key as KeyEncoding>::LENGTH,
+        );
+        let index = self.bind_index(&view.view_name(), schema.index_declaration(), key)?;
+        self.add_view(
+            TypeId::of::<V>(),
+            Box::new(ViewDefinition {
+                view,
+                schema,
+                index,
+            }),
+        )
+    }
+
+    fn bind_index(
+        &self,
+        name: &ViewName,
+        declaration: Option<&Declaration>,
+        (layout, length): (fn() -> KeyLayout, Option<usize>),
+    ) -> Result<BoundIndex, crate::Error> {
+        let Some(declaration) = declaration else {
+            return Ok(BoundIndex::default());
+        };
+        let bound = declaration.bind(self.evaluator(&name.collection)?, &layout(), length);
+        bound.map_err(|error| {
+            crate::Error::invalid_request(format_args!("the index `{name}` is invalid: {error}"))
+        })
     }
 }

@@ -1,6 +1,7 @@
 //! The `ViewSchema` trait: a view's update policy, version and other index settings.
 
 use crate::catalog::ViewKind;
+use crate::catalog::declared_index::Declaration;
 use crate::key::Key;
 use crate::schema::view::{SerializedView, ViewUpdatePolicy};
 
@@ -60,6 +61,12 @@ pub trait ViewSchema: Send + Sync + 'static {
     #[doc(hidden)]
     fn kind(&self) -> ViewKind {
         ViewKind::Custom
+    }
+
+    /// Returns the arguments of an `#[index(..)]`.
+    #[doc(hidden)]
+    fn index_declaration(&self) -> Option<&'static Declaration> {
+        None
     }
 
     /// Returns whether a key that a document emits several times counts once, as for `each(..)` of an index.

@@ -3,10 +3,10 @@
 use syn::ext::IdentExt;
 use syn::parse::{Parse, ParseStream};
 use syn::punctuated::Punctuated;
-use syn::{
-    Error, Expr, Field, GenericArgument, Ident, LitStr, PathArguments, Result, Token, Type,
-    parenthesized, token,
-};
+use syn::{Error, Expr, Field, Ident, LitStr, Result, Token, Type, parenthesized, token};
+
+use crate::field_path::FieldPath;
+use crate::syntax::{last_segment, option_content};
 
 /// The arguments of one attribute.
 #[derive(Default)]
@@ -15,24 +15,27 @@ pub struct Arguments {
     pub policy: Option<Ident>,
     pub name: Option<Ident>,
     pub version: Option<Expr>,
+    pub condition: Option<Expr>,
     pub values: Option<Vec<Value>>,
 }
 
 /// A part of the index's key.
 pub struct Key {
-    pub field: Ident,
+    pub field: FieldPath,
     /// Whether there is an entry for each element of the field.
     pub is_each: bool,
+    pub is_lower: bool,
+    pub is_descending: bool,
 }
 
 /// One reduction of an index.
 pub struct Value {
     pub reduction: Ident,
-    pub field: Option<Ident>,
+    pub field: Option<FieldPath>,
 }
 
 /// Each reduction's name, its type, and whether it takes a field.
-pub const REDUCTIONS: [(&str, &str, bool); 7] = [
+const REDUCTIONS: [(&str, &str, bool); 7] = [
     ("count", "Count", false),
     ("sum", "Sum", true),
     ("min", "Min", true),
@@ -59,46 +62,102 @@ pub const NO_FIELD: &str =
     "say which fields the index is over: `#[index(field)]` or `#[index(first, second)]`";
 
 impl Arguments {
+    /// Whether every document must have a key of its own, so that only one could have `None`.
+    pub fn is_always_unique(&self) -> bool {
+        self.condition.is_none()
+            && self
+                .policy
+                .as_ref()
+                .is_some_and(|policy| policy == "unique")
+    }
+
     fn parse_next(&mut self, input: ParseStream) -> Result<()> {
         if let Some(text) = input.parse::<Option<LitStr>>()? {
             let message = format!("write the field without quotes: `{}`", text.value());
             return Err(Error::new(text.span(), message));
         }
-        let word = input.call(Ident::parse_any)?;
-        if input.peek(Token![.]) {
-            return Err(Error::new(
-                word.span(),
-                "an index is over fields of the collection itself: for nested fields write a view, and list it in `views`",
-            ));
-        }
-        if input.parse::<Option<Token![=]>>()?.is_some() {
+        let word = input.fork().call(Ident::parse_any)?;
+        if input.peek2(Token![=]) {
+            input.call(Ident::parse_any)?;
+            input.parse::<Token![=]>()?;
             return match word.to_string().as_str() {
                 "name" => set(&mut self.name, &word, function_name(input)?),
                 "version" => set(&mut self.version, &word, input.parse()?),
+                "where" => set(&mut self.condition, &word, condition(input)?),
                 "reduce" => set(&mut self.values, &word, Value::parse_all(input)?),
                 _ => Err(Error::new(
                     word.span(),
-                    "`#[index(..)]` accepts fields, `each(field)`, `unique`, `eager`, `name = ..`, `reduce = ..` and `version = ..`",
+                    "`#[index(..)]` accepts fields, `each(field)`, `lower(field)`, `desc(field)`, `unique`, `eager`, `where = ..`, `name = ..`, `reduce = ..` and `version = ..`",
                 )),
             };
         }
         if word == "unique" || word == "eager" {
-            return set(&mut self.policy, &word, word.clone());
+            return set(&mut self.policy, &word, input.parse()?);
         }
-        let is_each = word == "each" && input.peek(token::Paren);
-        let field = if is_each {
-            let content;
-            parenthesized!(content in input);
-            content.call(Ident::parse_any)?
-        } else {
-            word
-        };
-        if is_each && self.keys.iter().any(|key| key.is_each) {
-            return Err(Error::new(field.span(), "only one field may have `each`"));
+        if word == "where" {
+            return Err(Error::new(word.span(), NO_CLOSURE));
         }
-        self.keys.push(Key { field, is_each });
+        let key = input.parse::<Key>()?;
+        if key.is_each && self.keys.iter().any(|key| key.is_each) {
+            return Err(Error::new(
+                key.field.first.span(),
+                "only one field may have `each`",
+            ));
+        }
+        self.keys.push(key);
         Ok(())
     }
+}
+
+impl Parse for Key {
+    fn parse(input: ParseStream) -> Result<Self> {
+        if !input.peek2(token::Paren) {
+            let field = input.parse::<FieldPath>()?;
+            if !input.is_empty() && !input.peek(Token![,]) {
+                return Err(
+                    input.error("expected `,`: a modifier encloses its field, as in `desc(field)`")
+                );
+            }
+            return Ok(Self {
+                field,
+                is_each: false,
+                is_lower: false,
+                is_descending: false,
+            });
+        }
+        let modifier = input.call(Ident::parse_any)?;
+        let content;
+        parenthesized!(content in input);
+        let mut key = content.parse::<Self>()?;
+        let flag = match modifier.to_string().as_str() {
+            "each" => &mut key.is_each,
+            "lower" => &mut key.is_lower,
+            "desc" => &mut key.is_descending,
+            _ => {
+                return Err(Error::new(
+                    modifier.span(),
+                    "expected `each`, `lower` or `desc`; a view can compute other keys",
+                ));
+            }
+        };
+        if std::mem::replace(flag, true) || !content.is_empty() {
+            return Err(Error::new(
+                modifier.span(),
+                format!("`{modifier}` applies once, to one field"),
+            ));
+        }
+        Ok(key)
+    }
+}
+
+const NO_CLOSURE: &str =
+    "a condition is a closure, as in `filter`: `where = |b| b.deleted.eq(false)`";
+
+fn condition(input: ParseStream) -> Result<Expr> {
+    if !input.peek(Token![|]) {
+        return Err(input.error(NO_CLOSURE));
+    }
+    input.parse()
 }
 
 fn function_name(input: ParseStream) -> Result<Ident> {
@@ -124,15 +183,31 @@ fn set<T>(slot: &mut Option<T>, name: &Ident, value: T) -> Result<()> {
 }
 
 impl Key {
+    pub fn optional_and_unique(&self) -> String {
+        let name = &self.field;
+        format!(
+            "`{name}` is optional, so only one document could lack it: `each({name})` indexes only the documents that have it"
+        )
+    }
+
     /// Reports mistakes for which the compiler's own errors would be obscure.
     pub fn check(&self, fields: &[&Field], is_unique: bool) -> Result<()> {
-        let name = &self.field;
+        let name = &self.field.first;
         let ty = &field_named(fields, name)?.ty;
-        let is_option = matches!(last_segment(ty), Some((name, _)) if name == "Option");
+        let is_nested = !self.field.nested.is_empty();
         let message = match Cardinality::of(ty) {
-            _ if is_option && is_unique && !self.is_each => format!(
-                "`{name}` is optional, so only one document could lack it: `each({name})` indexes only the documents that have it"
+            Cardinality::Other if is_nested => return Ok(()),
+            _ if is_nested => format!(
+                "`{name}` is not a struct, and has no fields; a view can index those of a list's elements"
             ),
+            _ if option_content(ty).is_some() && is_unique && !self.is_each => {
+                self.optional_and_unique()
+            }
+            Cardinality::One
+                if self.is_lower && last_segment(ty).is_some_and(|(ty, _)| ty != "String") =>
+            {
+                format!("`{name}` is not text, and has no lower case")
+            }
             Cardinality::One if self.is_each => {
                 format!("`{name}` has one value: write it without `each`")
             }
@@ -148,8 +223,17 @@ impl Key {
 }
 
 impl Value {
+    /// The name of the reduction's type.
+    pub fn type_name(&self) -> Ident {
+        let known = REDUCTIONS.iter().find(|(name, ..)| self.reduction == name);
+        Ident::new(
+            known.map_or("Count", |(_, name, _)| *name),
+            self.reduction.span(),
+        )
+    }
+
     pub fn check(&self, fields: &[&Field]) -> Result<()> {
-        let Some(field) = &self.field else {
+        let Some(FieldPath { first: field, .. }) = &self.field else {
             return Ok(());
         };
         let ty = &field_named(fields, field)?.ty;
@@ -194,7 +278,7 @@ impl Parse for Value {
         }
         let content;
         parenthesized!(content in input);
-        let field = Some(content.call(Ident::parse_any)?);
+        let field = Some(content.parse()?);
         Ok(Self { reduction, field })
     }
 }
@@ -240,20 +324,4 @@ impl Cardinality {
             Self::Other
         }
     }
-}
-
-/// `Vec` and `u8` of `std::vec::Vec<u8>`.
-pub fn last_segment(ty: &Type) -> Option<(&Ident, Option<&Type>)> {
-    let Type::Path(path) = ty else {
-        return None;
-    };
-    let word = path.path.segments.last()?;
-    let inner = match &word.arguments {
-        PathArguments::AngleBracketed(arguments) => match arguments.args.first() {
-            Some(GenericArgument::Type(ty)) => Some(ty),
-            _ => None,
-        },
-        _ => None,
-    };
-    Some((&word.ident, inner))
 }

@@ -2,16 +2,19 @@
 //! implements it, and its query functions.
 
 mod arguments;
+mod entries;
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, format_ident, quote};
 use syn::ext::IdentExt;
 use syn::parse::{Parse, Parser};
-use syn::{Attribute, Data, DeriveInput, Error, Field, Fields, Ident, Meta, Path, Result, Type};
+use syn::{Attribute, DeriveInput, Error, Field, Ident, Meta, Path, Result};
 
-use self::arguments::{Arguments, NO_FIELD, REDUCTIONS, Value, field_named, last_segment};
+use self::arguments::{Arguments, NO_FIELD, Value, field_named};
 use crate::arguments::all;
 use crate::case::camel_case;
+use crate::field_path::FieldPath;
+use crate::syntax::hash;
 use crate::view::reduce_values;
 
 /// An index of a collection.
@@ -22,16 +25,6 @@ pub struct Index<'a> {
     function: Ident,
     arguments: Arguments,
     fields: &'a [&'a Field],
-}
-
-/// Returns the fields that an index can be over.
-pub fn fields(input: &DeriveInput) -> Vec<&Field> {
-    match &input.data {
-        Data::Struct(data) if matches!(data.fields, Fields::Named(_)) => {
-            data.fields.iter().collect()
-        }
-        _ => Vec::new(),
-    }
 }
 
 /// Returns the valid indexes, and the errors of the others.
@@ -85,20 +78,17 @@ impl<'a> Index<'a> {
         let values = arguments.values.iter().flatten();
         let values = values.filter_map(|value| value.field.as_ref());
         let used = arguments.keys.iter().map(|key| &key.field).chain(values);
-        all(used.map(|field| field_named(fields, field).map(drop)))?;
-        let is_unique = matches!(&arguments.policy, Some(policy) if policy == "unique");
+        all(used.map(|field| field_named(fields, &field.first).map(drop)))?;
+        let is_unique = arguments.is_always_unique();
         let keys = arguments.keys.iter();
         let keys = keys.map(|key| key.check(fields, is_unique));
         let values = arguments.values.iter().flatten();
         all(keys.chain(values.map(|value| value.check(fields))))?;
 
         let function = arguments.name.take().unwrap_or_else(|| {
-            let names = arguments
-                .keys
-                .iter()
-                .map(|key| key.field.unraw().to_string());
+            let names = arguments.keys.iter().map(|key| key.field.names().join("_"));
             let names = names.collect::<Vec<_>>().join("_and_");
-            Ident::new(&format!("by_{names}"), arguments.keys[0].field.span())
+            Ident::new(&format!("by_{names}"), arguments.keys[0].field.first.span())
         });
         let view = format_ident!(
             "{}{}",
@@ -119,81 +109,23 @@ impl<'a> Index<'a> {
         field_named(self.fields, name).expect("looked up when the index was read")
     }
 
-    fn type_of(&self, field: &Ident) -> &'a Type {
-        &self.field(field).ty
-    }
-
-    /// The type of the keys.
-    fn key_type(&self) -> TokenStream {
-        let types = self.arguments.keys.iter().map(|key| {
-            let ty = self.type_of(&key.field);
-            if key.is_each {
-                quote!(<#ty as ::core::iter::IntoIterator>::Item)
-            } else {
-                ty.to_token_stream()
-            }
-        });
-        tuple(types)
-    }
-
-    /// The type of the values, and the value of one document.
-    fn value(&self, core: &Path) -> (TokenStream, TokenStream) {
-        let reductions = quote!(#core::schema::reductions);
-        let count = || (quote!(#reductions::Count), quote!(#reductions::Count::ONE));
-        let Some(values) = &self.arguments.values else {
-            return count();
-        };
-        let (types, values): (Vec<_>, Vec<_>) = values
-            .iter()
-            .map(|Value { reduction, field }| {
-                let Some(field) = field else {
-                    return count();
-                };
-                let known = REDUCTIONS.iter().find(|(name, ..)| reduction == name);
-                let name = Ident::new(
-                    known.map_or("Count", |(_, name, _)| *name),
-                    reduction.span(),
-                );
-                let ty = self.type_of(field);
-                // `None` counts neither as a number nor as an extreme.
-                let inner = match last_segment(ty) {
-                    Some((word, Some(inner)))
-                        if word == "Option" && ["Min", "Max", "Average"].iter().any(|one| name == one) =>
-                    {
-                        Some(inner)
-                    }
-                    _ => None,
-                };
-                let of = inner.unwrap_or(ty);
-                let ty = if name == "Average" {
-                    quote!(#reductions::#name)
-                } else {
-                    quote!(#reductions::#name<#of>)
-                };
-                let value = quote!(::core::clone::Clone::clone(&contents.#field));
-                let value = if inner.is_some() {
-                    quote!(::core::option::Option::map_or_else(#value, ::core::default::Default::default, <#ty>::of))
-                } else {
-                    quote!(<#ty>::of(#value))
-                };
-                (ty, value)
-            })
-            .unzip();
-        (tuple(types), tuple(values))
-    }
-
-    /// Returns a canonical text of everything that determines the index's entries.
+    /// Returns a canonical text of the declarations that determine the index's entries. The condition and the types of
+    /// nested fields are added at run time.
     fn definition(&self) -> String {
         let is_serde = |attribute: &&Attribute| attribute.path().is_ident("serde");
         // Serde attributes affect how a field is deserialized.
-        let field = |name: &Ident| {
-            let field = self.field(name);
+        let field = |name: &FieldPath| {
+            let field = self.field(&name.first);
             let serde = field.attrs.iter().filter(is_serde);
             let ty = &field.ty;
             format!("{name}: {}", quote!(#ty #(#serde)*))
         };
         let keys = self.arguments.keys.iter();
-        let keys = keys.map(|key| format!("{} {}", field(&key.field), key.is_each));
+        let keys = keys.map(|key| {
+            let lower = if key.is_lower { "lower" } else { "" };
+            let order = if key.is_descending { "desc" } else { "" };
+            format!("{} {} {lower} {order}", field(&key.field), key.is_each)
+        });
         let values = self.arguments.values.iter().flatten();
         let values = values.map(|value| {
             let of = value.field.as_ref().map(field).unwrap_or_default();
@@ -212,36 +144,44 @@ impl<'a> Index<'a> {
             .join(", ")
     }
 
-    /// The body of the map function, with `header` and `contents` in scope.
-    fn emissions(&self, core: &Path, value: &TokenStream) -> TokenStream {
-        let keys = &self.arguments.keys;
-        let fields = keys.iter().map(|key| &key.field);
-        let locals: Vec<_> = (0..keys.len())
-            .map(|i| format_ident!("field_{i}"))
-            .collect();
-        let emit = quote!(#core::document::Emit::emit_key_and_value);
-        let take = quote! {
-            let value = #value;
-            #(let #locals = contents.#fields;)*
-        };
-        let Some(each) = keys.iter().position(|key| key.is_each) else {
-            let key = tuple(&locals);
-            return quote!(#take #emit(&header, #key, value));
-        };
-        let elements = &locals[each];
-        let key = tuple(locals.iter().enumerate().map(|(i, local)| {
-            if i == each {
-                quote!(element)
-            } else {
-                quote!(::core::clone::Clone::clone(&#local))
-            }
-        }));
+    /// The method that describes the index at run time.
+    fn declaration(&self, core: &Path) -> TokenStream {
+        let (collection, support) = (&self.collection.ident, quote!(#core::schema::index_support));
+        let columns = self.arguments.keys.iter().map(|key| {
+        let (names, each, lower, descending) = (key.field.names(), key.is_each, key.is_lower, key.is_descending);
+        quote!(#support::DeclaredColumn { names: &[#(#names),*], each: #each, lower: #lower, descending: #descending })
+    });
+        let count = [Value {
+            reduction: format_ident!("count"),
+            field: None,
+        }];
+        let reductions = self
+            .arguments
+            .values
+            .as_deref()
+            .unwrap_or(&count)
+            .iter()
+            .map(|value| {
+                let (kind, names) = (
+                    value.type_name(),
+                    value.field.iter().flat_map(FieldPath::names),
+                );
+                quote!((#core::schema::index::ReductionKind::#kind, &[#(#names),*]))
+            });
+        let condition = self.arguments.condition.as_ref().map_or(quote!(None), |closure| quote! {
+                Some(|| {
+                    let condition: fn(&'static #core::field::Root<#collection>) -> #core::field::Condition<#collection> = #closure;
+                    condition(#core::field::root::<#collection>()).into_filter()
+                })
+    });
         quote! {
-            #take
-            ::core::iter::Iterator::collect(::core::iter::Iterator::map(
-                ::core::iter::IntoIterator::into_iter(#elements),
-                |element| #emit(&header, #key, ::core::clone::Clone::clone(&value)),
-            ))
+                fn index_declaration(&self) -> ::core::option::Option<&'static #support::Declaration> {
+                    ::core::option::Option::Some(&#support::Declaration {
+                        columns: &[#(#columns),*],
+                        reductions: &[#(#reductions),*],
+                        condition: ::core::option::Option::#condition,
+                    })
+                }
         }
     }
 
@@ -251,7 +191,7 @@ impl<'a> Index<'a> {
         let function_async = format_ident!("{}_async", function.unraw(), span = function.span());
         let collection = &self.collection.ident;
         let name = function.unraw().to_string().replace('_', "-");
-        let key = self.key_type();
+        let (key, declaration) = (self.key_type(core), self.declaration(core));
         let (value_type, value) = self.value(core);
         let emissions = self.emissions(core, &value);
         let reduce_values = reduce_values(core);
@@ -310,6 +250,8 @@ impl<'a> Index<'a> {
 
                 #distinct
 
+                #declaration
+
                 fn kind(&self) -> #core::schema::view::ViewKind {
                     #core::schema::view::ViewKind::#kind
                 }
@@ -362,12 +304,4 @@ fn tuple<T: ToTokens>(items: impl IntoIterator<Item = T>) -> TokenStream {
         [one] => one.to_token_stream(),
         several => quote!((#(#several),*)),
     }
-}
-
-/// Returns the FNV-1a hash of a text without whitespace, so that it is stable across compiler versions.
-pub fn hash(text: &str) -> u64 {
-    let bytes = text.bytes().filter(|byte| !byte.is_ascii_whitespace());
-    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-    })
 }

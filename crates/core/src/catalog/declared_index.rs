@@ -1,0 +1,151 @@
+//! The run-time side of `#[index(..)]`: the constant that the derive generates, and its binding to the collection.
+
+use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
+use crate::evaluate::{Contents, Evaluator, Predicate};
+use crate::filter::Filter;
+use crate::key::KeyLayout;
+use crate::record::{BorrowedDocument, Revision};
+use crate::{Result, serialization};
+
+/// The Rust names of a field and its parents, outermost first.
+type Names = &'static [&'static str];
+
+/// The arguments of one attribute.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Declaration {
+    pub columns: &'static [DeclaredColumn],
+    pub reductions: &'static [(ReductionKind, Names)],
+    pub condition: Option<fn() -> Filter>,
+}
+
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct DeclaredColumn {
+    pub names: Names,
+    pub each: bool,
+    pub lower: bool,
+    pub descending: bool,
+}
+
+/// A declaration that is bound to its collection. The default is that of a hand-written view.
+#[derive(Default)]
+pub(crate) struct BoundIndex {
+    /// `None` if a query cannot name all of its fields.
+    pub definition: Option<IndexDefinition>,
+    /// A hash of what determines the entries, and is not in the text that the derive sees. 0 if there is nothing.
+    pub version: u64,
+    condition: Option<(Evaluator, Predicate)>,
+}
+
+impl BoundIndex {
+    /// Returns whether a document satisfies the condition.
+    #[inline]
+    pub fn covers(&self, document: &BorrowedDocument<'_>) -> Result<bool> {
+        self.condition
+            .as_ref()
+            .map_or(Ok(true), |condition| matches(condition, document))
+    }
+}
+
+fn matches(
+    (evaluator, predicate): &(Evaluator, Predicate),
+    document: &BorrowedDocument<'_>,
+) -> Result<bool> {
+    evaluator
+        .clone()
+        .row(&document.header.id, Contents::Plain(&document.contents))
+        .matches(predicate)
+}
+
+impl Declaration {
+    /// Binds the declaration. `layout` and `length` are those of the view's keys.
+    pub(crate) fn bind(
+        &self,
+        evaluator: Evaluator,
+        layout: &KeyLayout,
+        length: Option<usize>,
+    ) -> Result<BoundIndex> {
+        let filter = self.condition.map(|condition| condition());
+        let predicate = filter
+            .as_ref()
+            .map(|filter| evaluator.predicate(filter))
+            .transpose()?;
+        let lengths = match layout {
+            KeyLayout::Composite(fields) if self.columns.len() > 1 => {
+                fields.iter().map(|field| field.length).collect()
+            }
+            _ => vec![length],
+        };
+        Ok(BoundIndex {
+            version: self.version(&evaluator, filter.as_ref().zip(predicate.as_ref()))?,
+            definition: self.definition(&evaluator, &lengths, filter),
+            condition: predicate.map(|predicate| (evaluator, predicate)),
+        })
+    }
+
+    fn definition(
+        &self,
+        evaluator: &Evaluator,
+        lengths: &[Option<usize>],
+        condition: Option<Filter>,
+    ) -> Option<IndexDefinition> {
+        let mut columns = Vec::new();
+        for (declared, &length) in self.columns.iter().zip(lengths) {
+            let path = evaluator.path_of(declared.names)?;
+            let field = evaluator.column(&path).ok()?;
+            let entries = match (declared.each, field.is_key()) {
+                (true, true) if field.is_optional() => Entries::IfSome,
+                (true, _) => Entries::EachElement,
+                (false, is_key) => (is_key || declared.lower).then_some(Entries::One)?,
+            };
+            columns.push(IndexColumn {
+                path,
+                entries,
+                lower: declared.lower,
+                descending: declared.descending,
+                length,
+            });
+        }
+        let mut reductions = Vec::new();
+        for &(kind, names) in self.reductions {
+            reductions.push(IndexReduction {
+                kind,
+                path: evaluator.path_of(names)?,
+            });
+        }
+        Some(IndexDefinition {
+            columns,
+            condition,
+            reductions,
+        })
+    }
+
+    fn version(
+        &self,
+        evaluator: &Evaluator,
+        condition: Option<(&Filter, &Predicate)>,
+    ) -> Result<u64> {
+        let mut inputs = Vec::new();
+        let keys = self.columns.iter().map(|column| column.names);
+        let fields = keys.chain(self.reductions.iter().map(|(_, names)| *names));
+        for path in fields
+            .filter(|names| names.len() > 1)
+            .filter_map(|names| evaluator.path_of(names))
+        {
+            evaluator.column(&path)?.append_fingerprint(&mut inputs)?;
+        }
+        if let Some((filter, predicate)) = condition {
+            inputs.extend(serialization::to_vec(filter)?);
+            predicate.append_fingerprint(&mut inputs)?;
+        }
+        if self.columns.iter().any(|column| column.lower) {
+            inputs.extend(<[u8; 3]>::from(char::UNICODE_VERSION));
+        }
+        if inputs.is_empty() {
+            return Ok(0);
+        }
+        let hash = Revision::new(&inputs).sha256;
+        Ok(u64::from_le_bytes(std::array::from_fn(|at| hash[at])))
+    }
+}
