@@ -1,6 +1,7 @@
 //! The integration tests of this crate, one module per behaviour. One executable compiles much faster than many.
 
 mod derives;
+mod fields;
 mod key_composite;
 mod key_derive;
 mod key_descriptions;

@@ -161,6 +161,9 @@ impl Column {
     }
 
     fn position(&self, value: &Value) -> Result<Position> {
+        if let Some(position) = self.among_dates(value) {
+            return position;
+        }
         let failure = match self.leaf.codec().map(|codec| codec.convert(value)) {
             Some(Ok(typed)) => return self.key_of(Lookup::Some(&*typed)).map(Position::At),
             Some(Err(error)) => Some(self.misfit(value, &error)),
@@ -270,6 +273,24 @@ impl Column {
                 } else {
                     Position::After
                 }),
+        )
+    }
+
+    /// Places a time among dates, or times without a zone, as if these were in UTC. Their own parsers may drop its time or offset.
+    fn among_dates(&self, value: &Value) -> Option<Result<Position>> {
+        let written = value.as_str().filter(|text| text.contains(':'))?;
+        let layout = self
+            .layout()
+            .filter(|layout| matches!(layout, KeyLayout::Date | KeyLayout::DateTime))?;
+        let (seconds, nanos) =
+            text::parse_instant(written).or_else(|| text::parse_date_time(written))?;
+        let utc = text::date_time_text(seconds, nanos);
+        Some(
+            match utc.split_once('T').filter(|_| layout == KeyLayout::Date) {
+                Some((date, "00:00:00")) => self.by_layout(&date.into(), &layout).map(Position::At),
+                Some((date, _)) => self.by_layout(&date.into(), &layout).map(Position::After),
+                None => self.by_layout(&utc.into(), &layout).map(Position::At),
+            },
         )
     }
 

@@ -119,13 +119,12 @@ impl Trace {
         TIME_FIELDS
             .into_iter()
             .any(|names| self.accepts(sample(names)))
+            && (self.is_free_text() || !self.accepts(sample([NOISE, ""])))
     }
 
     /// Returns whether the order of dynamic keys is the type's own.
     pub fn is_ordered(&self) -> bool {
-        let is_time =
-            || self.is_time() && !self.accepts(Value::Map(vec![(NOISE.into(), 1_u8.into())]));
-        self.is_free_text() || self.is_number() || self.accepts(true.into()) || is_time()
+        self.is_free_text() || self.is_number() || self.accepts(true.into()) || self.is_time()
     }
 
     pub fn may_be_text(&self) -> bool {

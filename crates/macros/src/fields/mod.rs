@@ -81,13 +81,9 @@ pub fn implementations(input: &DeriveInput, core: &Path) -> TokenStream {
         structure(input, &members, &serde),
         paths::expand(input, &generics, &members),
     );
-    let allowed = input
-        .attrs
-        .iter()
-        .filter(|attribute| attribute.path().is_ident("allow"));
+    let allowed = allowed_lints(input, &members);
     quote! {
-        #(#allowed)*
-        #[allow(deprecated)]
+        #allowed
         const _: () = {
             use #core::field::derived::{self as __, Fallback as _};
 
@@ -99,6 +95,29 @@ pub fn implementations(input: &DeriveInput, core: &Path) -> TokenStream {
             #paths
         };
     }
+}
+
+/// Repeats the exceptions from lints that the type and its members have, since their types and names are repeated.
+fn allowed_lints(input: &DeriveInput, members: &[Member<'_>]) -> TokenStream {
+    let of_members = members.iter().filter_map(|member| {
+        member
+            .field
+            .map(|field| &field.attrs)
+            .or(member.variant.map(|variant| &variant.attrs))
+    });
+    let lints = of_members
+        .flatten()
+        .chain(&input.attrs)
+        .filter_map(|attribute| match &attribute.meta {
+            Meta::List(list) if list.path.is_ident("allow") || list.path.is_ident("expect") => {
+                Some(list.tokens.clone())
+            }
+            other => other
+                .path()
+                .is_ident("deprecated")
+                .then(|| quote!(deprecated)),
+        });
+    quote!(#(#[allow(#lints)])*)
 }
 
 fn structure(input: &DeriveInput, members: &[Member<'_>], serde: &Serde) -> TokenStream {

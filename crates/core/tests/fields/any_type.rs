@@ -1,0 +1,132 @@
+//! Tests that collections of any shape compile without warnings, and are filtered as far as their types allow.
+#![deny(
+    warnings,
+    unused_qualifications,
+    unreachable_pub,
+    missing_debug_implementations
+)]
+
+use std::borrow::Cow;
+use std::marker::PhantomData;
+use std::sync::Mutex;
+
+use bonsaidb_core::evaluate::Evaluator;
+use bonsaidb_core::field::{Fields, root};
+use bonsaidb_core::filter::{Comparison, Filter, Literal, Test};
+use bonsaidb_core::schema::Collection;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::{Table, assert_matches};
+
+#[allow(dead_code)]
+mod declarations {
+    use super::{Collection, Deserialize, Mutex, PhantomData, Serialize};
+
+    type Borrowed = &'static str;
+
+    #[derive(Collection)]
+    #[collection(name = "a", serialization = None)]
+    pub(super) struct Opaque {
+        text: &'static str,
+        aliased: Borrowed,
+        function: fn(&str) -> &str,
+        object: Box<dyn Fn() + Send + Sync>,
+        cell: Mutex<std::cell::Cell<u8>>,
+        long: [u8; Self::LENGTH],
+        #[deprecated]
+        old: u8,
+    }
+
+    impl Opaque {
+        const LENGTH: usize = 99;
+    }
+
+    #[derive(Collection)]
+    #[collection(name = "a", serialization = None)]
+    struct Parameters<'a, T: ?Sized + Sync>(&'a T);
+
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "a")]
+    struct Defaults<T = u8, const N: usize = 1>(Vec<T>, PhantomData<[T; N]>)
+    where
+        T: Send + Sync;
+
+    #[derive(Collection)]
+    #[collection(name = "a", serialization = None)]
+    #[repr(C, packed)]
+    struct Packed(u8, u32);
+
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "a")]
+    enum Never {}
+
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "a")]
+    enum Single {
+        Only(Vec<Self>, u8),
+    }
+}
+
+/// A type without serde's traits.
+struct Foreign(u8);
+
+impl Foreign {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_u8(self.0)
+    }
+
+    fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        u8::deserialize(from).map(Self)
+    }
+}
+
+#[derive(Serialize, Deserialize, Fields)]
+struct Span<T> {
+    start: T,
+}
+
+#[derive(Serialize, Deserialize, Collection)]
+#[collection(name = "a")]
+#[serde(bound = "")]
+struct Generic<T: Serialize + DeserializeOwned + Send + Sync> {
+    value: T,
+    span: Span<i8>,
+    path: Cow<'static, str>,
+    id: Box<str>,
+    #[serde(with = "Foreign")]
+    foreign: Foreign,
+}
+
+#[test]
+fn generic_and_foreign_fields_use_their_serde_values() {
+    let documents = [1_u8, 2].map(|n| Generic {
+        value: n,
+        span: Span {
+            start: -n.cast_signed(),
+        },
+        path: n.to_string().into(),
+        id: n.to_string().into(),
+        foreign: Foreign(n),
+    });
+    let g = root::<Generic<u8>>();
+    let foreign = Filter::Field(
+        g.foreign.path(),
+        Test::Compare(Comparison::Greater, Literal::of(&1)),
+    );
+    assert_matches::<Generic<u8>>(
+        &Table::of(&documents),
+        vec![
+            (g.value.gt(1), &[1]),
+            (g.span.start.lt(-1), &[1]),
+            (g.path.starts_with("2") & g.id.gt("1"), &[1]),
+            (foreign.into(), &[1]),
+        ],
+    );
+    assert!(
+        Evaluator::of::<declarations::Opaque>()
+            .column(&["any".into()])
+            .unwrap()
+            .is_dynamic()
+    );
+}
