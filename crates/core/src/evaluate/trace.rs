@@ -178,7 +178,9 @@ impl Trace {
             {
                 return Ok(self.element().map(|element| vec![element]));
             }
-            _ if expected.ends_with("found `true`") => return Err(unknown_field(segment, &[])),
+            _ if expected.ends_with("found `true`") || expected.contains("expected unit") => {
+                return Err(unknown_field(segment, &[]));
+            }
             _ => return Ok(None),
         }))
     }

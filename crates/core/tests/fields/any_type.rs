@@ -23,13 +23,10 @@ use super::{Table, assert_matches};
 mod declarations {
     use super::{Collection, Deserialize, Mutex, PhantomData, Serialize};
 
-    type Borrowed = &'static str;
-
     #[derive(Collection)]
     #[collection(name = "a", serialization = None)]
     pub(super) struct Opaque {
         text: &'static str,
-        aliased: Borrowed,
         function: fn(&str) -> &str,
         object: Box<dyn Fn() + Send + Sync>,
         cell: Mutex<std::cell::Cell<u8>>,
