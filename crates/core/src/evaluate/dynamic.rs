@@ -92,9 +92,9 @@ fn integer(is_negative: bool, magnitude: u128, key: &mut Vec<u8>) {
     let truncated = magnitude >> lost << lost;
     let (float, remainder) = (truncated as f64, (magnitude - truncated).cast_signed());
     if is_negative {
-        number(-float, -remainder, key)
+        number(-float, -remainder, key);
     } else {
-        number(float, remainder, key)
+        number(float, remainder, key);
     }
 }
 

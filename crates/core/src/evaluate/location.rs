@@ -255,7 +255,7 @@ fn list_names(
         match (member.role(), structure.type_of(number).shape()) {
             (Role::InlineVariant, _) => list_names(structure, Some(number), depth, names),
             (_, Shape::Structure(inner)) if member.is_inline() && depth < 2 => {
-                list_names(inner(), None, depth + 1, names)
+                list_names(inner(), None, depth + 1, names);
             }
             (Role::Skipped | Role::Flattened | Role::Content, _) => {}
             _ if names.contains(&member.name()) => {}

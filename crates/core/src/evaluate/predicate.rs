@@ -197,7 +197,7 @@ impl Predicate {
         while let Some(next) = pending.pop() {
             match (next, is_and) {
                 (Self::And(inner), true) | (Self::Or(inner), false) => {
-                    pending.extend(inner.into_iter().rev())
+                    pending.extend(inner.into_iter().rev());
                 }
                 (Self::Ranges(test), _) if !(is_and && test.is_each()) => {
                     let mut earlier = operands.iter_mut().rev().take(MERGE_WINDOW);

@@ -170,15 +170,15 @@ impl<'a> Row<'a> {
         };
         match residual {
             Residual::Ranges(test) => self.is_in(&test.column, &test.ranges),
-            Residual::Text(column, test, constant) => match self.string(column) {
+            Residual::Text(column, holds, constant) => match self.string(column) {
                 Some(text) => self
                     .evaluator
                     .budget
                     .spend(text.len())
-                    .map(|()| test(text, constant)),
+                    .map(|()| holds(text, constant)),
                 None => self.visit(column, &mut |evaluator, found| match found {
                     Lookup::Some(value) => Ok(text(column.leaf, value, &mut evaluator.budget)?
-                        .is_some_and(|text| test(&text, constant))),
+                        .is_some_and(|text| holds(&text, constant))),
                     _ => Ok(false),
                 }),
             },
@@ -262,16 +262,16 @@ impl<'a> Row<'a> {
             };
             match (column.leaf.shape(), value.downcast_ref()) {
                 (Shape::List(container) | Shape::Set(container) | Shape::Map(container, _), _) => {
-                    _ = (container.visit)(value, &mut decides)
+                    _ = (container.visit)(value, &mut decides);
                 }
                 (_, Some(Value::List(elements))) => {
-                    _ = elements.iter().any(|element| decides(element))
+                    _ = elements.iter().any(|element| decides(element));
                 }
                 (_, Some(Value::Map(entries))) => {
-                    _ = entries.iter().any(|(_, value)| decides(value))
+                    _ = entries.iter().any(|(_, value)| decides(value));
                 }
                 (_, Some(Value::Bytes(bytes))) => {
-                    _ = bytes.iter().any(|byte| decides(&Value::from(*byte)))
+                    _ = bytes.iter().any(|byte| decides(&Value::from(*byte)));
                 }
                 _ => {}
             }

@@ -275,10 +275,10 @@ impl Operation {
             (Self::Set(new), _) => *value = new.clone(),
             (Self::RemoveEntry, _) => *value = Value::None,
             (Self::Add(arithmetic, amount, subtracts), Value::None | Value::Unit) => {
-                *value = arithmetic.add(&Value::Unsigned(0), amount, *subtracts)?
+                *value = arithmetic.add(&Value::Unsigned(0), amount, *subtracts)?;
             }
             (Self::Add(arithmetic, amount, subtracts), _) => {
-                *value = arithmetic.add(value, amount, *subtracts)?
+                *value = arithmetic.add(value, amount, *subtracts)?;
             }
             (Self::Push(new), Value::None | Value::Unit) => *value = Value::List(vec![new.clone()]),
             (Self::Push(new), Value::List(elements)) => elements.push(new.clone()),

@@ -37,7 +37,7 @@ fn each_edit_changes_its_field_alone() {
     check(b.title.set("new"), |bug| bug.title = "new".into());
     check(b.status.set(Status::Done), |bug| bug.status = Status::Done);
     check(b.limit.set(None) & b.limit.increment(2), |bug| {
-        bug.limit = Some(2)
+        bug.limit = Some(2);
     });
     check(
         b.answer.set(Some(3)) & b.answer.set(Some(None::<u8>)),
@@ -50,7 +50,7 @@ fn each_edit_changes_its_field_alone() {
         |bug| bug.labels[1] = "x".into(),
     );
     check(b.watchers.push(1) & b.watchers.remove(2), |bug| {
-        _ = bug.watchers.remove(&2)
+        _ = bug.watchers.remove(&2);
     });
     check(
         b.lines.remove(Line {
@@ -72,7 +72,7 @@ fn each_edit_changes_its_field_alone() {
         bug.shape = Shape::Circle { radius: 9 }
     });
     check(b.parent.set(Box::<Bug>::default()), |bug| {
-        bug.parent = Some(Box::default())
+        bug.parent = Some(Box::default());
     });
     check(
         untyped("closed", Edit::Set(Literal::of("1970-01-03"))),

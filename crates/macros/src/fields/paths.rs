@@ -91,7 +91,7 @@ impl Paths<'_> {
             )
         };
         self.structs.extend(replace_self(
-            quote!(#[doc(hidden)] #vis struct #name #parameters #body),
+            quote!(#[doc(hidden)] #[allow(dead_code)] #vis struct #name #parameters #body),
             this,
         ));
         (quote!(#name #arguments), value)

@@ -58,7 +58,7 @@ fn split(ty: &Type) -> (String, Option<&Type>) {
         _ => return (name, None),
     };
     match last.map(|last| &last.arguments) {
-        Some(PathArguments::AngleBracketed(list)) => match list.args.iter().nth(position) {
+        Some(PathArguments::AngleBracketed(all)) => match all.args.iter().nth(position) {
             Some(GenericArgument::Type(element)) => (name, Some(element)),
             _ => (name, None),
         },
