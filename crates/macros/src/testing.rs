@@ -5,12 +5,25 @@ use syn::{DeriveInput, Result};
 
 type Derive = fn(&DeriveInput) -> Result<TokenStream>;
 
-/// Asserts the expansion of `input`, ignoring whitespace.
+/// Asserts the expansion of `input`, ignoring whitespace. `OMITTED` stands for any tokens.
 #[track_caller]
 pub fn expansion(derive: Derive, input: &str, expected: &str) {
     let input = syn::parse_str(input).expect("an item");
     let emitted = derive(&input).expect("no mistake");
-    assert_eq!(normal(&emitted), normal(&expected.parse().expect("tokens")));
+    let (emitted, expected) = (normal(&emitted), normal(&expected.parse().expect("tokens")));
+    let parts: Vec<_> = expected.split("OMITTED").collect();
+    let [first, middle @ .., last] = &*parts else {
+        return assert_eq!(emitted, expected);
+    };
+    let inner = emitted
+        .strip_prefix(first)
+        .and_then(|rest| rest.strip_suffix(last));
+    let rest = inner.and_then(|inner| {
+        middle
+            .iter()
+            .try_fold(inner, |rest, part| Some(rest.split_once(part)?.1))
+    });
+    assert!(rest.is_some(), "{emitted} is not {expected}");
 }
 
 /// Without whitespace and trailing commas.

@@ -21,6 +21,7 @@
 mod atom;
 mod de;
 mod dictionary;
+mod erased;
 mod error;
 mod guess;
 mod half;
@@ -34,6 +35,7 @@ mod writer;
 use serde::{Deserialize, Serialize};
 
 pub use self::dictionary::{Dictionary, Unstripped};
+pub use self::erased::{Input, Output};
 pub use self::error::Error;
 use self::error::Result;
 use self::reader::Reader;

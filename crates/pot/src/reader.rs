@@ -10,7 +10,7 @@ use crate::{Error, Result, half};
 /// Reads all of `input` with `attempt`, which is repeated while there are [other guesses](crate::guess). Returns the first error.
 pub(crate) fn read<'de, T>(
     input: &'de [u8],
-    attempt: impl Fn(&mut Reader<'de>) -> Result<T>,
+    mut attempt: impl FnMut(&mut Reader<'de>) -> Result<T>,
 ) -> Result<T> {
     let mut reader = Reader::new(input, Guesses::default())?;
     loop {

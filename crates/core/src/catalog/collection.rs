@@ -169,7 +169,7 @@ pub trait Collection: Send + Sync {
         None
     }
 
-    /// Returns the function that decodes contents. The derive supplies it for a [`SerializedCollection`](crate::schema::SerializedCollection).
+    /// Returns the function that decodes contents. The derive supplies it where there is a natural id, or no reflection.
     #[doc(hidden)]
     fn decoder() -> Option<Decode> {
         None

@@ -10,17 +10,13 @@ use crate::reflect::Reflection;
 impl Evaluator {
     /// Returns the evaluator of a collection, without a schema.
     pub fn of<C: Collection + 'static>() -> Self {
-        Self::new(source_of::<C>())
+        Self::new(source(
+            C::reflection(),
+            C::PrimaryKey::layout(),
+            C::version(),
+            C::json_documents(),
+        ))
     }
-}
-
-pub(super) fn source_of<C: Collection + 'static>() -> Arc<Source> {
-    source(
-        C::reflection(),
-        C::PrimaryKey::layout(),
-        C::version(),
-        C::json_documents(),
-    )
 }
 
 #[cfg_attr(not(feature = "json"), allow(unused_variables))]

@@ -4,7 +4,7 @@ use std::any::TypeId;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 
-use crate::catalog::evaluation::{source, source_of};
+use crate::catalog::evaluation::source;
 use crate::catalog::foreign_key::ForeignKey;
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
@@ -43,6 +43,23 @@ struct CollectionDefinition {
     decode: Option<Decode>,
     decode_id: fn(&DocumentId) -> Result<()>,
     has_natural_id: bool,
+}
+
+/// The functions of a collection's type. As constant data, they cost a program less build time than calls do.
+struct CollectionFunctions {
+    name: fn() -> CollectionName,
+    key: fn() -> KeyDescription,
+    layout: fn() -> KeyLayout,
+    format: fn() -> Option<&'static str>,
+    version: fn() -> u16,
+    encryption_key: fn() -> Option<KeyId>,
+    next_id: NextId,
+    json: fn() -> Option<JsonDocuments>,
+    reflection: fn() -> Option<&'static crate::reflect::Reflection>,
+    decode: fn() -> Option<Decode>,
+    decode_id: fn(&DocumentId) -> Result<()>,
+    has_natural_id: fn() -> bool,
+    define_views: fn(&mut Schematic) -> Result<()>,
 }
 
 /// The stored description of a collection, for a program without its type.
@@ -144,36 +161,57 @@ impl Schematic {
     ///
     /// [`Error::CollectionAlreadyDefined`] if the name is in use, [`Error::ViewAlreadyRegistered`].
     pub fn define_collection<C: Collection + 'static>(&mut self) -> Result<()> {
-        let definition = CollectionDefinition {
-            key: KeyDescription::for_key::<C::PrimaryKey>(),
-            layout: C::PrimaryKey::layout(),
-            format: C::format_name(),
-            version: C::version(),
-            encryption_key: C::encryption_key(),
-            next_id: |id| next_id::<C::PrimaryKey>(id, C::id_generator(), C::collection_name),
-            generates_ids: C::id_generator().is_some(),
-            json: C::json_documents(),
-            source: source_of::<C>(),
-            decode: C::decoder(),
-            decode_id: decode_id::<C::PrimaryKey>,
-            has_natural_id: C::has_natural_id(),
-        };
-        self.add_collection(TypeId::of::<C>(), C::collection_name(), definition)?;
-        C::define_views(self)
+        self.add_collection(
+            TypeId::of::<C>(),
+            &const {
+                CollectionFunctions {
+                    name: C::collection_name,
+                    key: KeyDescription::for_key::<C::PrimaryKey>,
+                    layout: C::PrimaryKey::layout,
+                    format: C::format_name,
+                    version: C::version,
+                    encryption_key: C::encryption_key,
+                    next_id: next_id_of::<C>,
+                    json: C::json_documents,
+                    reflection: C::reflection,
+                    decode: C::decoder,
+                    decode_id: decode_id::<C::PrimaryKey>,
+                    has_natural_id: C::has_natural_id,
+                    define_views: C::define_views,
+                }
+            },
+            C::id_generator().is_some(),
+        )
     }
 
     fn add_collection(
         &mut self,
         type_id: TypeId,
-        name: CollectionName,
-        definition: CollectionDefinition,
+        of: &CollectionFunctions,
+        generates_ids: bool,
     ) -> Result<()> {
+        let (name, layout, version, json) =
+            ((of.name)(), (of.layout)(), (of.version)(), (of.json)());
+        let definition = CollectionDefinition {
+            key: (of.key)(),
+            source: source((of.reflection)(), layout.clone(), version, json),
+            layout,
+            format: (of.format)(),
+            version,
+            encryption_key: (of.encryption_key)(),
+            next_id: of.next_id,
+            generates_ids,
+            json,
+            decode: (of.decode)(),
+            decode_id: of.decode_id,
+            has_natural_id: (of.has_natural_id)(),
+        };
         if self.collections.contains_key(&name) {
             return Err(Error::CollectionAlreadyDefined);
         }
         self.collections.insert(name, definition);
         self.collection_types.insert(type_id);
-        Ok(())
+        (of.define_views)(self)
     }
 
     /// Adds the erased form of the view with the type `type_id`.
@@ -292,6 +330,9 @@ impl Schematic {
         if let Some(decode) = definition.decode {
             return decode(contents).map(drop);
         }
+        if let Some(format) = definition.source.format() {
+            return (format.deserialize)(contents).map(drop);
+        }
         // A collection that is not derived shows its type only to its views.
         let id = id.cloned().map_or_else(|| (definition.next_id)(None), Ok);
         let Ok(id) = id else {
@@ -407,6 +448,10 @@ crate::debug_fields!(self => Schematic {
 #[inline(never)]
 fn decode_id<K: for<'k> Key<'k>>(id: &DocumentId) -> Result<()> {
     id.deserialize::<K>().map(drop)
+}
+
+fn next_id_of<C: Collection>(id: Option<DocumentId>) -> Result<DocumentId> {
+    next_id::<C::PrimaryKey>(id, C::id_generator(), C::collection_name)
 }
 
 /// Generic over the key alone and not inlined, so that collections share the code.

@@ -28,7 +28,7 @@ pub(crate) struct Source {
 crate::debug_fields!(self => Source { id_layout: self.id_layout, version: self.version });
 
 impl Source {
-    pub(super) fn format(&self) -> Option<Format> {
+    pub fn format(&self) -> Option<Format> {
         self.reflection?.format
     }
 

@@ -419,9 +419,11 @@ impl<'a> Row<'a> {
         let bytes = stored.extractor.extract(dictionary, fields, position)?;
         self.evaluator.budget.spend(bytes.len()).ok()?;
         match slot(&mut stored.values, field.member).take() {
-            Some(mut value) => (field.codec.deserialize)(bytes, Some(&mut *value))
+            Some(mut value) => field
+                .codec
+                .overwrite(bytes, &mut *value)
                 .ok()
-                .map(|_| value),
+                .map(|()| value),
             None => field.codec.read(bytes).ok(),
         }
     }

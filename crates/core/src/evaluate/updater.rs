@@ -143,7 +143,7 @@ impl FieldEdit {
             let mut map = binder.location(&root, &location.path[..location.path.len() - 1])?;
             map.unwrap();
             if let Shape::Map(_, keys) = map.ty.shape() {
-                tail.push(Value::from_slice(&(keys.serialize)(&**key)?)?);
+                tail.push(Value::from_slice(&keys.write(&**key)?)?);
                 (ty, location.steps) = (map.ty, map.steps);
             }
         }
@@ -185,14 +185,14 @@ impl FieldEdit {
             refused(&self.path, &format_args!("cannot be updated: {reason}"))
         };
         let location = walk_mut(&self.steps, document).ok_or_else(|| failed(&ABSENT))?;
-        let before = (self.codec.serialize)(location)?;
+        let before = self.codec.write(location)?;
         budget.spend(before.len())?;
         let mut value = Value::from_slice(&before)?;
         self.operation
             .apply_at(&mut value, &self.tail)
             .map_err(|reason| failed(&reason))?;
-        match (self.codec.deserialize)(&to_vec(&value)?, Some(location)) {
-            Ok(_) => Ok(()),
+        match self.codec.overwrite(&to_vec(&value)?, location) {
+            Ok(()) => Ok(()),
             Err(error) if matches!(self.operation, Operation::Add(..)) => {
                 Err(failed(&format_args!("{OVERFLOW} ({error})")))
             }

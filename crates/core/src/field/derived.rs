@@ -3,9 +3,10 @@
 //! A derive cannot test whether a type implements a trait, but name resolution can: `Probe::<T>::KEY` is the inherent constant if
 //! its bounds hold, and otherwise that of [`Fallback`]. So every type of field compiles, and the result is constant data.
 
-use std::any::Any;
+pub use std::any::Any;
 pub use std::marker::PhantomData;
-pub use std::option::Option::{None, Some};
+pub use std::option::Option::{self, None, Some};
+pub use std::primitive::{str, u64, usize};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -14,9 +15,7 @@ pub use super::{Field, Fields, Static, Variant};
 use crate::Result;
 use crate::key::Key;
 use crate::reflect::{Boxed, Codec, Format, KeyCodec, Nested, has_derived_deserialize};
-pub use crate::reflect::{
-    Level, Member, Reflect, Reflection, Role, Shape, Structure, cast, cast_mut,
-};
+pub use crate::reflect::{Level, Member, Reflect, Reflection, Role, Shape, cast, cast_mut};
 use crate::schema::SerializedCollection;
 
 /// A function of types, which may be undefined.
@@ -49,7 +48,7 @@ pub trait Fallback {
     const KEY: Option<&'static KeyCodec> = None;
     const CODEC: Option<&'static Codec> = None;
     const SHAPE: Shape = Shape::Leaf;
-    const SCALAR: Level = Level(None, None, Shape::Leaf);
+    const COMMON: &'static [Level] = &[];
     const FORMAT: Option<Format> = None;
     const IS_PLAIN: Option<fn() -> bool> = None;
 }
@@ -68,8 +67,54 @@ impl<T, S: Select<T, Type: Reflect>> Probe<T, S> {
     pub const SHAPE: Shape = <S::Type as Reflect>::SHAPE;
 }
 
-impl<T, S: Select<T, Type: Key<'static> + Serialize + DeserializeOwned + 'static>> Probe<T, S> {
-    pub const SCALAR: Level = Level::scalar::<S::Type>();
+/// A type so common that one probe finds all its levels: a scalar, or an option or vector of one.
+pub trait Common {
+    const LEVELS: &'static [Level];
+}
+
+impl<T: Common> Probe<T> {
+    pub const COMMON: &'static [Level] = T::LEVELS;
+}
+
+macro_rules! common {
+    ($($type:ty),*) => {$(
+        impl Common for $type {
+            const LEVELS: &'static [Level] = &[Level::scalar::<Self>()];
+        }
+
+        impl Common for Option<$type> {
+            const LEVELS: &'static [Level] = &[Level(None, Probe::<Self>::CODEC, Self::SHAPE), <$type>::LEVELS[0]];
+        }
+
+        impl Common for Vec<$type> {
+            const LEVELS: &'static [Level] = &[Level(Probe::<Self>::KEY, Probe::<Self>::CODEC, Self::SHAPE), <$type>::LEVELS[0]];
+        }
+    )*};
+}
+
+common!(
+    String,
+    std::time::SystemTime,
+    bool,
+    f32,
+    f64,
+    i8,
+    i16,
+    i32,
+    i64,
+    i128,
+    isize,
+    u8,
+    u16,
+    u32,
+    u64,
+    u128,
+    usize
+);
+
+/// Returns the path of a field.
+pub fn field<C, T>(parent: Static, shape: Shape, number: usize) -> Field<C, T> {
+    Field::new(parent.member(shape, number))
 }
 
 impl<T: DeserializeOwned> Probe<T> {

@@ -85,22 +85,20 @@ pub(super) fn joined(path: &[Segment], more: &[Segment]) -> Path {
 /// If `T` has [`Fields`], so has its path, also through `Option`, `Box` and `Arc`. `P` is [`Path`] for a computed path, whose
 /// fields are reached by [`field`](Self::field).
 pub struct Field<C, T, P = Static> {
-    #[doc(hidden)]
-    pub __path: P,
-    #[doc(hidden)]
-    pub __types: PhantomData<fn(C) -> T>,
+    segments: P,
+    types: PhantomData<fn(C) -> T>,
 }
 
 impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
     pub(super) const fn new(path: P) -> Self {
         Self {
-            __path: path,
-            __types: PhantomData,
+            segments: path,
+            types: PhantomData,
         }
     }
 
     pub(super) fn segments(&self) -> &[Segment] {
-        self.__path.as_ref()
+        self.segments.as_ref()
     }
 
     pub(super) fn join<U>(&self, more: &[Segment]) -> Field<C, U, Path> {
@@ -129,8 +127,8 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
 impl<C, T, P: Clone> Clone for Field<C, T, P> {
     fn clone(&self) -> Self {
         Self {
-            __path: self.__path.clone(),
-            __types: PhantomData,
+            segments: self.segments.clone(),
+            types: PhantomData,
         }
     }
 }
@@ -148,7 +146,7 @@ impl<C: 'static, T: Fields> Deref for Field<C, T> {
 
     fn deref(&self) -> &Self::Target {
         crate::reflect::cast(
-            self.__path
+            self.segments
                 .children(|parent| Box::new(T::paths::<C>(parent))),
         )
     }

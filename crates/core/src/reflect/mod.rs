@@ -19,8 +19,22 @@ use crate::{Error, Result};
 pub type Boxed = Box<dyn Any + Send + Sync>;
 
 /// A type whose parts can be reached at run time.
+///
+/// A container gives its shape. A struct or enum gives the other items, which are the parts of its [`Structure`].
 pub trait Reflect: 'static {
-    const SHAPE: Shape;
+    const SHAPE: Shape = Shape::Structure(structure::of::<Self>);
+    const MEMBERS: &'static [Member] = &[];
+    const FINGERPRINTS: &'static [u64] = &[];
+    const TYPES: &'static [&'static [Level]] = &[];
+    const TAGS: &'static [&'static str] = &[];
+
+    fn member(_: &dyn Any, _: usize) -> Option<&dyn Any> {
+        None
+    }
+
+    fn member_mut(_: &mut dyn Any, _: usize) -> Option<&mut dyn Any> {
+        None
+    }
 }
 
 /// The way to the parts of a value.
@@ -82,7 +96,7 @@ impl Type {
     /// Returns the serde value of a value of this type, and its size in bytes.
     pub fn value(self, value: &dyn Any) -> Result<(Value, usize)> {
         if let Some(codec) = self.codec() {
-            let bytes = (codec.serialize)(value)?;
+            let bytes = codec.write(value)?;
             return Ok((Value::from_slice(&bytes)?, bytes.len()));
         }
         let key = self
@@ -115,14 +129,21 @@ pub struct Reflection {
 
 /// Returns the value that a vtable of `T` was called with.
 pub fn cast<T: Any>(value: &dyn Any) -> &T {
-    value
-        .downcast_ref()
-        .expect("a vtable gets values of its type")
+    match value.downcast_ref() {
+        Some(value) => value,
+        None => mismatch(),
+    }
 }
 
 /// Like [`cast`].
 pub fn cast_mut<T: Any>(value: &mut dyn Any) -> &mut T {
-    value
-        .downcast_mut()
-        .expect("a vtable gets values of its type")
+    match value.downcast_mut() {
+        Some(value) => value,
+        None => mismatch(),
+    }
+}
+
+#[cold]
+fn mismatch() -> ! {
+    unreachable!("a vtable gets values of its type")
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use serde::de::{DeserializeOwned, Deserializer, Error as _, Visitor};
 
-use super::{Level, Type};
+use super::{Level, Reflect, Type};
 use crate::path::Segment;
 use crate::serialization::Error;
 
@@ -24,6 +24,19 @@ pub struct Structure {
     pub get: fn(&dyn Any, usize) -> Option<&dyn Any>,
     /// Returns a field by its number.
     pub get_mut: fn(&mut dyn Any, usize) -> Option<&mut dyn Any>,
+}
+
+pub(super) fn of<T: Reflect + ?Sized>() -> &'static Structure {
+    &const {
+        Structure {
+            members: T::MEMBERS,
+            fingerprints: T::FINGERPRINTS,
+            types: T::TYPES,
+            tags: T::TAGS,
+            get: T::member,
+            get_mut: T::member_mut,
+        }
+    }
 }
 
 /// A field or variant: its Rust name, its serde name, its index in [`Structure::types`], and its role.

@@ -3,18 +3,17 @@
 use std::any::{Any, TypeId};
 use std::borrow::Cow;
 
+use bonsaidb_pot::{Input, Output};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{Boxed, Level, Shape, cast, cast_mut};
+use super::{Boxed, Level, Shape, cast};
 use crate::key::{ByteSource, Key, KeyLayout};
-use crate::serialization::{self, Value, from_slice, to_vec};
+use crate::serialization::{self, Value, to_vec};
 use crate::{Error, Result};
 
 type Serialized<T> = Result<T, serialization::Error>;
 type Encode = fn(&dyn Any) -> Result<Cow<'_, [u8]>>;
-/// Overwrites the given value, or else returns a new one.
-type Deserialize = fn(&[u8], Option<&mut dyn Any>) -> Serialized<Option<Boxed>>;
 
 /// The vtable of a [`Key`].
 #[derive(Debug)]
@@ -52,30 +51,38 @@ fn decode<T: Key<'static> + 'static>(bytes: &[u8]) -> Result<Boxed> {
     }
 }
 
-fn serialize<T: Serialize + 'static>(value: &dyn Any) -> Serialized<Vec<u8>> {
-    to_vec(cast::<T>(value))
+fn serialize<T: Serialize + 'static>(value: &dyn Any, output: Output<'_>) -> Serialized<()> {
+    output.write(cast::<T>(value))
 }
 
+/// `target` is a `T` or a [`Vacancy`].
 fn deserialize<T: DeserializeOwned + Send + Sync + 'static>(
-    bytes: &[u8],
-    place: Option<&mut dyn Any>,
-) -> Serialized<Option<Boxed>> {
-    match (from_slice::<T>(bytes), place) {
-        (Ok(value), Some(place)) => {
-            *cast_mut(place) = value;
-            Ok(None)
-        }
-        (Ok(value), None) => Ok(Some(Box::new(value))),
-        (Err(error), _) => Err(error),
+    input: Input<'_, '_>,
+    target: &mut dyn Any,
+) -> Serialized<()> {
+    match input.read::<T>() {
+        Ok(value) => match target.downcast_mut() {
+            Some(target) => *target = value,
+            None => fill(target, Box::new(value)),
+        },
+        Err(error) => return Err(error),
     }
+    Ok(())
+}
+
+/// The target for a new value.
+struct Vacancy(Option<Boxed>);
+
+fn fill(vacancy: &mut dyn Any, value: Boxed) {
+    super::cast_mut::<Vacancy>(vacancy).0 = Some(value);
 }
 
 /// The vtable of a type with serde's traits, in the default format.
 #[derive(Debug)]
 pub struct Codec {
     pub(crate) id: fn() -> TypeId,
-    pub(crate) serialize: fn(&dyn Any) -> Serialized<Vec<u8>>,
-    pub(crate) deserialize: Deserialize,
+    serialize: fn(&dyn Any, Output<'_>) -> Serialized<()>,
+    deserialize: fn(Input<'_, '_>, &mut dyn Any) -> Serialized<()>,
 }
 
 impl Codec {
@@ -88,7 +95,17 @@ impl Codec {
     }
 
     pub(crate) fn read(&self, bytes: &[u8]) -> Serialized<Boxed> {
-        Ok((self.deserialize)(bytes, None)?.expect("no place was given"))
+        let mut vacancy = Vacancy(None);
+        self.overwrite(bytes, &mut vacancy)?;
+        Ok(vacancy.0.expect("a successful read fills it"))
+    }
+
+    pub(crate) fn overwrite(&self, bytes: &[u8], target: &mut dyn Any) -> Serialized<()> {
+        Input::with(bytes, &mut |input| (self.deserialize)(input, target))
+    }
+
+    pub(crate) fn write(&self, value: &dyn Any) -> Serialized<Vec<u8>> {
+        Output::with(&|output| (self.serialize)(value, output))
     }
 
     /// Converts a serde value to the type.

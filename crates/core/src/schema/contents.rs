@@ -4,7 +4,7 @@
 pub use crate::catalog::Decode;
 use crate::document::DocumentId;
 use crate::schema::json::Probe;
-use crate::schema::{SerializedCollection, checked};
+use crate::schema::{CollectionName, SerializedCollection, checked};
 use crate::{Error, Result};
 
 /// Returns the encoded natural id of `contents`.
@@ -24,18 +24,29 @@ pub(crate) fn serialize_for<C: SerializedCollection>(
     id: &DocumentId,
     contents: &C::Contents,
 ) -> Result<Vec<u8>> {
-    match natural_id::<C>(contents)? {
+    check_natural_id(
+        C::collection_name,
+        id,
+        natural_id::<C>(contents),
+        C::serialize(contents),
+    )
+}
+
+#[inline]
+fn check_natural_id(
+    collection: fn() -> CollectionName,
+    id: &DocumentId,
+    natural_id: Result<Option<DocumentId>>,
+    bytes: Result<Vec<u8>>,
+) -> Result<Vec<u8>> {
+    match natural_id? {
         Some(natural_id) if natural_id != *id => Err(Error::NaturalIdMismatch {
-            collection: C::collection_name(),
+            collection: collection(),
             id: Box::new(id.clone()),
             natural_id: Box::new(natural_id),
         }),
-        Some(_) => {
-            let bytes = C::serialize(contents)?;
-            checked::insert(&C::collection_name(), id, &bytes);
-            Ok(bytes)
-        }
-        None => C::serialize(contents),
+        Some(_) => bytes.inspect(|bytes| checked::insert(&collection(), id, bytes)),
+        None => bytes,
     }
 }
 

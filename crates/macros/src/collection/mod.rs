@@ -117,6 +117,16 @@ fn collection(
     );
     let paths = crate::fields::implementations(input, core);
     let version = versions.map(Versions::version);
+    // Without a natural id to find, the reflection decodes documents.
+    let decoder = (has_natural_id || reflection.is_none()).then(|| {
+        quote! {
+            fn decoder() -> ::core::option::Option<#core::schema::contents::Decode> {
+                #[allow(unused_imports)]
+                use #core::schema::contents::{Typed as _, Untyped as _};
+                (&#core::schema::json::Probe::<Self>::new()).decoder()
+            }
+        }
+    });
     let has_natural_id = has_natural_id.then(|| {
         quote! {
             fn has_natural_id() -> ::core::primitive::bool {
@@ -160,11 +170,7 @@ fn collection(
                 (&#core::schema::json::Probe::<Self>::new()).json_documents()
             }
 
-            fn decoder() -> ::core::option::Option<#core::schema::contents::Decode> {
-                #[allow(unused_imports)]
-                use #core::schema::contents::{Typed as _, Untyped as _};
-                (&#core::schema::json::Probe::<Self>::new()).decoder()
-            }
+            #decoder
 
             #has_natural_id
 

@@ -20,19 +20,16 @@ fn a_name_is_enough() {
             fn format_name() -> ::core::option::Option<&'static ::core::primitive::str> {
                 ::core::option::Option::Some("pot")
             }
+            fn reflection() OMITTED
             fn json_documents() -> ::core::option::Option<x::schema::json::JsonDocuments> {
                 #[allow(unused_imports)]
                 use x::schema::json::{ByType as _, Unknown as _};
                 (&x::schema::json::Probe::<Self>::new()).json_documents()
             }
-            fn decoder() -> ::core::option::Option<x::schema::contents::Decode> {
-                #[allow(unused_imports)]
-                use x::schema::contents::{Typed as _, Untyped as _};
-                (&x::schema::json::Probe::<Self>::new()).decoder()
-            }
         }
         #[automatically_derived]
         impl<T: B, const N: usize> x::__derive_lints::Lists for A<T, N> where T: C {}
+        const _: () = OMITTED;
         #[automatically_derived]
         impl<T: B, const N: usize> x::schema::DefaultSerialization for A<T, N> where T: C {}"#,
     );
@@ -56,17 +53,14 @@ fn authority_primary_key_and_views_are_used() {
                 x::schema::Schematic::define_view(schema, D::new(1))?;
                 ::core::result::Result::Ok(())
             }
+            fn reflection() OMITTED
             fn json_documents() -> ::core::option::Option<x::schema::json::JsonDocuments> {
                 #[allow(unused_imports)]
                 use x::schema::json::{ByType as _, Unknown as _};
                 (&x::schema::json::Probe::<Self>::new()).json_documents()
             }
-            fn decoder() -> ::core::option::Option<x::schema::contents::Decode> {
-                #[allow(unused_imports)]
-                use x::schema::contents::{Typed as _, Untyped as _};
-                (&x::schema::json::Probe::<Self>::new()).decoder()
-            }
-        }"#,
+        }
+        const _: () = OMITTED;"#,
     );
 }
 

@@ -89,7 +89,7 @@ pub fn implementations(input: &DeriveInput, core: &Path) -> TokenStream {
 
             #[automatically_derived]
             impl #parameters __::Reflect for #ident #arguments #bounds {
-                const SHAPE: __::Shape = __::Shape::Structure(|| const { &#structure });
+                #structure
             }
 
             #paths
@@ -148,14 +148,24 @@ fn structure(input: &DeriveInput, members: &[Member<'_>], serde: &Serde) -> Toke
         .into_iter()
         .filter_map(|name| serde.text(name, ""));
     let (get, get_mut) = (accessor(members, false), accessor(members, true));
-    quote!(__::Structure { members: &[#(#rows),*], fingerprints: &[#(#fingerprints),*], types: &[#(#types),*], tags: &[#(#tags),*], get: #get, get_mut: #get_mut })
+    let tags = serde
+        .has(&["tag"])
+        .then(|| quote!(const TAGS: &'static [&'static __::str] = &[#(#tags),*];));
+    quote! {
+        const MEMBERS: &'static [__::Member] = &[#(#rows),*];
+        const FINGERPRINTS: &'static [__::u64] = &[#(#fingerprints),*];
+        const TYPES: &'static [&'static [__::Level]] = &[#(#types),*];
+        #tags
+        #get
+        #get_mut
+    }
 }
 
 fn accessor(members: &[Member<'_>], is_mut: bool) -> TokenStream {
-    let (cast, borrow) = if is_mut {
-        (quote!(cast_mut), quote!(&mut))
+    let (name, cast, borrow) = if is_mut {
+        (quote!(member_mut), quote!(cast_mut), quote!(&mut))
     } else {
-        (quote!(cast), quote!(&))
+        (quote!(member), quote!(cast), quote!(&))
     };
     let members = members
         .iter()
@@ -166,9 +176,9 @@ fn accessor(members: &[Member<'_>], is_mut: bool) -> TokenStream {
         (Some(variant), Some(_)) => quote!(#number => match __this { Self::#variant { #ident: __field, .. } => __field, _ => return __::None }),
     }).collect();
     if arms.is_empty() {
-        return quote!(|_, _| __::None);
+        return TokenStream::new();
     }
-    quote!(|__this, __number| {
+    quote!(fn #name(__this: #borrow dyn __::Any, __number: __::usize) -> __::Option<#borrow dyn __::Any> {
         let __this = __::#cast::<Self>(__this);
         __::Some(match __number { #(#arms,)* _ => return __::None })
     })

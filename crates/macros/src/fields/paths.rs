@@ -113,7 +113,7 @@ impl Paths<'_> {
             let ty = &field.ty;
             return (
                 quote!(__::Field<__C, #ty>),
-                quote!(__::Field { __path: #path, __types: __::PhantomData }),
+                quote!(__::field(__parent, __shape, #number)),
             );
         }
         let (ty, value) = if fields.is_empty() {

@@ -7,25 +7,46 @@ use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
 use syn::{GenericArgument, PathArguments, Type};
 
-const SCALARS: [&str; 16] = [
-    "String", "bool", "f32", "f64", "i8", "i16", "i32", "i64", "i128", "isize", "u8", "u16", "u32",
-    "u64", "u128", "usize",
+const SCALARS: [&str; 17] = [
+    "String",
+    "SystemTime",
+    "bool",
+    "f32",
+    "f64",
+    "i8",
+    "i16",
+    "i32",
+    "i64",
+    "i128",
+    "isize",
+    "u8",
+    "u16",
+    "u32",
+    "u64",
+    "u128",
+    "usize",
 ];
 
 /// Returns the slice of `Level`s of a type.
 pub fn levels(ty: &Type) -> TokenStream {
     // Probes do not see lifetimes, so one would select `DeserializeOwned` for a borrowing type, and fail to compile.
-    let text = ty.to_token_stream().to_string().replace(' ', "");
-    if text.replace("Cow<'", "").contains('\'') {
+    if text_of(ty).replace("Cow<'", "").contains('\'') {
         return quote!(&[]);
+    }
+    let is_scalar = |ty| SCALARS.contains(&&*split(ty).0) && !text_of(ty).contains('<');
+    let (outer, element) = split(ty);
+    if is_scalar(ty)
+        || (matches!(&*outer, "Option" | "Vec")
+            && element.is_some_and(is_scalar)
+            && !text_of(ty).contains(','))
+    {
+        return quote!(__::Probe::<#ty>::COMMON);
     }
     let (mut levels, mut selector, mut spelled) = (Vec::new(), quote!(()), Some(ty));
     loop {
         let (name, element) = spelled.map(split).unwrap_or_default();
         let probe = quote!(__::Probe::<#ty, #selector>);
-        if element.is_none() && SCALARS.contains(&&*name) {
-            return quote!(&[#(#levels,)* #probe::SCALAR]);
-        }
+
         // An option's key is made from that of its content.
         let key = if name == "Option" && element.is_some() {
             quote!(__::None)
@@ -34,11 +55,15 @@ pub fn levels(ty: &Type) -> TokenStream {
         };
         levels.push(quote!(__::Level(#key, #probe::CODEC, #probe::SHAPE)));
         // One level more than is spelled covers an alias such as `type Tags = Vec<String>`.
-        if spelled.is_none() {
+        if spelled.is_none_or(is_scalar) {
             return quote!(&[#(#levels),*]);
         }
         (selector, spelled) = (quote!((#selector,)), element);
     }
+}
+
+fn text_of(ty: &Type) -> String {
+    ty.to_token_stream().to_string().replace(' ', "")
 }
 
 /// Returns the name of a type, and the argument that its elements probably have.

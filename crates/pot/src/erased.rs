@@ -1,0 +1,46 @@
+//! Reading and writing through function pointers, for vtables. The code around a value is then compiled once, not for each type.
+
+use serde::{Deserialize, Serialize};
+
+use crate::reader::{self, Reader};
+use crate::writer::Writer;
+use crate::{Error, Result};
+
+/// The input of one value.
+#[derive(Debug)]
+pub struct Input<'a, 'de>(&'a mut Reader<'de>);
+
+/// The output of one value.
+#[derive(Debug)]
+pub struct Output<'a>(&'a mut Writer);
+
+#[allow(clippy::missing_errors_doc)] // those of `from_slice`
+impl<'de> Input<'_, 'de> {
+    /// Like [`from_slice`](crate::from_slice), with a function that reads the value. It may be called again after an error.
+    pub fn with(
+        bytes: &[u8],
+        read: &mut dyn FnMut(Input<'_, '_>) -> Result<()>,
+    ) -> Result<(), Error> {
+        reader::read(bytes, |reader| read(Input(reader)))
+    }
+
+    /// Reads the value.
+    pub fn read<T: Deserialize<'de>>(self) -> Result<T, Error> {
+        T::deserialize(self.0)
+    }
+}
+
+#[allow(clippy::missing_errors_doc)] // those of `to_vec`
+impl Output<'_> {
+    /// Like [`to_vec`](crate::to_vec), with a function that writes the value.
+    pub fn with(write: &dyn Fn(Output<'_>) -> Result<()>) -> Result<Vec<u8>, Error> {
+        let mut writer = Writer::new();
+        write(Output(&mut writer))?;
+        Ok(writer.finish(true))
+    }
+
+    /// Writes the value.
+    pub fn write<T: Serialize>(self, value: &T) -> Result<(), Error> {
+        value.serialize(self.0)
+    }
+}
