@@ -8,7 +8,8 @@ use std::fmt::{self, Write};
 ///
 /// The errors of `to`.
 pub fn write(to: &mut impl Write, bytes: &[u8]) -> fmt::Result {
-    bytes.iter().try_for_each(|byte| write!(to, "{byte:02x}"))
+    let mut halves = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+    halves.try_for_each(|half| to.write_char(b"0123456789abcdef"[usize::from(half)].into()))
 }
 
 /// Returns the digits, in lower case.

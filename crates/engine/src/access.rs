@@ -102,6 +102,13 @@ impl<'a> Access<'a> {
                 Response::Number(documents.count(&ids, hidden.as_ref())?)
             }
             Request::Select(selection) => self.select(selection)?.into(),
+            Request::Aggregate(query, aggregation) => engine
+                .prepare(*query, Some(aggregation))?
+                .current_groups(engine)?
+                .into(),
+            Request::Explain(query, aggregation) => {
+                engine.prepare(*query, aggregation)?.explain(engine)?.into()
+            }
             Request::Reduce(query) => Response::Reduced(self.reduce(query)?.into()),
             Request::ReduceGrouped(ViewQuery { after: Some(_), .. }) => {
                 let text = "`reduce_grouped` cannot begin with `after`: select a key range instead";

@@ -17,6 +17,7 @@ use crate::Result;
 use crate::database::Engine;
 use crate::documents::packed::UNKNOWN;
 use crate::documents::{Documents, List};
+use crate::find::{Prepared, Scanner};
 use crate::limits::PageCapacity;
 use crate::views::{Expired, Query, Reads, ViewIndex, ViewSnapshot};
 
@@ -27,12 +28,18 @@ pub struct Cursor(Option<Source>);
 enum Source {
     Collection(CollectionName, Snapshot, List, bool),
     View(Arc<ViewIndex>, ViewSnapshot, Query, bool),
+    Find(Box<(Prepared, Scanner)>),
 }
 
 impl Cursor {
     /// Takes the snapshot. A view is first updated according to the access policy.
     pub fn open(engine: &Arc<Engine>, selection: Selection) -> Result<Self> {
         Ok(Self(Some(match selection {
+            Selection::Find { query, projection } => {
+                let prepared = engine.prepare(*query, None)?;
+                let scanner = Scanner::new(engine, &prepared, &projection)?;
+                Source::Find(Box::new((prepared, scanner)))
+            }
             Selection::Documents {
                 collection,
                 ids,
@@ -123,6 +130,7 @@ impl Source {
             Self::Collection(name, snapshot, list, false) => {
                 page.headers = documents(engine, snapshot, name)?.headers(list, capacity)?;
             }
+            Self::Find(find) => *page = find.1.next_page(engine, &find.0, capacity)?,
             Self::View(view, snapshot, query, true) => {
                 *page = mappings_with_documents(engine, view, snapshot, query, capacity)?;
             }

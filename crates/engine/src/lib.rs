@@ -21,6 +21,7 @@ pub mod description;
 pub mod documents;
 pub mod encryption;
 mod error;
+pub mod find;
 mod fold;
 mod housekeeping;
 pub mod idempotency;

@@ -47,6 +47,7 @@ impl TestDatabase {
             key_value_persistence: KeyValuePersistence::lazy([]),
             jobs: Arc::new(Jobs::new(4)),
             parallelization: 2,
+            scan_budget: u64::MAX,
             transactions_kept: Retention {
                 count: 1_000_000,
                 bytes: 64 << 20,

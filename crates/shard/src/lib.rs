@@ -7,6 +7,7 @@
 //! This crate is internal and has no stable API. `docs/operations/shards.md` has the guarantees.
 
 mod combine;
+mod find;
 mod merge;
 mod reduce;
 mod service;

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncPages, DamagedDocument, Page, Selection, Sort};
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb_core::find::Query;
 use bonsaidb_core::request::PAGE_BYTES;
 use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_engine::limits::PageCapacity;
@@ -21,6 +22,10 @@ pub(crate) struct Merge {
     order: Sort,
     /// The rest of the limit.
     remaining: u64,
+    /// The number of rows that are still to be omitted.
+    skip: u64,
+    /// For a query by filter, the unreadable documents that the shards have skipped since the last page.
+    skipped: Option<Vec<DamagedDocument>>,
     page_bytes: usize,
     /// The epoch of the first shard, which represents the database.
     epoch: Option<u64>,
@@ -40,6 +45,10 @@ enum Row {
     Document(Document),
     /// A mapping with its document and size. Only the first mapping of a document is charged for it.
     Mapping(Serialized, Option<(Arc<Document>, usize)>),
+    /// A row of a query by filter, with its sort key.
+    Found(Vec<u8>, OwnedDocument),
+    /// The sort key at which a shard has paused. The merged result is complete up to here.
+    Pause(Vec<u8>),
 }
 
 impl Merge {
@@ -52,21 +61,30 @@ impl Merge {
         let mut inputs = Vec::new();
         for number in 1..=shards.count() {
             let shard = shards.open(number).await?;
-            let pages = shard.scan(selection.clone(), PAGE_BYTES).await?;
+            let part = match &selection {
+                Selection::Find { query, projection } => {
+                    for_shard(query, number).select(projection.clone())
+                }
+                other => other.clone(),
+            };
+            let pages = shard.scan(part, PAGE_BYTES).await?;
             inputs.push(Input {
                 rows: VecDeque::new(),
                 pages,
                 has_more: true,
             });
         }
-        let (order, limit) = match selection {
-            Selection::Documents { order, limit, .. } => (order, limit),
-            Selection::Mappings { query, .. } => (query.order, query.limit),
+        let (order, limit, skip) = match selection {
+            Selection::Documents { order, limit, .. } => (order, limit.map(u64::from), None),
+            Selection::Mappings { query, .. } => (query.order, query.limit.map(u64::from), None),
+            Selection::Find { query, .. } => (Sort::Ascending, query.limit, Some(query.skip)),
         };
         Ok(Self {
             inputs,
             order,
-            remaining: limit.map_or(u64::MAX, u64::from),
+            remaining: limit.unwrap_or(u64::MAX),
+            skip: skip.unwrap_or(0),
+            skipped: skip.map(|_| Vec::new()),
             page_bytes,
             epoch: None,
         })
@@ -81,7 +99,11 @@ impl Merge {
             while input.rows.is_empty() && input.has_more {
                 let page = input.pages.next_page().await?.unwrap_or_default();
                 self.epoch.get_or_insert(page.epoch);
-                (input.has_more, input.rows) = (page.has_more, rows_of(page));
+                input.has_more = page.has_more;
+                input.rows = match &mut self.skipped {
+                    Some(skipped) => found_rows_of(page, skipped),
+                    None => rows_of(page),
+                };
             }
         }
         let candidates = inputs
@@ -107,25 +129,39 @@ impl AsyncPages for Merge {
                 .ok_or_else(|| bonsaidb_engine::Error::InternalCommunication.into());
         }
         let (mut capacity, mut rows) = (PageCapacity::of(self.page_bytes), Vec::new());
-        while self.remaining > 0
+        // Even a limit of 0 reads the first pages, which have the epoch and the errors.
+        while (self.remaining > 0 || self.epoch.is_none())
             && let Some(front) = self
                 .front(&mut inputs)
                 .await
                 .inspect_err(|_| self.remaining = 0)?
-            && capacity.take(front[0].bytes())
+            && self.remaining > 0
+            && (self.skip > 0 || capacity.take(front[0].bytes()))
         {
-            rows.extend(front.pop_front());
-            self.remaining -= 1;
+            let row = front.pop_front();
+            if self.skip > 0 {
+                self.skip -= 1;
+                continue;
+            }
+            self.remaining = if matches!(row, Some(Row::Pause(_))) {
+                0
+            } else {
+                self.remaining - 1
+            };
+            rows.extend(row);
         }
         if capacity.is_full {
             self.inputs = inputs;
         } else {
             self.remaining = 0;
         }
+        let mut page = page_of(rows);
+        page.damaged
+            .extend(self.skipped.iter_mut().flat_map(mem::take));
         Ok(Some(Page {
             epoch: self.epoch.unwrap_or_default(),
             has_more: capacity.is_full,
-            ..page_of(rows)
+            ..page
         }))
     }
 }
@@ -135,6 +171,8 @@ impl Row {
     fn position(&self) -> (&[u8], &[u8]) {
         match self {
             Self::Header(header) => (&[], &header.id),
+            Self::Found(key, _) => (key, &[]),
+            Self::Pause(key) => (key, &[0]),
             Self::Document(document) => (&[], id_of(document)),
             Self::Mapping(mapping, _) => (&mapping.key, &mapping.source.id),
         }
@@ -143,7 +181,8 @@ impl Row {
     fn bytes(&self) -> usize {
         let (key, id) = self.position();
         let rest = match self {
-            Self::Header(_) => 0,
+            Self::Header(_) | Self::Pause(_) => 0,
+            Self::Found(_, document) => document.contents.len(),
             Self::Document(document) => bytes_of(document),
             Self::Mapping(mapping, document) => {
                 mapping.value.len() + document.as_ref().map_or(0, |(_, bytes)| *bytes)
@@ -151,6 +190,29 @@ impl Row {
         };
         key.len() + id.len() + size_of::<Revision>() + rest
     }
+}
+
+/// Returns the query for all rows of one shard that the merge may need.
+pub(crate) fn for_shard(query: &Query, number: u16) -> Query {
+    let mut part = query.clone();
+    (part.skip, part.limit) = (0, query.limit.map(|limit| limit.saturating_add(query.skip)));
+    // A token cannot tell how many rows remain to be skipped.
+    part.pauses_at_budget &= query.skip == 0;
+    if number > 1 {
+        part.waive_epoch();
+    }
+    part
+}
+
+fn found_rows_of(page: Page, skipped: &mut Vec<DamagedDocument>) -> VecDeque<Row> {
+    skipped.extend(page.damaged);
+    let rows = page
+        .sort_keys
+        .iter()
+        .zip(page.documents)
+        .map(|(key, document)| Row::Found(key.to_vec(), document));
+    rows.chain(page.paused_at.map(|key| Row::Pause(key.into_vec())))
+        .collect()
 }
 
 fn rows_of(page: Page) -> VecDeque<Row> {
@@ -179,6 +241,11 @@ fn page_of(rows: Vec<Row>) -> Page {
         match row {
             Row::Header(header) => page.headers.push(header),
             Row::Document(document) => documents.push(document),
+            Row::Found(key, document) => {
+                page.sort_keys.push(&key);
+                page.documents.push(document);
+            }
+            Row::Pause(key) => page.paused_at = Some(key.into()),
             Row::Mapping(mapping, source) => {
                 sources.extend(source.map(|(document, _)| (mapping.source.id.clone(), document)));
                 page.mappings.push(mapping);

@@ -12,9 +12,9 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_core::{Error, Result};
 
-use crate::Shards;
 use crate::merge::Merge;
 use crate::reduce::Reduction;
+use crate::{Shards, find};
 
 /// A sharded database as a service.
 pub struct Sharded<'a>(pub &'a dyn Shards);
@@ -42,6 +42,14 @@ impl AsyncService for Sharded<'_> {
             }
             Request::Reduce(query) => Ok(Reduction { shards, query }.total().await?.into()),
             Request::ReduceGrouped(query) => Ok(Reduction { shards, query }.groups().await?.into()),
+            Request::Aggregate(query, aggregation) => {
+                Ok(find::aggregate(shards, &query, &aggregation).await?.into())
+            }
+            Request::Explain(query, aggregation) => {
+                Ok(find::explain(shards, &query, aggregation.as_ref())
+                    .await?
+                    .into())
+            }
             Request::CountShards => Ok(shards.count().into()),
             Request::TransactionWithKeys(..) if !request.operations().is_empty() => {
                 Err(Error::unsupported(format!(

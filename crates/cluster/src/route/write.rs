@@ -53,6 +53,8 @@ impl Writer<'_> {
             | Request::GetMultiple(..)
             | Request::Select(_)
             | Request::Count(..)
+            | Request::Aggregate(..)
+            | Request::Explain(..)
             | Request::Reduce(_)
             | Request::ReduceGrouped(_)
             | Request::ListKeys(_)

@@ -101,15 +101,30 @@ impl IndexDefinition {
     /// Returns the field keys in an index key. Returns `None` if it is malformed.
     #[must_use]
     pub fn split_key(&self, key: &[u8]) -> Option<Vec<Vec<u8>>> {
+        let mut fields = Vec::new();
+        let count = self.split_key_into(key, &mut fields)?;
+        fields.truncate(count);
+        Some(fields)
+    }
+
+    /// Like [`split_key`](Self::split_key), but reuses the buffers in `fields`. Returns the number of field keys.
+    pub fn split_key_into(&self, key: &[u8], fields: &mut Vec<Vec<u8>>) -> Option<usize> {
+        fields.resize_with(self.columns.len(), Vec::new);
         if let [only] = &self.columns[..] {
-            return Some(vec![only.field_key(key)?]);
+            return only.field_key(key, &mut fields[0]).map(|()| 1);
         }
-        let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(key));
-        let mut fields = Vec::with_capacity(self.columns.len());
-        for column in &self.columns {
-            fields.push(column.field_key(&decoder.field(column.length).ok()?)?);
+        let (mut decoder, mut count) = (
+            CompositeKeyDecoder::default_for(ByteSource::Borrowed(key)),
+            0,
+        );
+        for (column, field) in self.columns.iter().zip(fields) {
+            if decoder.consumed() == key.len() && column.length != Some(0) {
+                break;
+            }
+            column.field_key(&decoder.field(column.length).ok()?, field)?;
+            count += 1;
         }
-        decoder.finish().is_ok().then_some(fields)
+        decoder.finish().is_ok().then_some(count)
     }
 }
 
@@ -129,16 +144,17 @@ impl IndexColumn {
     }
 
     /// The inverse of [`stored`](Self::stored).
-    fn field_key(&self, stored: &[u8]) -> Option<Vec<u8>> {
-        let mut field = if self.descending {
-            descending::decode(stored, self.length).ok()?
-        } else {
-            stored.to_vec()
-        };
+    fn field_key(&self, stored: &[u8], field: &mut Vec<u8>) -> Option<()> {
+        field.clear();
         if self.entries == Entries::IfSome {
-            field.insert(0, SOME);
+            field.push(SOME);
         }
-        Some(field)
+        match (self.descending, self.length) {
+            (false, _) => field.extend_from_slice(stored),
+            (true, Some(_)) => field.extend(stored.iter().map(|byte| !byte)),
+            (true, None) => field.extend(descending::decode(stored, None).ok()?),
+        }
+        Some(())
     }
 
     /// Converts a range of field keys to the range of their stored forms.

@@ -10,7 +10,7 @@ mod connection;
 mod list;
 mod low_level;
 mod storage;
-mod stream;
+pub(crate) mod stream;
 mod unpaged;
 mod view;
 

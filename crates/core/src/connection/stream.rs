@@ -26,13 +26,15 @@ pub(crate) async fn open_async<T, C: AsyncLowLevelConnection>(
     take: NextItem<T>,
 ) -> Result<AsyncStream<T>> {
     let source = selection.source();
-    let after = match &selection {
-        Selection::Mappings { query, .. } => query.after.clone(),
-        Selection::Documents { .. } => None,
+    let (after, skips_unreadable) = match &selection {
+        Selection::Mappings { query, .. } => (query.after.clone(), false),
+        Selection::Documents { .. } => (None, false),
+        Selection::Find { query, .. } => (None, query.skip_unreadable),
     };
     let (first, pages) = first_page_async(connection, selection, &token).await?;
     let epoch = first.as_ref().map_or(0, |page| page.epoch);
     let mut items = Items::new(take, token, after, (source, epoch));
+    items.skips_unreadable = skips_unreadable;
     let has_more = first.is_some();
     items.fill(first.unwrap_or_default());
     Ok(AsyncStream::new(items, has_more.then_some(pages)))

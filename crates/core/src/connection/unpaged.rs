@@ -11,6 +11,7 @@ use crate::connection::LowLevelConnection;
 #[cfg(feature = "async")]
 use crate::query::AsyncPages;
 use crate::query::{Page, Pages, Selection};
+use crate::request::Request;
 use crate::{Error, Result};
 
 /// A cursor whose only page is the whole result.
@@ -31,6 +32,10 @@ pub(crate) async fn read_unpaged_async<C: AsyncLowLevelConnection + ?Sized>(
     selection: Selection,
 ) -> Result<Box<dyn AsyncPages>> {
     let page = match selection {
+        Selection::Find { .. } => connection
+            .execute_request(Request::Select(selection))
+            .await?
+            .try_into()?,
         Selection::Documents {
             collection,
             ids,

@@ -47,6 +47,6 @@ pub use self::evaluator::Evaluator;
 pub(crate) use self::evaluator::Source;
 pub(crate) use self::location::path_of;
 pub use self::predicate::{OtherTest, Predicate, RangeTest};
-pub use self::ranges::KeyRange;
+pub use self::ranges::{KeyRange, contains as ranges_contain};
 pub use self::row::{Contents, Row};
 pub use self::updater::Updater;

@@ -63,7 +63,8 @@ pub(super) fn complement(ranges: Vec<KeyRange>) -> Vec<KeyRange> {
     gaps
 }
 
-pub(super) fn contains(ranges: &[KeyRange], key: &[u8]) -> bool {
+/// Returns whether one of the sorted, disjoint ranges has the key. O(log n).
+pub fn contains(ranges: &[KeyRange], key: &[u8]) -> bool {
     covers(ranges, &Cut::At(key, false), &Cut::At(key, true))
 }
 

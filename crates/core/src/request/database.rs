@@ -17,6 +17,7 @@ use crate::permissions::bonsai::{
 };
 use crate::query::{Selection, ViewQuery};
 use crate::record::DocumentId;
+use crate::statement::{Aggregation, Query};
 use crate::transaction::{Operation, Transaction};
 
 /// An operation on a database. Each variant names the [`Response`](super::Response) that it gets.
@@ -69,6 +70,10 @@ pub enum Request {
     CountShards,
     /// Reclaims unused space: `Done`.
     Compact(CompactionTarget),
+    /// Aggregates the documents of a query by filter: `Aggregated`.
+    Aggregate(Box<Query>, Aggregation),
+    /// Executes a query by filter, for its documents or for aggregates, and describes the execution: `Explanation`.
+    Explain(Box<Query>, Option<Aggregation>),
 }
 
 /// The part of a database that [`Request::Compact`] names.
@@ -116,6 +121,7 @@ impl Request {
                 Needs::Documents(DocumentAction::Get, collection, ids)
             }
             Self::Select(selection) => selection.needs(),
+            Self::Aggregate(query, _) | Self::Explain(query, _) => query.needs(),
             Self::Count(collection, _) => Needs::action(
                 Document(DocumentAction::Count),
                 Resource::Collection(collection),
@@ -180,6 +186,9 @@ impl Request {
             Self::GetMultiple(..) => ("get_multiple", Read, Replica),
             Self::Select(Selection::Documents { .. }) => ("list", Read, Replica),
             Self::Select(Selection::Mappings { .. }) => ("query", Read, Replica),
+            Self::Select(Selection::Find { .. }) => ("find", Read, Replica),
+            Self::Aggregate(..) => ("aggregate", Read, Replica),
+            Self::Explain(..) => ("explain", Read, Replica),
             Self::Count(..) => ("count", Read, Replica),
             Self::Reduce(_) => ("reduce", Read, Replica),
             Self::ReduceGrouped(_) => ("reduce_grouped", Read, Replica),
@@ -192,6 +201,17 @@ impl Request {
             Self::CountShards => ("count_shards", Read, Node),
             Self::Compact(_) => ("compact", Idempotent, Replica),
         }
+    }
+
+    /// Returns the queries by filter in the request.
+    pub fn queries_mut(&mut self) -> Vec<&mut Query> {
+        if let Self::Select(Selection::Find { query, .. })
+        | Self::Aggregate(query, _)
+        | Self::Explain(query, _) = self
+        {
+            return vec![query];
+        }
+        Vec::new()
     }
 
     /// Returns the operations on documents, if the request is a transaction.
@@ -219,9 +239,20 @@ impl Selection {
                 };
                 Needs::action(Document(action), Resource::Collection(collection))
             }
+            Self::Find { query, .. } => query.needs(),
             Self::Mappings { query, .. } => {
                 Needs::action(View(ViewAction::Query), Resource::View(&query.view))
             }
         }
+    }
+}
+
+impl Query {
+    /// Returns the permission to list the documents. Even a count needs it, because a filter reveals contents.
+    pub const fn needs(&self) -> Needs<'_> {
+        Needs::action(
+            Document(DocumentAction::List),
+            Resource::Collection(&self.collection),
+        )
     }
 }

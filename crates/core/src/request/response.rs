@@ -10,6 +10,7 @@ use crate::keyvalue::{AppliedWithKeys, Output};
 use crate::mapping::MappedSerializedValue;
 use crate::query::{Page, TransactionsAfter};
 use crate::record::OwnedDocument;
+use crate::statement::{Explanation, Group};
 use crate::transaction::{Executed, OperationResult};
 use crate::{Error, Result};
 
@@ -83,6 +84,10 @@ responses! {
     Databases(Vec<Database>),
     /// The registered schemas.
     Schemas(Vec<SchemaSummary>),
+    /// The groups of an aggregation, ascending.
+    Aggregated(Vec<Group>),
+    /// The plan and the counters of a query.
+    Explanation(Explanation),
 }
 
 #[cold]

@@ -9,6 +9,7 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use bonsaidb_core as core;
+use bonsaidb_core::find::{Aggregation, Query};
 use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{self as store, Scope};
 
@@ -17,6 +18,7 @@ use super::recovery_marker;
 use super::table_setup::{plan_replicated_tables, update_local_tables, update_tables};
 use crate::context::Context;
 use crate::documents::{self, Collection};
+use crate::find::Prepared;
 use crate::housekeeping::Housekeeper;
 use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::index::Indexes;
@@ -190,6 +192,11 @@ impl Engine {
             return Err(core::Error::unavailable(text).into());
         }
         Ok(view)
+    }
+
+    /// Plans a query by filter, and takes its snapshot.
+    pub fn prepare(&self, query: Query, aggregation: Option<Aggregation>) -> Result<Prepared> {
+        Prepared::new(&self.context, &self.views, query, aggregation)
     }
 
     /// Returns all views, by name.

@@ -7,11 +7,11 @@
 //! 2. It is stored twice, before and after the documents, so that one damaged page does not lose the collection.
 //! 3. Only committed states are cached. Each is a prefix of all later ones.
 
-use std::sync::RwLock;
+use std::sync::{Arc, RwLock};
 
 use bonsaidb_core::schema::{CollectionName, Qualified, versions};
 use bonsaidb_pot::{Dictionary, Unstripped};
-use bonsaidb_store::{Database, Plan, Read, TableId};
+use bonsaidb_store::{Database, Plan, Read, Snapshot, TableId};
 
 use crate::sync::{read, write};
 use crate::tables::META_TABLE;
@@ -27,7 +27,7 @@ pub struct FieldNames {
     /// The tables of the copies that exist.
     tables: Vec<TableId>,
     key: Vec<u8>,
-    cached: RwLock<Dictionary>,
+    cached: RwLock<Arc<Dictionary>>,
 }
 
 impl FieldNames {
@@ -61,9 +61,25 @@ impl FieldNames {
             dictionary.ok_or_else(|| Error::damaged("the field names of a collection"))?;
         let mut cached = write(&self.cached);
         if reader.is_committed() && cached.as_bytes().len() < dictionary.as_bytes().len() {
-            cached.clone_from(&dictionary);
+            *cached = Arc::new(dictionary.clone());
         }
         Ok(dictionary)
+    }
+
+    /// Returns a dictionary with the names of all documents of `snapshot`, for a scan that takes no lock.
+    pub fn covering(&self, snapshot: &Snapshot) -> Result<Arc<Dictionary>> {
+        let (cached, mut is_complete) = (Arc::clone(&read(&self.cached)), false);
+        if let Some(table) = self.tables.first() {
+            // After an error, the other copy is loaded.
+            let _ = snapshot.visit_value(*table, &self.key, &mut |stored| {
+                is_complete = stored.len() <= cached.as_bytes().len()
+            });
+        }
+        if is_complete {
+            Ok(cached)
+        } else {
+            self.load(snapshot).map(Arc::new)
+        }
     }
 
     /// Appends contents with their names. Returns false if they are damaged.

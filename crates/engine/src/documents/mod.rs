@@ -19,4 +19,5 @@ pub use id_allocator::IdFilter;
 pub(crate) use ids::IdAssigner;
 pub use packed::{push_revision, split_revision};
 pub use packing::Packing;
+pub(crate) use read::describe_damage;
 pub use read::{Documents, Hidden, List, direction, lost};

@@ -10,6 +10,8 @@
 //!   names](super::field_names), varint ‖ the contents without field names. In this form, the counter is a varint.
 
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb_core::evaluate::Contents;
+use bonsaidb_pot::Dictionary;
 use bonsaidb_store::Read;
 
 use super::overflow::{self, INLINE_BYTES_MAX};
@@ -194,6 +196,29 @@ pub fn document(
     Ok(OwnedDocument {
         header,
         contents: contents.into(),
+    })
+}
+
+/// Returns the contents of a row for evaluation. Only compressed and overflow contents are copied, to `buffer`.
+#[inline]
+pub(crate) fn contents<'a>(
+    reader: &impl Read,
+    packing: &Packing,
+    names: &'a Dictionary,
+    (id, bytes): (&[u8], &'a [u8]),
+    buffer: &'a mut Vec<u8>,
+) -> Result<Contents<'a>> {
+    let parts = split(bytes, id)?;
+    Ok(match (parts.inline, parts.encoding) {
+        (Some(stripped), PLAIN) if parts.is_stripped => {
+            Contents::Stripped(names, stripped, parts.length)
+        }
+        (Some(plain), PLAIN) => Contents::Plain(plain),
+        _ => {
+            buffer.clear();
+            append_contents(reader, packing, bytes, id.try_into()?, buffer)?;
+            Contents::Plain(buffer)
+        }
     })
 }
 

@@ -147,24 +147,14 @@ impl<R: Read> Documents<'_, R> {
     fn add(&self, page: &mut Page, id: &[u8], document: Result<OwnedDocument>) -> Result<()> {
         match document {
             Ok(document) => page.documents.push(document),
-            Err(error) if error.is_damaged_data() => {
+            Err(error) => {
                 let id = DocumentId::try_from(id)?;
-                let text = match error {
-                    Error::Store(store::Error::DamagedPage { keys, .. }) => {
-                        lost(&self.collection.name, &keys)
-                    }
-                    Error::Store(store::Error::Corrupted { .. }) => {
-                        display::damaged_unwritable(&self.collection.name, &id)
-                    }
-                    _ => display::damaged(&self.collection.name, &id),
-                };
                 page.damaged.push(DamagedDocument {
+                    error: describe_damage(&self.collection.name, &id, error)?,
                     id,
                     after: page.documents.len() + page.flat.count(),
-                    error: core::Error::damaged(text),
                 });
             }
-            Err(error) => return Err(error),
         }
         Ok(())
     }
@@ -262,6 +252,20 @@ impl Documents<'_, store::Snapshot> {
         }
         Ok(page)
     }
+}
+
+/// Returns the error that names a damaged document. Fails with `error` if that is not damage.
+pub(crate) fn describe_damage(
+    collection: &CollectionName,
+    id: &DocumentId,
+    error: Error,
+) -> Result<core::Error> {
+    Ok(core::Error::damaged(match error {
+        Error::Store(store::Error::DamagedPage { keys, .. }) => lost(collection, &keys),
+        Error::Store(store::Error::Corrupted { .. }) => display::damaged_unwritable(collection, id),
+        _ if error.is_damaged_data() => display::damaged(collection, id),
+        _ => return Err(error),
+    }))
 }
 
 /// Describes the documents of a damaged page by the ids of their neighbours.

@@ -28,6 +28,8 @@ pub struct EngineOptions {
     pub jobs: Arc<Jobs>,
     /// The number of threads that map documents for one index; at least 1.
     pub parallelization: usize,
+    /// The scan budget that the caller gives to the queries of restricted users.
+    pub scan_budget: u64,
     /// The retention of the transaction log.
     pub transactions_kept: Retention,
     /// Whether transactions record before-images, for point-in-time restore.

@@ -161,6 +161,23 @@ impl Layout {
         self.split(stored)?.source(key, key_part(key)?.len())
     }
 
+    /// Replaces `view_key` by that of an entry, and returns the id of its document. Returns `None` if the entry is damaged.
+    #[inline]
+    pub fn split_entry<'e>(
+        self,
+        key: &'e [u8],
+        stored: &'e [u8],
+        view_key: &mut Vec<u8>,
+    ) -> Option<&'e [u8]> {
+        let part = key_part(key)?;
+        view_key.clear();
+        push_view_key(part, view_key)?;
+        match self {
+            Self::NonUnique => key.get(part.len()..),
+            Self::Unique => self.split(stored)?.id,
+        }
+    }
+
     /// Calls `each` with the mappings of a stored entry in `order`, until it breaks.
     pub fn decode(
         self,

@@ -1,11 +1,13 @@
 //! `ViewIndex`: the run-time state of one open map/reduce index, such as its table ids, its update lock and its pinned
 //! snapshot.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{Header, KeyId};
 use bonsaidb_core::schema::ViewName;
+use bonsaidb_core::schema::index::IndexDefinition;
 use bonsaidb_core::schema::view::{self, ViewKind, ViewUpdatePolicy};
 use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
 
@@ -39,6 +41,8 @@ pub struct ViewIndex {
     /// The key layout of the entries.
     pub layout: Layout,
     pub(crate) kind: ViewKind,
+    /// The columns of an `#[index]`, for the query planner.
+    pub(crate) definition: Option<Arc<IndexDefinition>>,
     /// Whether the documents of the collection expire.
     pub(super) has_expiry: bool,
     /// The document table; valid only for eager views. A replica may open a lazy view before that table exists.
@@ -141,6 +145,11 @@ impl ViewIndex {
             policy,
             layout: Layout::of(policy),
             kind: view.kind(),
+            definition: view
+                .index_definition()
+                .filter(|_| tables.is_some())
+                .cloned()
+                .map(Arc::new),
             has_expiry,
             documents: collection.documents,
             compression: collection.packing.compression,

@@ -124,7 +124,7 @@ impl ViewIndex {
         output
     }
 
-    fn snapshot(
+    pub(super) fn snapshot(
         &self,
         context: &Context,
         policy: AccessPolicy,

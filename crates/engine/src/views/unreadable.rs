@@ -128,6 +128,16 @@ impl SkippedDocuments {
         self.was_empty.load(Ordering::Acquire) && !self.has_skipped.load(Ordering::Acquire)
     }
 
+    /// Whether the table of skipped documents is empty.
+    pub(super) fn is_empty_at(&self, index: &Snapshot, skipped: TableId) -> Result<bool> {
+        if self.is_known_empty() {
+            return Ok(true);
+        }
+        let is_empty = !has_rows(index, skipped)?;
+        self.was_empty.fetch_or(is_empty, Ordering::Release);
+        Ok(is_empty)
+    }
+
     /// Fails with [`core::Error::IncompleteView`] if the index of `snapshot` lacks documents.
     pub(super) fn check_complete_at(
         &self,

@@ -86,6 +86,8 @@ pub trait Builder: Sized {
         /// Sets [`StorageConfiguration::default_compression`].
         #[cfg(feature = "compression")]
         fn default_compression(compression: Compression) { storage_mut().default_compression = Some(compression) }
+        /// Sets [`StorageConfiguration::scan_budget`].
+        fn scan_budget(rows: u64) { storage_mut().scan_budget = rows }
         /// Sets [`StorageConfiguration::subscriber_bytes`].
         fn subscriber_bytes(bytes: usize) { storage_mut().subscriber_bytes = bytes }
         /// Calls `listener` after each batch while a new or changed view is built. It runs on its own thread, and may use

@@ -163,6 +163,9 @@ pub struct StorageConfiguration {
     /// The queue size of each pub/sub subscriber, in bytes. On overflow the oldest messages are dropped, and
     /// [`lost`](bonsaidb_core::pubsub::Receiver::lost) counts them. Default: 16 MiB.
     pub subscriber_bytes: usize,
+    /// The most documents, and the most index entries, that one query by filter of a session may read on each shard. Every client has a
+    /// session. Default: 1,000,000.
+    pub scan_budget: u64,
     /// The permissions that every authenticated session has in addition to its identity's.
     pub authenticated_permissions: Permissions,
     pub(crate) schemas: HashMap<SchemaName, Arc<Schematic>>,
@@ -208,6 +211,7 @@ impl StorageConfiguration {
             kv_flusher: Arc::new(Jobs::new(1)),
             key_value_persistence: self.key_value_persistence.clone(),
             parallelization: self.workers.parallelization.max(1),
+            scan_budget: self.scan_budget,
             transactions_kept: Retention {
                 count: self.transactions_kept,
                 bytes: self.transactions_kept_bytes,
@@ -276,6 +280,7 @@ impl Default for StorageConfiguration {
             #[cfg(feature = "password-hashing")]
             argon: ArgonConfiguration::for_this_machine(),
             subscriber_bytes: 16 << 20,
+            scan_budget: 1_000_000,
             authenticated_permissions: Permissions::default(),
             schemas: HashMap::new(),
             progress: ProgressListener::default(),

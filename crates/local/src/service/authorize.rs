@@ -37,8 +37,11 @@ pub(super) struct AsyncAuthorize<'a>(pub &'a super::LocalService, pub &'a dyn As
 #[twin(optional)]
 #[async_trait]
 impl AsyncService for AsyncAuthorize<'_> {
-    async fn call(&self, request: Request) -> Result<Response> {
+    async fn call(&self, mut request: Request) -> Result<Response> {
         let Self(database, inner) = *self;
+        for query in request.queries_mut() {
+            query.restrict_budget(database.state.options.scan_budget);
+        }
         #[only(blocking)]
         check(database, &request)?;
         #[only(async)]
@@ -62,9 +65,16 @@ impl AsyncService for AsyncAuthorize<'_> {
         response.map_err(|error| redact(database, error))
     }
 
-    async fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn AsyncPages>> {
+    async fn scan(
+        &self,
+        mut selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn AsyncPages>> {
         let Self(database, inner) = *self;
         database.check(selection.needs())?;
+        if let Selection::Find { query, .. } = &mut selection {
+            query.restrict_budget(database.state.options.scan_budget);
+        }
         let pages = inner.scan(selection.clone(), page_bytes).await;
         Ok(Box::new(AuthorizedPages {
             pages: Some(pages.map_err(|error| redact(database, error))?),
@@ -124,7 +134,7 @@ fn check(database: &Database, request: &Request) -> Result<()> {
 const fn view_collection(selection: &Selection) -> Option<&CollectionName> {
     match selection {
         Selection::Mappings { query, .. } => Some(&query.view.collection),
-        Selection::Documents { .. } => None,
+        Selection::Documents { .. } | Selection::Find { .. } => None,
     }
 }
 

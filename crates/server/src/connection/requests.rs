@@ -235,6 +235,9 @@ fn subject(request: &[u8]) -> Option<String> {
         | Request::GetMultiple(collection, _)
         | Request::Count(collection, _)
         | Request::Select(Selection::Documents { collection, .. }) => Some(collection.to_string()),
+        Request::Select(Selection::Find { query, .. })
+        | Request::Aggregate(query, _)
+        | Request::Explain(query, _) => Some(query.collection.to_string()),
         Request::Select(Selection::Mappings { query, .. })
         | Request::Reduce(query)
         | Request::ReduceGrouped(query)

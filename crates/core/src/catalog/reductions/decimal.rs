@@ -2,10 +2,11 @@
 
 use std::fmt::{self, Display};
 
-use rust_decimal::Decimal;
-use rust_decimal::prelude::ToPrimitive;
+#[cfg(feature = "rust_decimal")]
+use rust_decimal::{Decimal, prelude::ToPrimitive};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
+#[cfg(feature = "rust_decimal")]
 use super::{Number, Summand};
 use crate::key::decimal;
 
@@ -32,7 +33,32 @@ impl DecimalSum {
         }
     }
 
-    fn parse(text: &str) -> Option<Self> {
+    /// Returns `None` at the limits of `i128`.
+    pub(crate) fn checked_add(&self, other: &Self) -> Option<Self> {
+        let fraction = self.fraction + other.fraction;
+        let carry = i128::from(fraction >= ONE);
+        let whole = self.whole.checked_add(other.whole)?.checked_add(carry)?;
+        (whole > i128::MIN).then_some(Self {
+            whole,
+            fraction: fraction - carry * ONE,
+            scale: self.scale.max(other.scale),
+        })
+    }
+
+    /// Returns the sum, unless a summand had decimal places.
+    pub(crate) fn to_integer(self) -> Option<i128> {
+        (self.scale == 0).then_some(self.whole)
+    }
+
+    #[allow(clippy::cast_precision_loss)] // rounds to the nearest float
+    pub(crate) fn to_f64(self) -> f64 {
+        self.to_integer().map_or_else(
+            || self.to_string().parse().unwrap_or(f64::NAN),
+            |whole| whole as f64,
+        )
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let (is_negative, whole, fraction) = decimal::split(text)?;
         let scale = u32::try_from(fraction.len())
             .ok()
@@ -48,6 +74,7 @@ impl DecimalSum {
 }
 
 /// The total is `None` beyond the range of `Decimal`, and is rounded once if it has too many digits.
+#[cfg(feature = "rust_decimal")]
 impl Summand for Decimal {
     type Sum = DecimalSum;
     type Total = Option<Self>;
@@ -75,9 +102,19 @@ impl Summand for Decimal {
     }
 }
 
+#[cfg(feature = "rust_decimal")]
 impl Number for Decimal {
     fn to_f64(self) -> f64 {
         ToPrimitive::to_f64(&self).unwrap_or(f64::NAN)
+    }
+}
+
+impl From<i128> for DecimalSum {
+    fn from(whole: i128) -> Self {
+        Self {
+            whole,
+            ..Self::default()
+        }
     }
 }
 

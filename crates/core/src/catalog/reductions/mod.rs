@@ -45,7 +45,6 @@
 //! # }
 //! ```
 
-#[cfg(feature = "rust_decimal")]
 mod decimal;
 mod selectors;
 mod shape;
@@ -55,7 +54,6 @@ use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
-#[cfg(feature = "rust_decimal")]
 pub use self::decimal::DecimalSum;
 pub use self::selectors::{First, Last, Max, Min};
 pub use self::shape::Shape;

@@ -10,6 +10,7 @@ use super::{DamagedDocument, FlatDocuments, Page, Position};
 use crate::Result;
 use crate::mapping::Serialized;
 use crate::record::{Header, OwnedDocument};
+use crate::statement::SortKeys;
 
 /// Removes and decodes the next item of a page.
 pub(crate) type NextItem<T> = fn(&mut PageCursor) -> PositionedItem<T>;
@@ -79,6 +80,10 @@ pub(crate) struct Items<T> {
     /// The initial token, valid until the first item is consumed.
     start_token: String,
     last: Option<Token>,
+    /// The sort keys of the last page with rows of a query by filter, and the number of these rows consumed.
+    rows: (SortKeys, usize),
+    /// Whether unreadable items are omitted.
+    pub skips_unreadable: bool,
     source: Source,
     epoch: u64,
 }
@@ -96,12 +101,21 @@ impl<T> Items<T> {
             take,
             start_token,
             last: after.map(Token::Mapping),
+            rows: Default::default(),
+            skips_unreadable: false,
             source,
             epoch,
         }
     }
 
-    pub fn fill(&mut self, page: Page) {
+    pub fn fill(&mut self, mut page: Page) {
+        if self.skips_unreadable {
+            page.damaged.clear();
+        }
+        if page.sort_keys.get(0).is_some() {
+            self.rows = (page.sort_keys, 0);
+        }
+
         self.cursor = PageCursor {
             mappings: page.mappings.into(),
             documents: page.documents.into(),
@@ -112,16 +126,25 @@ impl<T> Items<T> {
     }
 
     pub fn next(&mut self) -> Option<Result<T>> {
-        let (mut token, item) = (self.take)(&mut self.cursor)?;
-        if let (Token::Mapping(position), Some(Token::Mapping(previous))) = (&mut token, &self.last)
-        {
-            position.count_after(previous);
+        loop {
+            let (mut token, item) = (self.take)(&mut self.cursor)?;
+            if let (Token::Mapping(position), Some(Token::Mapping(previous))) =
+                (&mut token, &self.last)
+            {
+                position.count_after(previous);
+            }
+            (self.last, self.rows.1) = (Some(token), self.cursor.consumed);
+            if item.is_ok() || !self.skips_unreadable {
+                return Some(item);
+            }
         }
-        self.last = Some(token);
-        Some(item)
     }
 
     pub fn token(&self) -> String {
+        let (keys, consumed) = &self.rows;
+        if let Some(key) = consumed.checked_sub(1).and_then(|last| keys.get(last)) {
+            return self.source.write_row(key, self.epoch);
+        }
         let last = self.last.as_ref();
         last.map_or_else(
             || self.start_token.clone(),

@@ -9,6 +9,7 @@ mod items;
 mod pages;
 #[cfg(feature = "async")]
 mod polling;
+mod row_token;
 mod token;
 
 use std::fmt::{self, Debug};

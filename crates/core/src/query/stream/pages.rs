@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 
+use arc_bytes::serde::Bytes;
 #[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
@@ -15,6 +16,7 @@ use crate::mapping::{MappedSerializedDocuments, Serialized};
 use crate::names::CollectionName;
 use crate::query::{Sort, ViewQuery};
 use crate::record::{DocumentId, Header, OwnedDocument};
+use crate::statement::{Projection, Query, SortKeys};
 use crate::{Error, Result};
 
 /// The target of a paged read.
@@ -40,6 +42,23 @@ pub enum Selection {
         /// Whether the pages include the source documents.
         with_documents: bool,
     },
+    /// Documents that match a filter.
+    Find {
+        /// The query.
+        query: Box<Query>,
+        /// The contents of the documents in the pages.
+        projection: Projection,
+    },
+}
+
+impl Query {
+    /// Returns the selection of the query's rows.
+    pub fn select(self, projection: Projection) -> Selection {
+        Selection::Find {
+            query: Box::new(self),
+            projection,
+        }
+    }
 }
 
 impl ViewQuery {
@@ -77,6 +96,7 @@ impl Selection {
         match self {
             Self::Documents { collection, .. } => Source::new(collection),
             Self::Mappings { query, .. } => Source::new(&query.view),
+            Self::Find { query, .. } => query.source(),
         }
     }
 }
@@ -88,7 +108,7 @@ pub struct Page {
     pub mappings: Vec<Serialized>,
     /// The documents in the requested order; for a view, those of the mappings, each once, by ascending id.
     pub documents: Vec<OwnedDocument>,
-    /// The damaged documents, in the same order.
+    /// The damaged documents, in the same order. A query by filter lists up to 1,000 that it has skipped, in no order.
     pub damaged: Vec<DamagedDocument>,
     /// The [epoch](crate::connection::TransactionsAfter::epoch) of the database, or 0 if the connection does not know it.
     pub epoch: u64,
@@ -96,6 +116,10 @@ pub struct Page {
     pub headers: Vec<Header>,
     /// Whether another page follows.
     pub has_more: bool,
+    /// The sort key of each document of a query by filter.
+    pub sort_keys: SortKeys,
+    /// The sort key up to which the result is complete, if the query has [paused](Query::pauses_at_budget) with this page.
+    pub paused_at: Option<Bytes>,
     /// Replaces `documents` in the pages of [`Pages::next_flat_page`].
     #[doc(hidden)]
     #[serde(skip)]
@@ -121,7 +145,10 @@ impl Page {
             page.damaged
                 .iter_mut()
                 .for_each(|damaged| damaged.after += whole.documents.len());
-            whole.epoch = page.epoch;
+            (whole.epoch, whole.paused_at) = (page.epoch, page.paused_at);
+            page.sort_keys
+                .iter()
+                .for_each(|key| whole.sort_keys.push(key));
             whole.mappings.extend(page.mappings);
             whole.documents.extend(page.documents);
             whole.damaged.extend(page.damaged);

@@ -77,7 +77,7 @@ impl Display for Token {
 
 /// A hash of the name of the collection or view that a token belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Source([u8; 4]);
+pub(crate) struct Source(pub(super) [u8; 4]);
 
 impl Source {
     pub(crate) fn new(name: &impl Display) -> Self {
@@ -91,7 +91,7 @@ impl Source {
     }
 
     /// Returns the position part of the token, if it belongs to this source.
-    fn strip(self, token: &str) -> Option<&str> {
+    pub(super) fn strip(self, token: &str) -> Option<&str> {
         let (token, source) = token.rsplit_once('.')?;
         let (token, _epoch) = token.rsplit_once('.')?;
         (hex::decode(source)? == self.0).then_some(token)

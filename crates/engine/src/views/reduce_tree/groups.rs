@@ -55,6 +55,11 @@ impl Reader<'_> {
         Ok(groups)
     }
 
+    /// Reduces the entries of one range.
+    pub fn reduce_range(&self, range: &EntryRange) -> Result<Vec<u8>> {
+        self.reduce_within(range, &[EntryRange::default()])
+    }
+
     /// Reduces the entries of `group` that lie in the ascending ranges `selected`.
     fn reduce_within(&self, group: &EntryRange, selected: &[EntryRange]) -> Result<Vec<u8>> {
         let is_before =
@@ -76,10 +81,5 @@ fn with_prefix(prefix: &[u8]) -> EntryRange {
 }
 
 fn intersection(one: &EntryRange, other: &EntryRange) -> Option<EntryRange> {
-    let start = Ord::max(&one.start, &other.start);
-    let end = one.end.iter().chain(&other.end).min();
-    end.is_none_or(|end| start < end).then(|| EntryRange {
-        start: start.clone(),
-        end: end.cloned(),
-    })
+    Some(one.intersection(other)).filter(|both| !both.is_empty())
 }

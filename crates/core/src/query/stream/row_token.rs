@@ -1,0 +1,63 @@
+//! The page tokens of queries by filter: `qKEY.EPOCH.SOURCE` is the position after the row with that sort key.
+//!
+//! `SOURCE` is a hash of the collection, the filter and the order. A token names no index, so it stays valid when the plan changes.
+
+use super::token::{Source, check_epoch};
+use crate::serialization::to_vec;
+use crate::statement::Query;
+use crate::{Error, Result, hex};
+
+impl Query {
+    /// Returns the token for the rows after a [sort key](super::Page::sort_keys) of a page with this epoch.
+    pub fn token(&self, sort_key: &[u8], epoch: u64) -> String {
+        self.source().write_row(sort_key, epoch)
+    }
+
+    /// Returns the sort key in the query's token, and checks that the token belongs to this query and to `epoch`.
+    #[doc(hidden)]
+    pub fn position(&self, epoch: u64) -> Result<Option<Vec<u8>>> {
+        if self.after.is_empty() {
+            return Ok(None);
+        }
+        let key = self
+            .source()
+            .strip(&self.after)
+            .and_then(|key| hex::decode(key.strip_prefix('q')?));
+        let key = key.ok_or_else(|| Error::invalid_request(format_args!(
+            "`{:.40}` is not a token of this query: it needs the same filter, with the same constants, and the same order", self.after
+        )))?;
+        if !self.after.contains("..") {
+            check_epoch(&self.after, epoch)?;
+        }
+        Ok(Some(key))
+    }
+
+    /// Removes the epoch from the token. Only the first shard has the epoch of its database.
+    #[doc(hidden)]
+    pub fn waive_epoch(&mut self) {
+        if let Some((start, end)) = self.after.find('.').zip(self.after.rfind('.')) {
+            self.after.replace_range(start..end, ".");
+        }
+    }
+
+    /// Returns the FNV-1a hash, which is the same on every machine. It detects mistakes; a forged token only selects another position.
+    pub(crate) fn source(&self) -> Source {
+        // A filter that cannot be serialized fails when it is bound.
+        let bytes = to_vec(&(&self.collection, &self.filter, &self.order)).unwrap_or_default();
+        let hash = bytes.iter().fold(0x811c_9dc5_u32, |hash, byte| {
+            (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193)
+        });
+        Source(hash.to_be_bytes())
+    }
+}
+
+impl Source {
+    pub(crate) fn write_row(self, sort_key: &[u8], epoch: u64) -> String {
+        let mut token = String::with_capacity(2 * sort_key.len() + 27);
+        for (separator, bytes) in [('q', sort_key), ('.', &epoch.to_be_bytes()), ('.', &self.0)] {
+            token.push(separator);
+            let _ = hex::write(&mut token, bytes); // Writing to a string cannot fail.
+        }
+        token
+    }
+}

@@ -1,0 +1,348 @@
+//! [`Matches`]: the resumable stream of the documents that match a query, in the order of its result.
+
+use std::ops::ControlFlow;
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_store::{self as store, Read};
+
+use super::entries::{IndexScan, Run, direction};
+use super::plan::Strategy;
+use super::prepared::Execution;
+use super::records::Records;
+use super::rows::{Extracted, RowReader, Stored, Wanted};
+use super::sorter::{Sorted, Sorter};
+use crate::tables::{ABSENT, continue_if};
+use crate::views::EntryRange;
+use crate::{Error, Result};
+
+/// The most documents in one batched read.
+const FETCHED_MAX: usize = 64;
+
+/// A callback for the id and the parts of a match. If it breaks, the next visit begins with the next match.
+pub(super) type Visitor<'a> = dyn FnMut(&[u8], &mut Extracted) -> Result<ControlFlow<()>> + 'a;
+
+pub(super) struct Matches {
+    pub reader: RowReader,
+    source: Source,
+    /// The next candidates of an index scan or a sort.
+    batch: Records,
+    /// Whether their keys are whole sort keys.
+    has_keys: bool,
+    /// The sort key of the last candidate, if the query may pause.
+    pub position: Option<Vec<u8>>,
+}
+
+enum Source {
+    Table(Run),
+    Index(IndexScan),
+    Sorted(Sorted),
+}
+
+/// The end of a batched read: an error, or a break.
+struct Stop(Option<Error>);
+
+impl From<store::Error> for Stop {
+    fn from(error: store::Error) -> Self {
+        Self(Some(error.into()))
+    }
+}
+
+impl Matches {
+    /// Runs the sorts of the plan, and passes the rows that the query skips. The caller will extract the `wanted` parts.
+    pub fn open(execution: &Execution<'_>, wanted: Wanted<'_>) -> Result<Self> {
+        let (plan, query) = (execution.plan, &execution.bound.query);
+        let mut reader = RowReader::new(execution)?;
+        let source = if plan.primary().is_some() && !execution.has_unindexed() {
+            Source::Table(Run::new(execution, 0, 0))
+        } else {
+            Source::Index(IndexScan::new(
+                execution,
+                Self::unindexed(execution, &mut reader)?,
+            ))
+        };
+        let mut matches = Self {
+            reader,
+            source,
+            batch: Records::default(),
+            has_keys: execution.has_entry_keys(),
+            position: None,
+        };
+        if query.limit == Some(0) {
+            return Ok(matches);
+        }
+        // A document whose parts are unreadable must not count towards `skip` or the limit.
+        let checked = if query.skip_unreadable {
+            wanted
+        } else {
+            Wanted::default()
+        };
+        match plan.strategy {
+            Strategy::Merge | Strategy::Concatenate => {}
+            Strategy::SortEntries => matches.sort_entries(execution)?,
+            Strategy::Incremental(presorted) => matches.sort(execution, checked, presorted)?,
+            Strategy::SortDocuments => {
+                matches.sort_entries(execution)?;
+                matches.sort(execution, checked, 0)?;
+            }
+        }
+        let mut skip = query.skip;
+        matches.visit(execution, checked, skip, &mut |_, _| {
+            skip -= 1;
+            Ok(continue_if(skip > 0))
+        })?;
+        Ok(matches)
+    }
+
+    /// Evaluates the documents whose entries do not apply, and returns the matches as a sorted run.
+    fn unindexed(execution: &Execution<'_>, reader: &mut RowReader) -> Result<Records> {
+        let (mut records, order) = (Records::default(), &execution.bound.order);
+        if !execution.has_unindexed() {
+            return Ok(records);
+        }
+        let stale = execution
+            .sources
+            .unindexed
+            .iter()
+            .filter(|id| !execution.overlay.contains_key(*id));
+        let ids = stale
+            .chain(execution.overlay.keys())
+            .map(|id| &id[..])
+            .collect::<Vec<_>>();
+        let (covered, wanted) = (
+            reader.covered.replace(0),
+            Wanted {
+                sort_key: true,
+                ..Wanted::default()
+            },
+        );
+        fetch(execution, &ids, &mut |position, stored| {
+            if reader.read(execution, ids[position], stored, &wanted)? {
+                let mut key = order
+                    .prefix(&reader.extracted.sort_key, execution.plan.entry_fields)
+                    .to_vec();
+                order.append_id(ids[position], &mut key);
+                records.push(&key, ids[position]);
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+        reader.covered = covered;
+        records.sort();
+        Ok(records)
+    }
+
+    fn sort_entries(&mut self, execution: &Execution<'_>) -> Result<()> {
+        let Source::Index(scan) = &mut self.source else {
+            return Ok(());
+        };
+        let is_final = self.has_keys && !self.reader.may_reject(execution);
+        let mut sorter = Sorter::new(
+            execution.context,
+            execution.bound.rows_needed().filter(|_| is_final),
+        );
+        loop {
+            scan.next_batch(
+                execution,
+                &mut self.reader.counters,
+                u64::MAX,
+                &mut self.batch,
+            )?;
+            if self.batch.is_empty() {
+                return self.continue_with(sorter);
+            }
+            self.batch
+                .iter()
+                .try_for_each(|(key, id)| sorter.push(key, id))?;
+            self.batch.advance(self.batch.len());
+        }
+    }
+
+    /// Sorts the matches, which arrive in the order of the first `presorted` sort fields.
+    fn sort(
+        &mut self,
+        execution: &Execution<'_>,
+        checked: Wanted<'_>,
+        presorted: usize,
+    ) -> Result<()> {
+        let (order, needed) = (&execution.bound.order, execution.bound.rows_needed());
+        let (mut sorter, wanted) = (
+            Sorter::new(execution.context, needed),
+            Wanted {
+                sort_key: true,
+                ..checked
+            },
+        );
+        self.visit(
+            execution,
+            wanted,
+            needed.unwrap_or(u64::MAX),
+            &mut |id, row| {
+                sorter.push(&row.sort_key, id)?;
+                Ok(continue_if(
+                    presorted == 0 || !sorter.excludes(order.prefix(&row.sort_key, presorted)),
+                ))
+            },
+        )?;
+        if !self.has_keys || self.reader.may_reject(execution) {
+            self.reader.covered = None;
+        }
+        self.has_keys = true;
+        self.continue_with(sorter)
+    }
+
+    fn continue_with(&mut self, sorter: Sorter<'_>) -> Result<()> {
+        let (output, counters) = (sorter.finish()?, &mut self.reader.counters);
+        if self.has_keys {
+            counters.sort = output.method;
+        }
+        (self.source, self.batch, self.position) =
+            (Source::Sorted(output), Records::default(), None);
+        Ok(())
+    }
+
+    /// Calls `visitor` with the next matches until it breaks. The caller expects to need `count`; with 0 nothing is read.
+    pub fn visit(
+        &mut self,
+        execution: &Execution<'_>,
+        wanted: Wanted<'_>,
+        count: u64,
+        visitor: &mut Visitor<'_>,
+    ) -> Result<()> {
+        let mut is_done = count == 0;
+        while !is_done {
+            match &mut self.source {
+                Source::Table(_) => return self.visit_table(execution, wanted, visitor),
+                _ if !self.batch.is_empty() => {}
+                Source::Index(scan) => {
+                    scan.next_batch(execution, &mut self.reader.counters, count, &mut self.batch)?
+                }
+                Source::Sorted(sorted) => sorted.next_batch(&mut self.batch)?,
+            }
+            is_done = self.batch.is_empty() || self.visit_batch(execution, wanted, visitor)?;
+        }
+        Ok(())
+    }
+
+    fn visit_table(
+        &mut self,
+        execution: &Execution<'_>,
+        wanted: Wanted<'_>,
+        visitor: &mut Visitor<'_>,
+    ) -> Result<()> {
+        let (table, is_backward) = (
+            execution.collection.documents,
+            execution.plan.paths[0].order.is_backward,
+        );
+        let (reader, may_pause) = (&mut self.reader, execution.bound.query.pauses_at_budget);
+        while let Source::Table(run) = &mut self.source
+            && let Some(range) = run.ranges.front_mut()
+            && table != ABSENT
+        {
+            let mut last = None;
+            let mut rows = execution.sources.documents.range_past_damage(
+                table,
+                range.bounds(),
+                direction(is_backward),
+            )?;
+            rows.visit_all(|id, stored| {
+                let is_match = reader.read(execution, id, stored.map(Stored::Row), &wanted)?;
+                if may_pause {
+                    let position = self.position.get_or_insert_default();
+                    position.clear();
+                    execution.bound.order.append_id(id, position);
+                }
+                if is_match && visitor(id, &mut reader.extracted)?.is_break() {
+                    last = Some(EntryRange::of_row(id));
+                }
+                Ok::<_, Error>(continue_if(last.is_none()))
+            })?;
+            if let Some(last) = last {
+                range.begin_after(&last, is_backward);
+                break;
+            }
+            run.ranges.pop_front();
+        }
+        Ok(())
+    }
+
+    /// Visits the first candidates of the batch, and returns whether the visitor broke.
+    fn visit_batch(
+        &mut self,
+        execution: &Execution<'_>,
+        mut wanted: Wanted<'_>,
+        visitor: &mut Visitor<'_>,
+    ) -> Result<bool> {
+        let (reader, batch) = (&mut self.reader, &self.batch);
+        let copies_key = wanted.sort_key && self.has_keys;
+        wanted.sort_key &= !copies_key;
+        let needs_documents = wanted.needs_document() || reader.may_reject(execution);
+        let (count, mut last) = (batch.len().min(FETCHED_MAX), None);
+        let mut visit = |position: usize, stored: Option<Result<Stored<'_>, store::Error>>| {
+            let (key, id) = batch.at(position);
+            let is_match = stored.map_or(Ok(true), |stored| {
+                reader.read(execution, id, stored, &wanted)
+            })?;
+            if execution.bound.query.pauses_at_budget {
+                key.clone_into(self.position.get_or_insert_default());
+            }
+            if is_match && copies_key {
+                key.clone_into(&mut reader.extracted.sort_key);
+            }
+            if is_match && visitor(id, &mut reader.extracted)?.is_break() {
+                last = Some(position);
+            }
+            Ok(continue_if(last.is_none()))
+        };
+        if needs_documents {
+            let ids = batch
+                .iter()
+                .take(count)
+                .map(|(_, id)| id)
+                .collect::<Vec<_>>();
+            fetch(execution, &ids, &mut |position, stored| {
+                visit(position, Some(stored))
+            })?;
+        } else {
+            for position in 0..count {
+                if visit(position, None)?.is_break() {
+                    break;
+                }
+            }
+        }
+        self.batch.advance(last.map_or(count, |last| last + 1));
+        Ok(last.is_some())
+    }
+}
+
+type Fetched<'a> =
+    dyn FnMut(usize, Result<Stored<'_>, store::Error>) -> Result<ControlFlow<()>> + 'a;
+
+/// Calls `each` with the position and the document of those `ids` that have one, until it breaks.
+fn fetch(execution: &Execution<'_>, ids: &[&[u8]], each: &mut Fetched<'_>) -> Result<()> {
+    let (snapshot, table) = (&execution.sources.documents, execution.collection.documents);
+    let mut each =
+        |position: usize, stored: Result<Stored<'_>, store::Error>| match each(position, stored) {
+            Ok(ControlFlow::Continue(())) => Ok(()),
+            ended => Err(Stop(ended.err())),
+        };
+    let step = if execution.overlay.is_empty() {
+        FETCHED_MAX
+    } else {
+        1
+    };
+    let fetched = ids
+        .chunks(step)
+        .zip((0..).step_by(step))
+        .try_for_each(|(ids, first)| {
+            match DocumentId::try_from(ids[0])
+                .ok()
+                .and_then(|id| execution.overlay.get(&id))
+            {
+                Some(Some(document)) => each(first, Ok(Stored::Overlay(document))),
+                None if table != ABSENT => snapshot.visit_many(table, ids, |position, row| {
+                    each(first + position, row.map(Stored::Row))
+                }),
+                _ => Ok(()),
+            }
+        });
+    fetched.or_else(|Stop(error)| error.map_or(Ok(()), Err))
+}

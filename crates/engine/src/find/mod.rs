@@ -1,0 +1,32 @@
+//! Queries by filter: the planner and the executor.
+//!
+//! ```text
+//! prepare   bind -> list the plans -> choose by range counts -> catch up its indexes -> take one snapshot
+//! execute   index entries -> merge or sort -> fetch documents -> residual filter -> sort -> pages or groups
+//! ```
+//!
+//! 1. Every plan gives the result of a scan. The planner and the evaluator use the same ranges of key bytes.
+//! 2. [`access_path`], [`plan`] and [`suggest`] are pure functions. Only [`choose`] writes, when an index catches up.
+//! 3. Every document passes [`rows::RowReader::read`], unless its index entry decides alone.
+//! 4. Between two pages a query holds no lock and no thread.
+
+mod access_path;
+mod aggregate;
+mod bind;
+mod choose;
+mod entries;
+mod explain;
+mod matches;
+mod order;
+mod plan;
+mod prepared;
+mod records;
+mod reduce;
+mod rows;
+mod scanner;
+mod sorter;
+mod suggest;
+
+pub use choose::Views;
+pub use prepared::{Overlay, Prepared};
+pub use scanner::Scanner;

@@ -1,0 +1,172 @@
+//! [`Prepared`]: a query with its plan and its snapshot.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bonsaidb_core::connection::Page;
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::find::{Aggregation, Group, Projection, Query};
+use bonsaidb_store::Snapshot;
+
+use super::aggregate::aggregate;
+use super::bind::BoundQuery;
+use super::choose::{Sources, Views, choose};
+use super::plan::Plan;
+use super::scanner::Scanner;
+use crate::context::Context;
+use crate::documents::Collection;
+use crate::limits::Budget;
+use crate::views::Expired;
+use crate::{Result, user_code};
+
+/// Uncommitted documents, which replace those of the snapshot. `None` hides one.
+pub type Overlay = BTreeMap<DocumentId, Option<OwnedDocument>>;
+
+pub(super) static NO_OVERLAY: Overlay = Overlay::new();
+
+/// A query that is ready to run, any number of times.
+pub struct Prepared {
+    pub(super) bound: BoundQuery,
+    pub(super) plan: Plan,
+    pub(super) sources: Sources,
+    expired: Option<Expired>,
+    rows_read: u64,
+}
+
+/// The constant inputs of one execution.
+pub(super) struct Execution<'a> {
+    pub context: &'a Context,
+    pub collection: &'a Collection,
+    pub bound: &'a BoundQuery,
+    pub plan: &'a Plan,
+    pub sources: &'a Sources,
+    pub overlay: &'a Overlay,
+    pub expired: Option<&'a Expired>,
+}
+
+impl Prepared {
+    /// Binds and plans a query, waits until its indexes are current, and takes the snapshot.
+    pub fn new(
+        context: &Arc<Context>,
+        views: &Views,
+        query: Query,
+        aggregation: Option<Aggregation>,
+    ) -> Result<Self> {
+        let bound = user_code::call("the query", || {
+            let evaluator = context.schematic.evaluator(&query.collection)?;
+            BoundQuery::new(evaluator, query, aggregation, context.transaction_log.epoch)
+        })?;
+        let (plan, sources) = choose(context, views, &bound)?;
+        let expired = Expired::find(
+            context.collection(&bound.query.collection)?,
+            &sources.documents,
+        )?;
+        Ok(Self {
+            bound,
+            plan,
+            sources,
+            expired,
+            rows_read: 0,
+        })
+    }
+
+    /// Returns the snapshot of the documents.
+    pub const fn snapshot(&self) -> &Snapshot {
+        &self.sources.documents
+    }
+
+    /// Returns the part of the scan budget that the last call of [`rows`](Self::rows) or [`groups`](Self::groups) has spent.
+    pub const fn rows_read(&self) -> u64 {
+        self.rows_read
+    }
+
+    /// Returns all rows, and fails if they exceed `budget`. It only reads. The overlay is not checked for expiry.
+    pub fn rows(
+        &mut self,
+        context: &Context,
+        projection: &Projection,
+        overlay: &Overlay,
+        mut budget: Budget,
+    ) -> Result<Page> {
+        let (execution, mut pages) = (self.execution(context, overlay)?, Vec::new());
+        let counters = Scanner::run(&execution, projection, &mut |page| {
+            let sizes = page
+                .documents
+                .iter()
+                .zip(page.sort_keys.iter())
+                .map(|(row, key)| size_of_val(row) + row.contents.len() + key.len());
+            budget.spend(sizes.sum())?;
+            pages.push(page);
+            Ok(())
+        })?;
+        self.rows_read = counters.entries.max(counters.documents);
+        Ok(Page::concat(pages))
+    }
+
+    /// Returns the groups of the aggregation. It only reads, so it uses no reduce tree.
+    pub fn groups(&mut self, context: &Context, overlay: &Overlay) -> Result<Vec<Group>> {
+        let (groups, counters) = aggregate(&self.execution(context, overlay)?)?;
+        self.rows_read = counters.entries.max(counters.documents);
+        Ok(groups)
+    }
+
+    /// Returns the groups of the aggregation in this snapshot or a later one. It may update a reduce tree.
+    pub fn current_groups(&mut self, context: &Arc<Context>) -> Result<Vec<Group>> {
+        match self.reduce(context)? {
+            Some((groups, _)) => Ok(groups),
+            None => self.groups(context, &NO_OVERLAY),
+        }
+    }
+
+    pub(super) fn execution<'a>(
+        &'a self,
+        context: &'a Context,
+        overlay: &'a Overlay,
+    ) -> Result<Execution<'a>> {
+        let Self {
+            bound,
+            plan,
+            sources,
+            ..
+        } = self;
+        let collection = context.collection(&bound.query.collection)?;
+        Ok(Execution {
+            context,
+            collection,
+            bound,
+            plan,
+            sources,
+            overlay,
+            expired: self.expired.as_ref(),
+        })
+    }
+}
+
+impl Execution<'_> {
+    /// Whether the index entries of some documents do not apply.
+    pub fn has_unindexed(&self) -> bool {
+        !self.overlay.is_empty() || !self.sources.unindexed.is_empty()
+    }
+
+    #[inline]
+    pub fn is_unindexed(&self, id: &[u8]) -> bool {
+        self.has_unindexed()
+            && DocumentId::try_from(id).is_ok_and(|id| {
+                self.overlay.contains_key(&id) || self.sources.unindexed.contains(&id)
+            })
+    }
+
+    /// Whether index entries give the whole sort key.
+    pub fn has_entry_keys(&self) -> bool {
+        self.plan.entry_fields == self.bound.order.fields.len()
+    }
+
+    /// Whether a sort key lies after the page token.
+    #[inline]
+    pub fn is_after_token(&self, key: &[u8]) -> bool {
+        self.bound
+            .after
+            .as_ref()
+            .is_none_or(|after| *key > *after.key)
+    }
+}

@@ -1,0 +1,341 @@
+//! The evaluation of one document: the scan budget, expiry, the residual filter, and the extraction of its sort key and fields.
+
+use std::fmt::{self, Display};
+use std::sync::Arc;
+
+use bonsaidb_core::connection::DamagedDocument;
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::evaluate::{Column, Contents, Evaluator};
+use bonsaidb_core::find::SortMethod;
+use bonsaidb_core::serialization::Value;
+use bonsaidb_core::{self as core, display};
+use bonsaidb_pot::Dictionary;
+
+use super::access_path::Conjuncts;
+use super::plan::uncovered;
+use super::prepared::Execution;
+use super::suggest::suggestion;
+use crate::documents::{describe_damage, packed};
+use crate::{Error, Result, user_code};
+
+/// The evaluation steps that each row of a scan budget allows, and the fewest rows that count.
+const STEPS_PER_ROW: u64 = 256;
+const STEP_ROWS_MIN: u64 = 100_000;
+/// The most skipped documents that a page lists.
+const LISTED_MAX: usize = 1_000;
+
+/// The work of an execution so far.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Counters {
+    pub entries: u64,
+    pub documents: u64,
+    pub sort: SortMethod,
+    /// Whether the scan budget has stopped it.
+    pub is_over_budget: bool,
+}
+
+/// The parts of a matching document that the caller needs.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Wanted<'a> {
+    pub sort_key: bool,
+    pub keys: &'a [Column],
+    pub values: &'a [Column],
+    /// The header, and with `true` also the contents.
+    pub document: Option<bool>,
+}
+
+/// The [wanted](Wanted) parts of the current document.
+#[derive(Default)]
+pub(super) struct Extracted {
+    pub sort_key: Vec<u8>,
+    pub keys: Vec<Vec<u8>>,
+    pub values: Vec<Value>,
+    pub document: Option<OwnedDocument>,
+}
+
+/// A document to evaluate.
+#[derive(Clone, Copy)]
+pub(super) enum Stored<'a> {
+    Row(&'a [u8]),
+    Overlay(&'a OwnedDocument),
+}
+
+pub(super) struct RowReader {
+    evaluator: Evaluator,
+    names: Arc<Dictionary>,
+    /// The contents of a compressed or long document.
+    buffer: Vec<u8>,
+    /// The conjuncts that need no test. `None` after a sort, whose documents have matched and were counted.
+    pub covered: Option<Conjuncts>,
+    pub extracted: Extracted,
+    pub counters: Counters,
+    /// The unreadable documents since the last page.
+    pub skipped: Vec<DamagedDocument>,
+}
+
+impl Counters {
+    /// Returns the number of entries that the next batch may have, at least 1.
+    pub fn entries_left(&mut self, execution: &Execution<'_>) -> Result<u64> {
+        execution.context.check_open()?;
+        match execution
+            .bound
+            .query
+            .scan_budget
+            .unwrap_or(u64::MAX)
+            .checked_sub(self.entries)
+        {
+            Some(left) => Ok(left.saturating_add(1)),
+            None => Err(self.over_budget(execution, "reads more index entries")),
+        }
+    }
+
+    #[cold]
+    fn over_budget(&mut self, execution: &Execution<'_>, excess: &str) -> Error {
+        self.is_over_budget = true;
+        let query = &execution.bound.query;
+        let (collection, budget) = (&query.collection, query.scan_budget.unwrap_or_default());
+        let remedy = match suggestion(execution.bound, &execution.context.schematic) {
+            Some(line) => format!("add `{line}`"),
+            None => "read it in pages".to_owned(),
+        };
+        let text = format!(
+            "the query of `{collection}` {excess} than its scan budget of {budget} allows: {remedy}, narrow the filter, or raise the budget"
+        );
+        core::Error::limit_exceeded(text).into()
+    }
+}
+
+impl Wanted<'_> {
+    /// Whether it takes the document to get these parts.
+    pub const fn needs_document(&self) -> bool {
+        self.needs_fields() || self.document.is_some()
+    }
+
+    const fn needs_fields(&self) -> bool {
+        self.sort_key || !self.keys.is_empty() || !self.values.is_empty()
+    }
+}
+
+impl RowReader {
+    pub fn new(execution: &Execution<'_>) -> Result<Self> {
+        Ok(Self {
+            evaluator: execution.bound.evaluator.clone(),
+            names: execution
+                .collection
+                .packing
+                .names
+                .covering(&execution.sources.documents)?,
+            buffer: Vec::new(),
+            covered: Some(execution.plan.covered),
+            extracted: Extracted::default(),
+            counters: Counters::default(),
+            skipped: Vec::new(),
+        })
+    }
+
+    /// Whether [`read`](Self::read) may reject a document.
+    pub fn may_reject(&self, execution: &Execution<'_>) -> bool {
+        self.has_residual(execution)
+            || (self.covered.is_some()
+                && (execution.bound.query.skip_unreadable || execution.expired.is_some()))
+    }
+
+    #[inline]
+    fn has_residual(&self, execution: &Execution<'_>) -> bool {
+        self.covered
+            .is_some_and(|covered| uncovered(execution.bound, covered).next().is_some())
+    }
+
+    /// Returns whether a document is part of the result, and if so extracts its parts.
+    #[inline]
+    pub fn read(
+        &mut self,
+        execution: &Execution<'_>,
+        id: &[u8],
+        stored: Result<Stored<'_>, bonsaidb_store::Error>,
+        wanted: &Wanted<'_>,
+    ) -> Result<bool> {
+        if self.covered.is_some() {
+            self.charge(execution)?;
+            if let Some(expired) = execution.expired
+                && !matches!(
+                    stored,
+                    Ok(Stored::Overlay(_)) | Err(bonsaidb_store::Error::DamagedPage { .. })
+                )
+                && expired.contains(&execution.sources.documents, id)?
+            {
+                return Ok(false);
+            }
+        }
+        match stored {
+            Ok(stored) => self
+                .extract(execution, id, stored, wanted)
+                .or_else(|error| self.skip(execution, id, error)),
+            Err(error) => self.skip(execution, id, error.into()),
+        }
+    }
+
+    #[inline]
+    fn charge(&mut self, execution: &Execution<'_>) -> Result<()> {
+        if let Some(budget) = execution.bound.query.scan_budget {
+            if self.counters.documents >= budget {
+                return Err(self.counters.over_budget(execution, "reads more documents"));
+            } else if self.evaluator.steps() / STEPS_PER_ROW > budget.max(STEP_ROWS_MIN) {
+                return Err(self
+                    .counters
+                    .over_budget(execution, "evaluates more conditions"));
+            }
+        }
+        self.counters.documents += 1;
+        if self.counters.documents.is_multiple_of(1_024) {
+            execution.context.check_open()?;
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn extract(
+        &mut self,
+        execution: &Execution<'_>,
+        id: &[u8],
+        stored: Stored<'_>,
+        wanted: &Wanted<'_>,
+    ) -> Result<bool> {
+        if (wanted.needs_fields() || self.has_residual(execution))
+            && !self.evaluate(execution, id, stored, wanted)?
+        {
+            return Ok(false);
+        }
+        if let Some(with_contents) = wanted.document {
+            let document = document(execution, id, stored, with_contents)?;
+            if with_contents && execution.bound.query.skip_unreadable && self.covered.is_some() {
+                // Otherwise a document that the caller cannot decode would count towards the limit.
+                let (schematic, name) = (&execution.context.schematic, &execution.collection.name);
+                user_code::call(Label(execution, id), || {
+                    schematic.check_document(name, Some(&document.header.id), &document.contents)
+                })?;
+            }
+            self.extracted.document = Some(document);
+        }
+        Ok(true)
+    }
+
+    #[inline]
+    fn evaluate(
+        &mut self,
+        execution: &Execution<'_>,
+        id: &[u8],
+        stored: Stored<'_>,
+        wanted: &Wanted<'_>,
+    ) -> Result<bool> {
+        let (bound, extracted) = (execution.bound, &mut self.extracted);
+        let contents = match stored {
+            Stored::Row(row) => packed::contents(
+                &execution.sources.documents,
+                &execution.collection.packing,
+                &self.names,
+                (id, row),
+                &mut self.buffer,
+            )?,
+            Stored::Overlay(document) => Contents::Plain(&document.contents),
+        };
+        user_code::call(Label(execution, id), || {
+            let mut row = self.evaluator.row(id, contents);
+            if let Some(covered) = self.covered {
+                for conjunct in uncovered(bound, covered) {
+                    if !row.matches(conjunct)? {
+                        return Ok(false);
+                    }
+                }
+            }
+            if wanted.sort_key {
+                extracted.sort_key.clear();
+                for field in &bound.order.fields {
+                    field.append_row(&mut row, &mut extracted.sort_key)?;
+                }
+                bound.order.append_id(id, &mut extracted.sort_key);
+                if !execution.is_after_token(&extracted.sort_key) {
+                    return Ok(false);
+                }
+            }
+            if !wanted.keys.is_empty() {
+                extracted.keys.resize_with(wanted.keys.len(), Vec::new);
+            }
+            for (column, key) in wanted.keys.iter().zip(&mut extracted.keys) {
+                key.clear();
+                row.key(column, key)?;
+            }
+            extracted.values.clear();
+            for column in wanted.values {
+                extracted.values.push(row.value(column)?);
+            }
+            Ok::<_, core::Error>(true)
+        })
+    }
+
+    /// Fails with an error that names an unreadable document, unless the query skips those.
+    #[cold]
+    pub fn skip(&mut self, execution: &Execution<'_>, key: &[u8], error: Error) -> Result<bool> {
+        let id = DocumentId::try_from(key)?;
+        let error = match error {
+            Error::Core(mut error) => {
+                use core::Error::{InvalidRequest, LimitExceeded, Storage, Unsupported};
+                if let InvalidRequest(message)
+                | LimitExceeded(message)
+                | Unsupported(message)
+                | Storage { message, .. } = &mut error
+                {
+                    *message = format!("{}: {message}", Label(execution, key));
+                }
+                error
+            }
+            error => describe_damage(&execution.collection.name, &id, error)?,
+        };
+        if !execution.bound.query.skip_unreadable {
+            return Err(error.into());
+        }
+        if self.skipped.len() < LISTED_MAX {
+            self.skipped.push(DamagedDocument {
+                id,
+                after: 0,
+                error,
+            });
+        }
+        Ok(false)
+    }
+}
+
+fn document(
+    execution: &Execution<'_>,
+    id: &[u8],
+    stored: Stored<'_>,
+    with_contents: bool,
+) -> Result<OwnedDocument> {
+    let header = match stored {
+        Stored::Row(row) if with_contents => {
+            return packed::document(
+                &execution.sources.documents,
+                &execution.collection.packing,
+                row,
+                id.try_into()?,
+            );
+        }
+        Stored::Overlay(document) if with_contents => return Ok(document.clone()),
+        Stored::Row(row) => packed::header(row, id.try_into()?)?,
+        Stored::Overlay(document) => document.header.clone(),
+    };
+    Ok(OwnedDocument {
+        header,
+        contents: Vec::new().into(),
+    })
+}
+
+/// The name of a document in errors.
+pub(super) struct Label<'a>(pub &'a Execution<'a>, pub &'a [u8]);
+
+impl Display for Label<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let id = DocumentId::try_from(self.1).unwrap_or_default();
+        display::Document(&self.0.collection.name, &id).fmt(f)
+    }
+}

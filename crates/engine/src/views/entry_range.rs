@@ -1,0 +1,84 @@
+//! Operations on ranges of rows, for scans that seek and resume.
+
+use bonsaidb_store::{Direction, Read, TableId};
+
+use super::entry::{EntryRange, after};
+use crate::tables::continue_if;
+use crate::{Error, Result};
+
+impl EntryRange {
+    /// The entries of one key, which is given with its terminator.
+    pub fn of_part(start: Vec<u8>) -> Self {
+        let end = Some(after(&start));
+        Self { start, end }
+    }
+
+    /// One row. A reduce tree cannot take such bounds.
+    pub fn of_row(row: &[u8]) -> Self {
+        Self {
+            start: row.to_vec(),
+            end: Some([row, &[0]].concat()),
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.end.as_ref().is_some_and(|end| *end <= self.start)
+    }
+
+    #[must_use]
+    pub fn intersection(&self, other: &Self) -> Self {
+        Self {
+            start: Ord::max(&self.start, &other.start).clone(),
+            end: self.end.iter().chain(&other.end).min().cloned(),
+        }
+    }
+
+    /// Drops the rows that a scan reads before those of `first`. Returns whether any may remain.
+    pub fn begin_with(&mut self, first: &Self, is_backward: bool) -> bool {
+        self.begin_at(
+            if is_backward {
+                first.end.as_ref()
+            } else {
+                Some(&first.start)
+            },
+            is_backward,
+        )
+    }
+
+    /// Like [`begin_with`](Self::begin_with), but also drops the rows of `last`.
+    pub fn begin_after(&mut self, last: &Self, is_backward: bool) -> bool {
+        self.begin_at(
+            if is_backward {
+                Some(&last.start)
+            } else {
+                last.end.as_ref()
+            },
+            is_backward,
+        )
+    }
+
+    /// `None` lies above all rows.
+    fn begin_at(&mut self, bound: Option<&Vec<u8>>, is_backward: bool) -> bool {
+        match (bound, is_backward) {
+            (Some(end), true) if self.end.as_ref().is_none_or(|own| end < own) => {
+                self.end = Some(end.clone())
+            }
+            (Some(start), false) if *start > self.start => self.start.clone_from(start),
+            (None, false) => self.end = Some(Vec::new()),
+            _ => {}
+        }
+        !self.is_empty()
+    }
+
+    /// Counts the rows one by one, up to `limit`, which must not be 0.
+    pub fn count(&self, reader: &dyn Read, table: TableId, limit: u64) -> Result<u64> {
+        let mut count = 0;
+        reader
+            .range_past_damage(table, self.bounds(), Direction::Ascending)?
+            .visit_all(|_, _| {
+                count += 1;
+                Ok::<_, Error>(continue_if(count < limit))
+            })?;
+        Ok(count)
+    }
+}

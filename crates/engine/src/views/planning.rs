@@ -1,0 +1,121 @@
+//! The interface of an `#[index]` to the query planner: its readiness, its raw entries and its range counts.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_store::{Snapshot, TableId};
+
+use super::reduce::Reduction;
+use super::{EntryRange, Reads, TreeReader, ViewIndex, ViewSnapshot};
+use crate::context::Context;
+use crate::documents::changes;
+use crate::index::CHANGES_MAX;
+use crate::tables::{ABSENT, continue_if, scan};
+use crate::{Error, Result};
+
+impl ViewIndex {
+    /// Whether the index is built, and has little to catch up.
+    pub(crate) fn is_warm(&self, context: &Context) -> bool {
+        let is_warm = || {
+            let snapshot = context.store.snapshot().ok()?;
+            if self.current_before.load(Ordering::Acquire) > snapshot.index().as_u64() {
+                return Some(true);
+            }
+            let cursor = Some(self.state(&snapshot).ok()??.cursor)
+                .filter(|cursor| cursor.scan_from.is_none())?;
+            let lag = cursor.documents_behind(
+                &snapshot,
+                &self.name.collection,
+                !self.policy.is_eager(),
+                CHANGES_MAX,
+            );
+            Some(lag.ok()? < CHANGES_MAX)
+        };
+        self.is_complete() || is_warm() == Some(true)
+    }
+
+    /// Brings the index up to date, and returns a consistent snapshot.
+    pub(crate) fn caught_up(&self, context: &Context) -> Result<ViewSnapshot> {
+        if !self.policy.is_eager() {
+            self.schedule.record_query();
+        }
+        self.snapshot(context, AccessPolicy::UpdateBefore, Reads::Documents)
+    }
+
+    /// Returns the table of the entries.
+    pub(crate) fn entries_at(&self, index: &Snapshot) -> Result<TableId> {
+        Ok(self.tables_at(index)?.entries)
+    }
+
+    /// Replaces `key` by the view key of an entry, and returns the id of its document.
+    #[inline]
+    pub(crate) fn split_entry<'e>(
+        &self,
+        row: &'e [u8],
+        value: &'e [u8],
+        key: &mut Vec<u8>,
+    ) -> Result<&'e [u8]> {
+        self.layout
+            .split_entry(row, value, key)
+            .ok_or_else(|| self.damaged_entry())
+    }
+
+    /// Adds the documents that the index has skipped, or has not caught up with. Fails if they are many.
+    pub(crate) fn list_unindexed(
+        &self,
+        context: &Context,
+        snapshot: &ViewSnapshot,
+        ids: &mut BTreeSet<DocumentId>,
+    ) -> Result<()> {
+        let (index, outdated) = (&snapshot.index, || Error::OutdatedView {
+            view: self.name.clone(),
+        });
+        let mut add = |id: &[u8]| {
+            ids.insert(id.try_into()?);
+            (ids.len() as u64 <= CHANGES_MAX)
+                .then_some(continue_if(true))
+                .ok_or_else(outdated)
+        };
+        let skipped = self.tables_at(index)?.skipped;
+        if skipped != ABSENT && !self.skipped.is_empty_at(index, skipped)? {
+            scan(index, skipped)?.visit_all(|id, _| add(id))?;
+        }
+        if !snapshot.is_consistent && !self.policy.is_eager() {
+            let state = self
+                .state(index)?
+                .filter(|state| state.cursor.scan_from.is_none())
+                .ok_or_else(outdated)?;
+            let log = context.collection(&self.name.collection)?.changes;
+            changes::visit(index, log, state.cursor.next_change, |_, id| add(id))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the number of entries in disjoint ranges. O(log n) for each, once the reduce tree is current.
+    pub(crate) fn count(
+        self: &Arc<Self>,
+        context: &Arc<Context>,
+        ranges: &[EntryRange],
+    ) -> Result<u64> {
+        self.read_tree(context, true, &|tree| {
+            ranges.iter().map(|range| tree.count(range)).sum()
+        })
+    }
+
+    /// Brings the reduce tree up to date, and reads it.
+    pub(crate) fn read_tree<T>(
+        self: &Arc<Self>,
+        context: &Arc<Context>,
+        skip_unreadable: bool,
+        read: &dyn Fn(&TreeReader<'_>) -> Result<T>,
+    ) -> Result<T> {
+        let query = ViewQuery {
+            skip_unreadable,
+            ..ViewQuery::new(&self.name, None, AccessPolicy::UpdateBefore)
+        };
+        Reduction::new(self, context).run_query(&query, read)
+    }
+}
