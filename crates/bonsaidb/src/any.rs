@@ -94,6 +94,10 @@ impl<B: Backend> AsyncDatabaseHandle for AnyDatabase<B> {
     fn parent(&self) -> Self::Parent {
         either!(self, database => database.parent(), in AnyServerConnection)
     }
+
+    async fn sleep(&self, time: std::time::Duration) {
+        either!(self, database => database.sleep(time).await);
+    }
 }
 
 #[async_trait]

@@ -183,7 +183,7 @@ fn the_error_reference_matches_the_messages() {
     networks(&mut page);
     rare_errors(&mut page);
     clusters(&mut page);
-    let all = (1..=42).collect::<BTreeSet<_>>();
+    let all = (1..=45).collect::<BTreeSet<_>>();
     assert_eq!(
         page.codes, all,
         "errors that are not on the page, or new ones"
@@ -589,6 +589,13 @@ fn rare_errors(page: &mut Page) {
                 count: 1,
                 documents: vec![(DocumentId::from_u64(7), "missing field `height`".to_owned())],
             })),
+        ),
+        (
+            "A closure transaction conflicts in every attempt.",
+            Error::TransactionConflict {
+                collection: Plant::collection_name(),
+                attempts: 64,
+            },
         ),
         (
             "An update changes a natural id.",

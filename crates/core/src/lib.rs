@@ -65,6 +65,7 @@ pub mod schema;
 pub mod serialization;
 mod setters;
 mod statement;
+pub mod transact;
 pub mod transaction;
 mod untyped_key;
 mod view_macros;

@@ -44,6 +44,7 @@ impl TestDatabase {
         let mut options = EngineOptions {
             id_filter: None,
             kv_flusher: Arc::new(Jobs::new(1)),
+            timers: Arc::new(Jobs::new(1)),
             key_value_persistence: KeyValuePersistence::lazy([]),
             jobs: Arc::new(Jobs::new(4)),
             parallelization: 2,

@@ -137,7 +137,9 @@ const fn classify(error: &Error) -> (u16, &'static str) {
         Error::DocumentNotFound(..) => (404, "document-not-found"),
         Error::SchemaNotRegistered(_) => (404, "schema-not-registered"),
         Error::UserNotFound => (404, "user-not-found"),
-        Error::DocumentConflict(..) => (409, "document-conflict"),
+        Error::DocumentConflict(..) | Error::TransactionConflict { .. } => {
+            (409, "document-conflict")
+        }
         Error::UniqueKeyViolation { .. } => (409, "unique-key-violation"),
         Error::ReferenceNotFound(_) => (409, "reference-not-found"),
         Error::DocumentReferenced(_) => (409, "document-referenced"),

@@ -89,6 +89,7 @@ mod streams;
 mod syncs;
 #[cfg(feature = "full")]
 mod tampering;
+mod transact;
 #[cfg(feature = "full")]
 mod unique_duplicates;
 #[cfg(feature = "full")]

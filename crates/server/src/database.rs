@@ -87,6 +87,10 @@ impl<B: Backend> AsyncDatabaseHandle for ServerDatabase<B> {
     fn parent(&self) -> Self::Parent {
         self.server.clone()
     }
+
+    async fn sleep(&self, time: std::time::Duration) {
+        self.database.sleep(time).await;
+    }
 }
 
 #[async_trait]

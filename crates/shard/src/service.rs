@@ -9,7 +9,7 @@ use bonsaidb_core::connection::{AsyncPages, Selection};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::request::{AsyncService, CompactionTarget, Request, Response};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_core::transaction::{Command, Transaction};
 use bonsaidb_core::{Error, Result};
 
 use crate::merge::Merge;
@@ -91,9 +91,26 @@ impl AsyncService for Sharded<'_> {
 impl Sharded<'_> {
     /// Returns the one shard that all documents of a transaction belong to.
     fn shard_of(&self, transaction: &Transaction) -> Result<u16> {
-        let operations = transaction.operations.iter();
-        let ids = operations.filter_map(Operation::document_id);
-        let mut numbers = ids.map(|id| id.shard(self.0.count()));
+        let (name, mut ids) = (self.0.name(), Vec::new());
+        for operation in &transaction.operations {
+            match &operation.command {
+                Command::Validate(_) | Command::Read(_) => {
+                    return Err(Error::unsupported(format!(
+                        "`transact` needs one order of transactions, and each shard of database `{name}` has its own: \
+                         use `update_fields`, or a `Transaction` on documents of one shard"
+                    )));
+                }
+                command if command.count_queries() > 0 => {
+                    return Err(Error::unsupported(format!(
+                        "deleting or updating by filter is one transaction, and the shards of database `{name}` cannot commit together: \
+                         use `non_atomic()`"
+                    )));
+                }
+                Command::Modify(modification) => ids.extend(modification.target.ids()),
+                _ => ids.extend(operation.document_id()),
+            }
+        }
+        let mut numbers = ids.into_iter().map(|id| id.shard(self.0.count()));
         let Some(one) = numbers.next() else {
             return Ok(self.routing_id()?.shard(self.0.count()));
         };

@@ -172,6 +172,25 @@ impl Database {
             .submit(WriteKind::Transaction, may_lease, &mut plan)
     }
 
+    /// Runs `plan` on the state that a transaction would see now, and discards its writes. It waits for no commit, so the result is
+    /// speculative: it may depend on writes that are [rolled back](Self::rollbacks) later.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Poisoned`], [`Error::Closed`] or [`Error::DatabaseDeleted`].
+    pub fn speculate<T>(&self, mut plan: impl FnMut(&mut Plan<'_>) -> T) -> Result<T> {
+        loop {
+            let rollbacks = self.rollbacks();
+            let head = self.inner.file.head()?;
+            let output = plan(&mut Plan::new(&head, WriteKind::Transaction));
+            // A rollback removes rows under the plan. This call takes its lock, and so waits until it is counted.
+            self.inner.pipeline.check_usable()?;
+            if self.rollbacks() == rollbacks {
+                return Ok(output);
+            }
+        }
+    }
+
     /// Returns whether [`submit`](Self::submit) is likely to block now, so that an async caller should call it on a
     /// blocking thread. Takes one short lock.
     ///

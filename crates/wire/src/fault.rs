@@ -167,6 +167,10 @@ mod tests {
             Error::damaged(text()),
             Error::ReferenceNotFound(reference()),
             Error::DocumentReferenced(reference()),
+            Error::TransactionConflict {
+                collection: reference().collection,
+                attempts: 64,
+            },
         ]
     }
 

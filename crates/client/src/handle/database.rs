@@ -104,6 +104,10 @@ impl AsyncDatabaseHandle for AsyncRemoteDatabase {
     fn parent(&self) -> Self::Parent {
         self.client.clone()
     }
+
+    async fn sleep(&self, time: std::time::Duration) {
+        crate::deadline::pause(&self.link.runtime, time).await;
+    }
 }
 
 #[async_trait]

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! 1. The tables are those of the leader's schema before it plans a write.
-//! 2. A refusal is a read: it is returned only when a quorum has confirmed that no other node has written meanwhile.
+//! 2. A refusal is a read, and so is the end of a closure transaction without writes. It is returned only when
+//!    a quorum has confirmed that no other node has written meanwhile.
 //! 3. The refusal of a retried write is recorded under its token, so that a delayed earlier attempt is refused as well.
 //! 4. A change of `_admin` is acknowledged when no node can check permissions without it.
 
@@ -13,6 +14,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::request::RequestContext;
+use bonsaidb_core::transaction::reads::is_confirmation;
 use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::{Error, write};
 use bonsaidb_local::node_support::LocalService;
@@ -134,12 +136,13 @@ async fn commit_write(
     let committed = replica.commit(is_quick, move |access| {
         access.engine.writer.submit(planned.borrowed(access.wait))
     });
+    let is_read = is_confirmation(&write.documents.operations);
     let refusal = match committed.await.map_err(retryable) {
-        Ok(Some(applied)) => return Ok(Some(applied)),
+        Ok(Some(applied)) if !is_read => return Ok(Some(applied)),
         Err(error) if error.is_unavailable() => return Err(error),
         refusal => refusal,
     };
-    if is_retry {
+    if is_retry && !is_read {
         // Committing the refusal also confirms the leadership (invariants 2 and 3).
         let recorded = replica.commit(false, move |access| {
             let writer = &access.engine.writer;

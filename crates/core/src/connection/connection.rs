@@ -104,6 +104,11 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
         Ok(1)
     }
 
+    /// Waits on the connection's timer, if it has one. This crate has no runtime.
+    #[doc(hidden)]
+    #[only(async)]
+    async fn pause_before_retry(&self, _: std::time::Duration) {}
+
     /// Returns the executed transactions after `id`, optionally only those on one collection. With `wait`, this is a
     /// long poll: if there are none, it returns an empty batch after the next commit, and the caller repeats the
     /// request. [`changes`](Self::changes) is more convenient.

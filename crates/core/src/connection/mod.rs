@@ -11,7 +11,7 @@ mod list;
 mod low_level;
 mod storage;
 pub(crate) mod stream;
-mod unpaged;
+pub(crate) mod unpaged;
 mod view;
 
 #[cfg(feature = "async")]

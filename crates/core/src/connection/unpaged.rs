@@ -15,7 +15,7 @@ use crate::request::Request;
 use crate::{Error, Result};
 
 /// A cursor whose only page is the whole result.
-struct SinglePage(Option<Page>);
+pub(crate) struct SinglePage(pub Option<Page>);
 
 #[twin(optional)]
 #[async_trait]

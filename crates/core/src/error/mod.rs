@@ -225,6 +225,16 @@ pub enum Error {
         "{0}, which therefore cannot be deleted: remove the reference first, or in the same transaction"
     )]
     DocumentReferenced(Box<BrokenReference>),
+    /// Other writers have changed what a [transaction](crate::transact) read. It has written nothing.
+    #[error(
+        "other writers changed what the transaction read from `{collection}` (attempts: {attempts}): retry it, read less, or use field updates"
+    )]
+    TransactionConflict {
+        /// The collection of the last conflict.
+        collection: CollectionName,
+        /// The number of failed attempts.
+        attempts: u32,
+    },
 }
 
 /// The class of an [`Error::Storage`].
@@ -356,6 +366,7 @@ impl Error {
             Self::Storage { .. } => 42,
             Self::ReferenceNotFound(..) => 43,
             Self::DocumentReferenced(..) => 44,
+            Self::TransactionConflict { .. } => 45,
         }
     }
 

@@ -14,9 +14,11 @@ use super::trace::Trace;
 use super::{Column, Source, dynamic};
 use crate::filter::{CHANGES_MAX, Change, Edit, Literal, Number, Path, Segment, Update};
 use crate::key::KeyLayout;
+use crate::names::CollectionName;
+use crate::record::OwnedDocument;
 use crate::reflect::{Codec, Format, Shape, Type};
 use crate::serialization::{Value, to_vec};
-use crate::{Error, Result};
+use crate::{Error, Result, display};
 
 /// An update that is bound to a collection.
 #[derive(Clone, Debug)]
@@ -90,6 +92,24 @@ impl Updater {
             changes: changes.collect::<Result<_>>()?,
             source: source.clone(),
             format,
+        })
+    }
+
+    /// Like [`apply`](Self::apply), with errors that name the document.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`apply`](Self::apply).
+    pub fn apply_to(
+        &self,
+        collection: &CollectionName,
+        document: &OwnedDocument,
+    ) -> Result<Vec<u8>> {
+        let name = display::Document(collection, &document.header.id);
+        self.apply(&document.contents).map_err(|error| match error {
+            Error::InvalidRequest(text) => Error::InvalidRequest(format!("{name}: {text}")),
+            Error::LimitExceeded(text) => Error::LimitExceeded(format!("{name}: {text}")),
+            error => error.context(|| name.to_string()),
         })
     }
 

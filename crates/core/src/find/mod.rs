@@ -37,11 +37,17 @@
 mod aggregate;
 mod builder;
 mod functions;
+mod modify;
+mod non_atomic;
 mod select;
 
 pub use self::aggregate::Grouped;
 pub use self::builder::{Find, Findable};
 pub use self::functions::{Aggregates, Function, average, count, max, min, sum};
+pub use self::modify::UpdateFields;
+#[cfg(feature = "async")]
+pub use self::non_atomic::{AsyncNonAtomic, modify_in_batches_async};
+pub use self::non_atomic::{NonAtomic, modify_in_batches};
 pub use self::select::{PageToken, ResultPage, Select};
 #[cfg(feature = "async")]
 pub use self::{aggregate::AsyncGrouped, builder::AsyncFind, select::AsyncSelect};

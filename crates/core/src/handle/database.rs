@@ -34,6 +34,10 @@ pub trait AsyncDatabaseHandle: AsyncService + HasSchema + HasSession + Sized {
 
     /// Returns the storage, with the same session.
     fn parent(&self) -> Self::Parent;
+
+    /// Waits without blocking a thread.
+    #[only(async)]
+    fn sleep(&self, time: std::time::Duration) -> impl Future<Output = ()> + Send;
 }
 
 /// A service that has subscribers. It is an [`AsyncPubSub`].
@@ -218,6 +222,11 @@ impl<S: AsyncDatabaseHandle> AsyncConnection for S {
 
     async fn count_shards(&self) -> Result<u16> {
         self.call(Request::CountShards).await?.try_into()
+    }
+
+    #[only(async)]
+    async fn pause_before_retry(&self, time: std::time::Duration) {
+        self.sleep(time).await;
     }
 
     async fn follow_transactions(

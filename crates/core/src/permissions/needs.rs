@@ -5,15 +5,16 @@ use crate::Result;
 use crate::auth::Session;
 use crate::keyvalue::{KeyOperation, KeyTransaction};
 use crate::names::{CollectionName, ViewName};
-use crate::permissions::ResourceName;
 use crate::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction, ServerAction,
     ViewAction, bonsaidb_resource_name, collection_resource_name, database_resource_name,
     document_resource_name, keyvalue_key_resource_name, kv_resource_name,
     pubsub_topic_resource_name, user_resource_name, view_resource_name,
 };
+use crate::permissions::{Identifier, ResourceName};
 use crate::record::{DocumentId, NamedReference};
-use crate::transaction::{Command, Transaction};
+use crate::transaction::reads::Read;
+use crate::transaction::{Command, Mutation, Operation, Target, Transaction};
 
 /// The actions and resources that an operation requires.
 #[derive(Clone, Copy, Debug)]
@@ -54,6 +55,8 @@ pub enum Resource<'a> {
     Collection(&'a CollectionName),
     /// A document of a collection.
     Document(&'a CollectionName, &'a DocumentId),
+    /// Every document of a collection.
+    AllDocuments(&'a CollectionName),
     /// A view of the database.
     View(&'a ViewName),
     /// The key-value store of the database.
@@ -77,6 +80,9 @@ impl<'a> Resource<'a> {
             Self::User(id) => user_resource_name(id),
             Self::Collection(collection) => collection_resource_name(database, collection),
             Self::Document(collection, id) => document_resource_name(database, collection, id),
+            Self::AllDocuments(collection) => collection_resource_name(database, collection)
+                .and("document")
+                .and(Identifier::Any),
             Self::View(view) => view_resource_name(database, view),
             Self::KeyValue => kv_resource_name(database),
             Self::Topic(topic) => pubsub_topic_resource_name(database, topic),
@@ -111,10 +117,14 @@ impl<'a> Needs<'a> {
         match self {
             Self::Documents(_, _, ids) => ids.len(),
             Self::Topics(_, topics) => topics.len(),
-            Self::Transaction(transaction) => transaction.operations.len(),
+            Self::Transaction(transaction) => transaction
+                .operations
+                .iter()
+                .map(|one| one.command.count_items())
+                .sum(),
             Self::Keys(keys) => keys.conditions.len() + keys.operations.len(),
             Self::TransactionWithKeys(documents, keys) => {
-                documents.operations.len() + Self::Keys(keys).count()
+                Self::Transaction(documents).count() + Self::Keys(keys).count()
             }
             Self::Anything | Self::Action(..) | Self::QueryAndReduce(_) | Self::User(..) => 1,
         }
@@ -174,19 +184,59 @@ impl<'a> Needs<'a> {
             }
             Self::Transaction(transaction) => {
                 transaction.operations.iter().try_for_each(|operation| {
-                    let collection = &operation.collection;
-                    let of = |id| Resource::Document(collection, id);
-                    let (action, resource) = match &operation.command {
-                        Command::Insert { .. } => {
-                            (DocumentAction::Insert, Resource::Collection(collection))
-                        }
-                        Command::Update { header, .. } => (DocumentAction::Update, of(&header.id)),
-                        Command::Overwrite { id, .. } => (DocumentAction::Overwrite, of(id)),
-                        Command::Delete { header } => (DocumentAction::Delete, of(&header.id)),
-                        Command::Check { id, .. } => (DocumentAction::Get, of(id)),
-                    };
-                    check(document(action), resource)
+                    check_operation(operation, &|action, resource| {
+                        check(document(action), resource)
+                    })
                 })
+            }
+        }
+    }
+}
+
+/// Passes each permission that an operation needs to `check`.
+fn check_operation(
+    Operation {
+        collection,
+        command,
+    }: &Operation,
+    check: &dyn Fn(DocumentAction, Resource<'_>) -> Result<()>,
+) -> Result<()> {
+    use DocumentAction::{Delete, Get, Insert, List, Overwrite, Update};
+    let on_document = |action, id| check(action, Resource::Document(collection, id));
+    let on_collection = |action| check(action, Resource::Collection(collection));
+    match command {
+        Command::Insert { .. } | Command::Read(Read::NewIds(_)) => on_collection(Insert),
+        Command::Update { header, .. } => on_document(Update, &header.id),
+        Command::Overwrite { id, .. } => on_document(Overwrite, id),
+        Command::Delete { header } => on_document(Delete, &header.id),
+        Command::Check { id, .. } => on_document(Get, id),
+        Command::Read(Read::Documents(ids)) if !ids.is_empty() => {
+            ids.iter().try_for_each(|id| on_document(Get, id))
+        }
+        Command::Read(_) => on_collection(List),
+        Command::Validate(reads) => {
+            if !reads.queries.is_empty() || reads.documents.is_empty() {
+                on_collection(List)?;
+            }
+            reads
+                .documents
+                .keys()
+                .try_for_each(|id| on_document(Get, id))
+        }
+        Command::Modify(modification) => {
+            let action = match modification.mutation {
+                Mutation::Delete => Delete,
+                Mutation::Update(_) => Update,
+            };
+            // A filter, and the revision or the failure of an update, reveal contents.
+            match &modification.target {
+                Target::Id(id) => on_document(action, id).and_then(|()| on_document(Get, id)),
+                Target::Ids(ids, _) => {
+                    on_collection(List)?;
+                    ids.iter().try_for_each(|id| on_document(action, id))
+                }
+                Target::Query(_) => on_collection(List)
+                    .and_then(|()| check(action, Resource::AllDocuments(collection))),
             }
         }
     }

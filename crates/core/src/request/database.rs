@@ -211,7 +211,13 @@ impl Request {
         {
             return vec![query];
         }
-        Vec::new()
+        let mut queries = Vec::new();
+        if let Self::Transaction(transaction) | Self::TransactionWithKeys(transaction, _) = self {
+            for operation in &mut transaction.operations {
+                operation.command.add_queries(&mut queries);
+            }
+        }
+        queries
     }
 
     /// Returns the operations on documents, if the request is a transaction.

@@ -1,15 +1,19 @@
 //! One operation of a transaction (the insert, update, overwrite, deletion or revision check of a document), and its
 //! result.
 
+use std::sync::Arc;
+
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::reads::{Read, ReadResult, ReadSet};
+use super::{Modification, Modified};
 use crate::Result;
 use crate::catalog::Collection;
 use crate::names::CollectionName;
 use crate::record::{DocumentId, HasHeader, Header, Revision};
 
-/// One operation on one document.
+/// One operation on one collection.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[must_use]
 pub struct Operation {
@@ -19,7 +23,7 @@ pub struct Operation {
     pub command: Command,
 }
 
-/// A command on one document.
+/// A command on one document, or on those that a filter selects.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Inserts a document.
@@ -55,6 +59,14 @@ pub enum Command {
         /// The revision that must be stored; without one, any will do.
         revision: Option<Revision>,
     },
+    /// Deletes documents or updates their fields, without a revision check.
+    Modify(Box<Modification>),
+    /// Fails the transaction unless these reads of a closure still hold.
+    #[doc(hidden)]
+    Validate(Arc<ReadSet>),
+    /// Reads for a closure.
+    #[doc(hidden)]
+    Read(Read),
 }
 
 /// The result of one operation.
@@ -76,6 +88,11 @@ pub enum OperationResult {
         /// The id it had.
         id: DocumentId,
     },
+    /// The documents of a [`Modification`] were deleted or updated.
+    Modified(Box<Modified>),
+    /// A closure has read.
+    #[doc(hidden)]
+    Read(Box<ReadResult>),
 }
 
 impl Operation {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Command, Operation, Transaction};
+use super::{Command, Operation, Target, Transaction};
 use crate::record::DocumentId;
 
 impl DocumentId {
@@ -23,12 +23,17 @@ impl DocumentId {
 }
 
 impl Operation {
-    /// Returns the id of the document, unless the database is to assign one.
+    /// Returns the id of the document, unless the database is to assign one, or the operation is on several documents.
     pub const fn document_id(&self) -> Option<&DocumentId> {
         match &self.command {
             Command::Insert { id, .. } => id.as_ref(),
             Command::Update { header, .. } | Command::Delete { header } => Some(&header.id),
             Command::Overwrite { id, .. } | Command::Check { id, .. } => Some(id),
+            Command::Modify(modification) => match &modification.target {
+                Target::Id(id) => Some(id),
+                Target::Ids(..) | Target::Query(_) => None,
+            },
+            Command::Validate(_) | Command::Read(_) => None,
         }
     }
 }

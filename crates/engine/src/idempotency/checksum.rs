@@ -31,6 +31,9 @@ fn add_operation(hasher: &mut Hasher, operation: &Operation) {
         Command::Overwrite { id, contents } => (2, Some(id), None, Some(contents)),
         Command::Delete { header } => (3, Some(&header.id), Some(&header.revision), None),
         Command::Check { id, revision } => (4, Some(id), revision.as_ref(), None),
+        // Filters and updates have no encoding that is stable across builds.
+        Command::Modify(modification) => (12, modification.target.ids().first(), None, None),
+        Command::Validate(_) | Command::Read(_) => (13, None, None, None),
     };
     hasher.update(&[kind, u8::from(id.is_some()), u8::from(revision.is_some())]);
     if let Some(revision) = revision {

@@ -5,9 +5,11 @@
 //! rows](crate::documents::overflow) in the same table.
 //!
 //! The outcome holds only what the request lacks, in operation order: each assigned id (length, varint ‖ id), and the
-//! revision counter of each update or overwrite (varint). The key-value outputs follow, in Pot.
+//! revision counter of each update or overwrite (varint). The result of a modification is in Pot, after its length
+//! (varint). The key-value outputs follow, in Pot.
 //!
-//! In a cluster, a refused retry is recorded too, with an inverted checksum and the error in Pot as its outcome.
+//! The conflict of a closure transaction is recorded too, as is any refused retry in a cluster: with
+//! an inverted checksum and the error in Pot as its outcome.
 //!
 //! 1. The record commits atomically with its transaction.
 //! 2. The record is in the read set. Of two concurrent attempts, one retries and finds the other's result.
@@ -109,7 +111,7 @@ impl<'t> IdempotentWrite<'t> {
         results: &[OperationResult],
         outputs: &[Output],
     ) -> Result<()> {
-        let mut outcome = encode(self.operations, results);
+        let mut outcome = encode(self.operations, results)?;
         if self.keys.is_some() {
             outcome.extend(serialization::to_vec(&outputs)?);
         }
@@ -230,9 +232,13 @@ fn damaged() -> Error {
     Error::damaged("the idempotency table")
 }
 
-fn encode(operations: &[Operation], results: &[OperationResult]) -> Vec<u8> {
+fn encode(operations: &[Operation], results: &[OperationResult]) -> Result<Vec<u8>> {
     let mut outcome = Vec::new();
     for (operation, result) in operations.iter().zip(results) {
+        if let Command::Modify(_) = operation.command {
+            varint::push_bytes(&serialization::to_vec(result)?, &mut outcome);
+            continue;
+        }
         let OperationResult::DocumentUpdated { header, .. } = result else {
             continue;
         };
@@ -244,7 +250,7 @@ fn encode(operations: &[Operation], results: &[OperationResult]) -> Vec<u8> {
             _ => varint::push(header.revision.id.into(), &mut outcome),
         }
     }
-    outcome
+    Ok(outcome)
 }
 
 /// Reconstructs the results of a transaction from its outcome.
@@ -271,7 +277,12 @@ fn decode(operations: &[Operation], outcome: &mut &[u8]) -> Option<Vec<Operation
                 let id = header.id.clone();
                 return Some(OperationResult::DocumentDeleted { collection, id });
             }
-            Command::Check { .. } => return Some(OperationResult::Success),
+            Command::Modify(_) => {
+                return serialization::from_slice(varint::split_bytes(outcome)?).ok();
+            }
+            Command::Check { .. } | Command::Validate(_) | Command::Read(_) => {
+                return Some(OperationResult::Success);
+            }
         };
         let header = Header { id, revision };
         Some(OperationResult::DocumentUpdated { collection, header })

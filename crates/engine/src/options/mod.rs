@@ -22,6 +22,8 @@ pub struct EngineOptions {
     pub id_filter: Option<IdFilter>,
     /// The thread that flushes the key-value stores of all databases.
     pub kv_flusher: Arc<Jobs>,
+    /// The thread that wakes sleeping tasks. Its jobs never block.
+    pub timers: Arc<Jobs>,
     /// The flush policy of the key-value store.
     pub key_value_persistence: KeyValuePersistence,
     /// The threads for all other background work.

@@ -1,18 +1,20 @@
 //! The reader of a database's transaction log: the table of committed transactions and their changed ids, which serves
 //! the change feed. It is separate from the WAL.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bonsaidb_core::connection::TransactionsAfter;
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::limits::{
     LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT, LIST_TRANSACTIONS_MAX_RESULTS,
 };
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Changes, Executed};
-use bonsaidb_store::{Read, Snapshot, TableId};
+use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
 use super::notifier::Notifier;
-use super::{OVERHEAD_BYTES, changes, collections, next_record};
+use super::{KEYS, OVERHEAD_BYTES, changes, collections, damaged, decode_documents, next_record};
 use crate::Result;
 use crate::tables::ABSENT;
 
@@ -32,6 +34,41 @@ pub struct TransactionLog {
 }
 
 impl TransactionLog {
+    /// Returns the ids in a table of documents that transactions after `id` have changed, up to those that `plan` sees. Returns
+    /// `None` if the log no longer has them all, or if they changed more than `limit` documents.
+    pub(crate) fn changed_since(
+        &self,
+        plan: &Plan<'_>,
+        mut id: u64,
+        documents: TableId,
+        mut limit: usize,
+    ) -> Result<Option<BTreeSet<DocumentId>>> {
+        let (newest, mut ids) = (plan.sequence().as_u64(), BTreeSet::new());
+        if id < newest {
+            let mut rows = plan
+                .range_from(self.table, &(id + 1).to_be_bytes())?
+                .peekable();
+            while let Some((next, record)) = next_record(&mut rows)?
+                && next == id + 1
+            {
+                let (tables, changed) = match record.first() {
+                    Some(&KEYS) => Default::default(),
+                    _ => decode_documents(&record).ok_or_else(damaged)?,
+                };
+                let Some(rest) = limit.checked_sub(changed.len().max(1)) else {
+                    break;
+                };
+                (id, limit) = (next, rest);
+                for one in changed {
+                    if tables.get(usize::from(one.collection)) == Some(&documents) {
+                        ids.insert(one.id);
+                    }
+                }
+            }
+        }
+        Ok((id == newest).then_some(ids))
+    }
+
     /// Lists the transactions after `id`, or from the beginning of the database if it is 0.
     pub fn after(
         &self,

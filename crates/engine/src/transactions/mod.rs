@@ -203,15 +203,23 @@ fn damaged() -> Error {
 }
 
 fn decode(bytes: &[u8], collections: &HashMap<TableId, CollectionName>) -> Option<DocumentChanges> {
+    let (tables, documents) = decode_documents(bytes)?;
+    let names = tables.iter().map(|table| collections.get(table).cloned());
+    Some(DocumentChanges {
+        collections: names.collect::<Option<_>>()?,
+        documents,
+    })
+}
+
+fn decode_documents(bytes: &[u8]) -> Option<(Vec<TableId>, Vec<ChangedDocument>)> {
     let (format, mut rest) = bytes.split_first()?;
 
     let count = varint::split(&mut rest)?;
-    let mut names = Vec::new();
+    let mut tables = Vec::new();
     for _ in 0..count {
         let (table, after) = rest.split_first_chunk()?;
         rest = after;
-        let table = TableId::new(u32::from_le_bytes(*table));
-        names.push(collections.get(&table)?.clone());
+        tables.push(TableId::new(u32::from_le_bytes(*table)));
     }
     let mut documents = Vec::new();
     while !rest.is_empty() {
@@ -233,10 +241,7 @@ fn decode(bytes: &[u8], collections: &HashMap<TableId, CollectionName>) -> Optio
             deleted: position % 2 == 1,
         });
     }
-    Some(DocumentChanges {
-        collections: names,
-        documents,
-    })
+    Some((tables, documents))
 }
 
 fn decode_keys(mut bytes: &[u8]) -> Option<Vec<ChangedKey>> {

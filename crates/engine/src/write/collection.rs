@@ -146,6 +146,10 @@ impl<'a> CollectionPlanner<'a> {
                 }
                 Ok(OperationResult::Success)
             }
+            // The transaction plans these.
+            Command::Modify(_) | Command::Validate(_) | Command::Read(_) => {
+                Err(Error::InternalCommunication)
+            }
         }
     }
 
@@ -203,7 +207,8 @@ impl<'a> CollectionPlanner<'a> {
         Ok(plan.get_guarded(self.collection.documents, id)?)
     }
 
-    fn read_existing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Vec<u8>> {
+    /// Like `read_row`, but an absent or expired document is an error.
+    pub fn read_existing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Vec<u8>> {
         let is_live = !self.is_expired(plan, id)?;
         self.read_row(plan, id)?.filter(|_| is_live).ok_or_else(|| {
             let collection = self.collection.name.clone();
@@ -240,7 +245,7 @@ impl<'a> CollectionPlanner<'a> {
     }
 
     /// Replaces a document, unless its contents are identical and intact.
-    fn replace(
+    pub fn replace(
         &mut self,
         plan: &mut Plan<'_>,
         id: DocumentId,

@@ -6,21 +6,26 @@
 mod collection;
 mod constraints;
 mod eviction;
+mod head_query;
+mod indexable;
 mod integrity;
+mod modify;
 mod pending;
+mod reads;
 mod restored;
 #[cfg(test)]
 mod tests;
 mod transaction;
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::keyvalue::{AppliedWithKeys, Command::Get, KeyTransaction};
 use bonsaidb_core::schema::{CollectionName, ViewName};
-use bonsaidb_core::transaction::{Command, Operation, WriteToken};
+use bonsaidb_core::transaction::{Command, Mutation, Operation, Target, WriteToken};
 use bonsaidb_store::{Error::WouldBlock, Pending, Snapshot};
 use constraints::Constraints;
 pub(crate) use eviction::EVICTION_BATCH;
@@ -58,6 +63,9 @@ pub type Submitted = PendingWrite<Option<AppliedWithKeys>>;
 pub struct Writer {
     context: Arc<Context>,
     key_value: Arc<KeyValueStore>,
+    views: BTreeMap<ViewName, Arc<ViewIndex>>,
+    /// A random number, which distinguishes this engine from others of the database.
+    first_incarnation: u64,
     /// Only collections with eager views have an entry.
     eager: BTreeMap<CollectionName, Vec<Arc<ViewIndex>>>,
     /// Only collections with expiry or foreign keys have an entry.
@@ -87,6 +95,8 @@ impl Writer {
             expiry_alarm: Alarm::new(Arc::clone(&context.options.jobs)),
             context,
             key_value,
+            views: views.clone(),
+            first_incarnation: RandomState::new().hash_one(()),
             eager,
             constraints,
         }
@@ -107,6 +117,11 @@ impl Writer {
     /// In an unreplicated database, a write with `kv` locks its keys until it is durable. Under [`WaitPolicy::Block`], this call then leads
     /// that commit. No other call waits for its commit.
     pub fn submit(&self, write: Write<'_>) -> Result<Submitted> {
+        if let Some(Command::Validate(_) | Command::Read(_)) =
+            write.operations.last().map(|last| &last.command)
+        {
+            return self.submit_read(write);
+        }
         // A read-only transaction is idempotent anyway, and recording its result would let a reader commit.
         let token = write.token.filter(|_| !write.is_read_only());
         let mut idempotent = token.map(|token| self.idempotent(token, write));
@@ -136,16 +151,44 @@ impl Writer {
     ) -> Result<Submitted> {
         let Write { operations, kv, .. } = write;
         let mut writes = TransactionPlanner::new(self, write.restored);
-        let steps = writes.prepare(operations)?;
+        let mut steps = writes.prepare(operations)?;
+        let is_dry_run = writes.has_modifications && write.is_dry_run()?;
+        let mut conflict = None;
         let pending = writes.submit(repairs(operations), write.wait, |writes, plan| {
+            conflict = None;
             if let Some(idempotent) = &mut idempotent
                 && let Some(applied) = idempotent.find(plan)?
             {
                 return Ok((applied, None));
             }
-            let documents = writes.plan(plan, &steps, operations)?;
-            if kv.is_none() || !operations.is_empty() {
+            if let Some(validator) = &mut writes.validator {
+                match (validator.validate(plan), &idempotent) {
+                    // The closure runs again, so a delayed copy of this commit must fail even if its reads hold again by then.
+                    (
+                        Err(Error::Core(error @ core::Error::TransactionConflict { .. })),
+                        Some(idempotent),
+                    ) => {
+                        idempotent.record_refusal(plan, Some(&error))?;
+                        conflict = Some(Box::new(error));
+                        return Ok((
+                            AppliedWithKeys {
+                                documents: Vec::new(),
+                                keys: Vec::new(),
+                            },
+                            None,
+                        ));
+                    }
+                    (validated, _) => validated?,
+                }
+            }
+            let documents = writes.plan(plan, &mut steps, operations)?;
+            let has_matched_nothing = writes.has_modifications && writes.changed == 0;
+            if (kv.is_none() || !operations.is_empty()) && !has_matched_nothing {
                 writes.finish(plan)?;
+            }
+            if is_dry_run {
+                plan.discard();
+                writes.changed = 0;
             }
             // Last, because no user code may run while keys are locked.
             let (keys, locked) = match kv {
@@ -165,7 +208,10 @@ impl Writer {
             is_postponed = matches!(planned, Err(Error::KeyLocked));
             let (applied, locks) = planned?;
             locked = locks;
-            Ok(applied)
+            match conflict {
+                Some(conflict) => Err(Error::Core(*conflict)),
+                None => Ok(applied),
+            }
         });
         match locked.map(|locked| locked.admitted()) {
             None if is_postponed => return Err(Error::KeyLocked),
@@ -229,12 +275,34 @@ impl Writer {
 }
 
 impl Write<'_> {
+    /// Fails for a dry run that is not alone.
+    fn is_dry_run(&self) -> Result<bool> {
+        let has_dry_run = self.operations.iter().any(is_dry_run);
+        if has_dry_run && (self.operations.len() > 1 || self.kv.is_some()) {
+            return Err(core::Error::invalid_request(
+                "a dry run must be the only operation of its transaction",
+            )
+            .into());
+        }
+        Ok(has_dry_run)
+    }
+
     fn is_read_only(&self) -> bool {
         let mut documents = self.operations.iter();
         let mut keys = self.kv.iter().flat_map(|kv| &kv.operations);
-        documents.all(|operation| matches!(operation.command, Command::Check { .. }))
-            && keys.all(|operation| matches!(operation.command, Get { delete: false }))
+        documents.all(|one| match &one.command {
+            Command::Check { .. } | Command::Validate(_) => true,
+            Command::Modify(modification) => {
+                modification.dry_run
+                    || matches!(&modification.target, Target::Ids(ids, _) if ids.is_empty())
+            }
+            _ => false,
+        }) && keys.all(|operation| matches!(operation.command, Get { delete: false }))
     }
+}
+
+fn is_dry_run(operation: &Operation) -> bool {
+    matches!(&operation.command, Command::Modify(modification) if modification.dry_run)
 }
 
 /// Turns a failed condition, which aborts the plan as an error, into `None`.
@@ -249,11 +317,11 @@ fn submitted(pending: Pending<AppliedWithKeys, Error>) -> Submitted {
 /// Returns the operations if none can insert a document. Such a transaction may repair a unique view.
 fn repairs(operations: &[Operation]) -> Option<&[Operation]> {
     let mut commands = operations.iter().map(|operation| &operation.command);
-    let only_repairs = commands.all(|command| {
-        matches!(
-            command,
-            Command::Update { .. } | Command::Delete { .. } | Command::Check { .. }
-        )
+    let only_repairs = commands.all(|command| match command {
+        Command::Insert { .. } | Command::Overwrite { .. } => false,
+        // The contents after a field update are not known beforehand.
+        Command::Modify(modification) => matches!(modification.mutation, Mutation::Delete),
+        _ => true,
     });
     only_repairs.then_some(operations)
 }

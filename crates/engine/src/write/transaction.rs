@@ -10,6 +10,9 @@ use bonsaidb_store::{Pending, Plan, Snapshot};
 
 use super::collection::CollectionPlanner;
 
+use super::head_query::check_query_count;
+use super::modify::Modifier;
+use super::reads::{Validator, misplaced_read};
 use super::{Restored, Writer};
 use crate::sync::WaitPolicy;
 use crate::transactions::{COLLECTIONS_MAX, Record, history};
@@ -22,6 +25,14 @@ pub(super) struct TransactionPlanner<'a> {
     pub collections: Vec<CollectionPlanner<'a>>,
     /// The memory of the writes that constraints have added.
     pub implied_bytes: usize,
+    /// The memory of the documents that modifications have selected.
+    pub modified_bytes: usize,
+    /// The rows that their queries have read.
+    pub rows_read: u64,
+    /// Set if the transaction commits a closure.
+    pub validator: Option<Box<Validator<'a>>>,
+    /// Whether an operation is a modification.
+    pub has_modifications: bool,
     record: Record,
     /// The number of changed documents and keys.
     pub changed: u64,
@@ -30,12 +41,14 @@ pub(super) struct TransactionPlanner<'a> {
 }
 
 /// An operation with its collection resolved and its contents hashed.
-pub(super) struct Step {
+#[derive(Default)]
+pub(super) struct Step<'a> {
     collection: u32,
     /// The first revision of the contents, if the command has any.
     revision: Option<Revision>,
     /// The natural id in the contents, if they have one.
     natural_id: Option<Box<DocumentId>>,
+    modifier: Option<Box<Modifier<'a>>>,
 }
 
 impl<'a> TransactionPlanner<'a> {
@@ -47,18 +60,26 @@ impl<'a> TransactionPlanner<'a> {
             record: Record::default(),
             changed: 0,
             implied_bytes: 0,
+            modified_bytes: 0,
+            rows_read: 0,
+            validator: None,
+            has_modifications: false,
             restored,
         }
     }
 
     /// Finds the collections of all operations, and hashes their contents.
-    pub fn prepare(&mut self, operations: &[Operation]) -> Result<Vec<Step>> {
+    pub fn prepare(&mut self, operations: &'a [Operation]) -> Result<Vec<Step<'a>>> {
         let mut steps = Vec::with_capacity(operations.len());
         for Operation {
             collection,
             command,
         } in operations
         {
+            if let Command::Modify(_) | Command::Validate(_) | Command::Read(_) = command {
+                steps.push(self.prepare_queries(collection, command, operations)?);
+                continue;
+            }
             let position = self.position(collection)?;
             let writes = &mut self.collections[position as usize];
             let (id, contents) = match command {
@@ -68,7 +89,7 @@ impl<'a> TransactionPlanner<'a> {
                 }
                 Command::Update { header, contents } => (Some(&header.id), Some(contents)),
                 Command::Overwrite { id, contents } => (Some(id), Some(contents)),
-                Command::Delete { .. } | Command::Check { .. } => (None, None),
+                _ => (None, None),
             };
             let number = self
                 .restored
@@ -81,9 +102,43 @@ impl<'a> TransactionPlanner<'a> {
                 natural_id: contents
                     .filter(|_| self.restored.is_none())
                     .and_then(|contents| writes.collection.natural_id(id, contents)),
+                modifier: None,
             });
         }
         Ok(steps)
+    }
+
+    /// Prepares a command that may have queries.
+    #[inline(never)]
+    fn prepare_queries(
+        &mut self,
+        collection: &CollectionName,
+        command: &'a Command,
+        operations: &'a [Operation],
+    ) -> Result<Step<'a>> {
+        if !self.has_modifications && self.validator.is_none() {
+            check_query_count(operations)?;
+        }
+        let mut step = Step::default();
+        match command {
+            Command::Modify(modification) => {
+                self.has_modifications = true;
+                step.collection = self.position(collection)?;
+                let collection = self.collections[step.collection as usize].collection;
+                step.modifier = Some(Box::new(Modifier::new(
+                    self.writer,
+                    collection,
+                    modification,
+                )?));
+            }
+            Command::Validate(_) if self.validator.is_some() => {}
+            Command::Validate(_) => self
+                .validator
+                .insert(Box::new(Validator::new(self.writer, operations)?))
+                .prepare()?,
+            _ => return Err(misplaced_read()),
+        }
+        Ok(step)
     }
 
     /// Returns the position of a collection in this transaction, adding it if needed.
@@ -120,29 +175,34 @@ impl<'a> TransactionPlanner<'a> {
     pub fn plan(
         &mut self,
         plan: &mut Plan<'_>,
-        steps: &[Step],
+        steps: &mut [Step<'_>],
         operations: &[Operation],
     ) -> Result<Vec<OperationResult>> {
         if !self.writer.constraints.is_empty() {
             self.free_ids(plan, operations)?;
         }
         let mut results = Vec::with_capacity(steps.len());
-        for (step, operation) in steps.iter().zip(operations) {
+        for (step, operation) in steps.iter_mut().zip(operations) {
+            if let Some(modifier) = &mut step.modifier {
+                results.push(modifier.plan(self, plan, step.collection)?);
+                continue;
+            }
+            if let Command::Validate(_) = operation.command {
+                results.push(OperationResult::Success);
+                continue;
+            }
             let collection = &mut self.collections[step.collection as usize];
             let result = collection.plan(plan, &operation.command, step.revision)?;
             match &result {
-                OperationResult::Success => {}
+                OperationResult::Success
+                | OperationResult::Modified(_)
+                | OperationResult::Read(_) => {}
                 OperationResult::DocumentUpdated { header, .. } => {
-                    if let Some(natural_id) =
-                        step.natural_id.as_ref().filter(|id| ***id != header.id)
-                    {
-                        return Err(core::Error::NaturalIdMismatch {
-                            collection: operation.collection.clone(),
-                            id: Box::new(header.id.clone()),
-                            natural_id: natural_id.clone(),
-                        }
-                        .into());
-                    }
+                    check_natural_id(
+                        &operation.collection,
+                        &header.id,
+                        step.natural_id.as_deref(),
+                    )?;
                     self.record_change(step.collection, &header.id, false);
                 }
                 OperationResult::DocumentDeleted { id, .. } => {
@@ -227,6 +287,8 @@ impl<'a> TransactionPlanner<'a> {
         self.record = Record::default();
         self.changed = 0;
         self.implied_bytes = 0;
+        self.modified_bytes = 0;
+        self.rows_read = 0;
     }
 
     /// Plans the effects of the whole transaction, including its log record.
@@ -248,4 +310,22 @@ impl<'a> TransactionPlanner<'a> {
         }
         Ok(())
     }
+}
+
+/// Fails if contents with this natural id are stored under another id.
+#[inline]
+pub(super) fn check_natural_id(
+    collection: &CollectionName,
+    id: &DocumentId,
+    natural_id: Option<&DocumentId>,
+) -> Result<()> {
+    let Some(natural_id) = natural_id.filter(|natural| *natural != id) else {
+        return Ok(());
+    };
+    Err(core::Error::NaturalIdMismatch {
+        collection: collection.clone(),
+        id: Box::new(id.clone()),
+        natural_id: Box::new(natural_id.clone()),
+    }
+    .into())
 }

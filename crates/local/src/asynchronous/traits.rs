@@ -49,6 +49,14 @@ impl AsyncDatabaseHandle for AsyncDatabase {
         let storage = &self.database.storage;
         storage.to_async_with_runtime(self.runtime.clone())
     }
+
+    async fn sleep(&self, time: std::time::Duration) {
+        // The program's runtime may have no time driver.
+        let (wake, woken) = tokio::sync::oneshot::channel::<()>();
+        let timers = &self.database.state.options.timers;
+        timers.spawn_at(std::time::Instant::now() + time, || drop(wake));
+        let _ = woken.await;
+    }
 }
 
 #[async_trait]

@@ -209,6 +209,7 @@ impl StorageConfiguration {
             id_filter: None,
             jobs: Arc::new(Jobs::new(self.workers.worker_count)),
             kv_flusher: Arc::new(Jobs::new(1)),
+            timers: Arc::new(Jobs::new(1)),
             key_value_persistence: self.key_value_persistence.clone(),
             parallelization: self.workers.parallelization.max(1),
             scan_budget: self.scan_budget,

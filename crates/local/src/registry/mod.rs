@@ -265,6 +265,7 @@ impl Registry {
         }
         self.options.jobs.stop();
         self.options.kv_flusher.stop();
+        self.options.timers.stop();
         let mut open = self.slots.take_all();
         open.extend(
             lock(&self.reopened_admin)

@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncPages, Page, Selection, ViewQuery};
 use bonsaidb_core::request::{AsyncService, Request, Response, Service};
-use bonsaidb_core::transaction::{Command, Operation, Transaction};
+use bonsaidb_core::transaction::{Command, Operation, Target, Transaction};
 use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::write::PendingWrite;
@@ -286,9 +286,10 @@ pub(super) fn is_quick_to_plan(database: &Database, operations: &[Operation]) ->
     let engine = &database.state.engine;
     is_small(operations)
         && !engine.store.submit_would_block()
-        && operations
-            .iter()
-            .all(|one| !engine.writer.has_side_effects(&one.collection))
+        && operations.iter().all(|one| {
+            matches!(one.command, Command::Validate(_) | Command::Read(_))
+                || !engine.writer.has_side_effects(&one.collection)
+        })
 }
 
 fn is_small(operations: &[Operation]) -> bool {
@@ -297,6 +298,13 @@ fn is_small(operations: &[Operation]) -> bool {
         | Command::Update { contents, .. }
         | Command::Overwrite { contents, .. } => contents.len(),
         Command::Delete { .. } | Command::Check { .. } => 0,
+        Command::Modify(modification) if !matches!(modification.target, Target::Id(_)) => {
+            INLINE_BYTES_MAX
+        }
+        command if command.count_queries() > 0 || command.count_items() > INLINE_ITEMS_MAX => {
+            INLINE_BYTES_MAX
+        }
+        Command::Modify(_) | Command::Validate(_) | Command::Read(_) => 0,
     });
     operations.len() <= INLINE_ITEMS_MAX && contents.sum::<usize>() < INLINE_BYTES_MAX
 }

@@ -96,6 +96,9 @@ impl Model {
             }
         };
         let (id, contents, stored) = match command {
+            Command::Modify(_) | Command::Validate(_) | Command::Read(_) => {
+                unreachable!("the model generates none")
+            }
             Command::Check { id, revision } => {
                 current(id, revision.as_ref())?;
                 return Ok(OperationResult::Success);

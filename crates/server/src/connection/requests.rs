@@ -166,6 +166,14 @@ impl Connection {
             return on_worker(None).await;
         };
         let response = match request {
+            Request::Transaction(ref transaction)
+                if transaction
+                    .operations
+                    .iter()
+                    .any(|one| one.command.count_queries() > 0) =>
+            {
+                return on_worker(Some(request)).await;
+            }
             // These hold no thread.
             Request::Transaction(_) | Request::KeyOperation(_) | Request::Publish(..) => {
                 database.call(request).await

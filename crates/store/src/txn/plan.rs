@@ -44,6 +44,23 @@ impl<'a> Plan<'a> {
         self.head.tail.progress.index
     }
 
+    /// Returns the sequence of the last appended entry that this plan sees.
+    pub fn sequence(&self) -> Sequence {
+        self.head.tail.progress.sequence
+    }
+
+    /// Returns the keys that this plan has put or deleted in a table, in order.
+    pub fn written_keys(&self, table: TableId) -> impl Iterator<Item = &[u8]> {
+        let writes = self.draft.writes.table(table).into_iter();
+        writes.flat_map(|writes| writes.iter().map(|(key, _)| key.bytes()))
+    }
+
+    /// Forgets all writes and guards so far.
+    pub fn discard(&mut self) {
+        self.draft = Draft::internal(self.draft.kind, Writes::default(), None);
+        self.empty_range = EmptyRange::default();
+    }
+
     fn catalog(&self) -> &Catalog {
         match &self.draft.catalog {
             Some(change) => &change.after,

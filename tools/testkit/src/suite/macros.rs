@@ -103,6 +103,7 @@ macro_rules! conformance {
     ($how:ident, $fixture:expr) => {
         $crate::documents! { $how, $fixture }
         $crate::transactions! { $how, $fixture }
+        $crate::transact! { $how, $fixture }
         $crate::versions! { $how, $fixture }
         $crate::ids! { $how, $fixture }
         $crate::key_order! { $how, $fixture }
@@ -136,6 +137,7 @@ macro_rules! sample {
         $crate::sample! { $how, $fixture,
             documents: pushed_documents_are_read_back documents_may_be_empty_or_large concurrent_modifications_lose_no_update;
             transactions: a_conflict_carries_the_stored_header many_operations_fit compaction_keeps_everything;
+            transact: a_phantom_causes_another_attempt;
             versions: a_migration_converts_each_document_once;
             ids: concurrent_pushes_never_share_an_id;
             key_order: tuples;

@@ -41,6 +41,7 @@ pub mod reopening;
 pub mod schema;
 pub mod storage;
 pub mod streaming;
+pub mod transact;
 pub mod transaction_log;
 pub mod transactions;
 pub mod unique_views;

@@ -1,0 +1,117 @@
+//! Deletions and field updates by filter in batches, each of which is one transaction on one shard.
+
+use std::mem;
+
+use bonsaidb_macros::twin;
+
+use super::modify::mutation;
+use super::{Find, Projection, Query};
+use crate::connection::Connection;
+use crate::document::DocumentId;
+use crate::field::{Changes, Root};
+use crate::transaction::{Modification, Mutation, Target};
+use crate::{Error, Result};
+#[cfg(feature = "async")]
+use {super::AsyncFind, crate::connection::AsyncConnection};
+
+/// The most documents in one transaction.
+const BATCH_DOCUMENTS: usize = 1_000;
+
+/// A query whose documents are deleted or updated in several transactions; see [`AsyncFind::non_atomic`].
+#[twin(optional)]
+#[must_use]
+pub struct AsyncNonAtomic<'a, Cn, C>(AsyncFind<'a, Cn, C>);
+
+#[twin(optional)]
+impl<'a, Cn: AsyncConnection, C> AsyncFind<'a, Cn, C> {
+    /// Deletes or updates in transactions of up to 1,000 documents, which works for any number of them and across shards.
+    ///
+    /// One snapshot selects the documents, so each is changed at most once. Its transaction skips a document that no longer matches
+    /// the filter. Readers see the batches one by one, and an error leaves the earlier ones committed.
+    pub fn non_atomic(self) -> AsyncNonAtomic<'a, Cn, C> {
+        AsyncNonAtomic(self)
+    }
+}
+
+#[twin(optional)]
+impl<Cn: AsyncConnection, C: 'static> AsyncNonAtomic<'_, Cn, C> {
+    /// Deletes the documents, and returns their number.
+    ///
+    /// # Errors
+    ///
+    /// Those of the query and of a commit.
+    pub async fn delete(self) -> Result<u64> {
+        modify_in_batches_async(self.0.connection, self.0.query?, Mutation::Delete).await
+    }
+
+    /// Updates fields of the documents, and returns their number.
+    ///
+    /// # Errors
+    ///
+    /// Those of the query, of the update and of a commit.
+    pub async fn update(self, changes: impl FnOnce(&Root<C>) -> Changes<C>) -> Result<u64> {
+        modify_in_batches_async(self.0.connection, self.0.query?, mutation(changes)).await
+    }
+}
+
+/// The untyped form of [`AsyncFind::non_atomic`]. Returns the number of documents.
+///
+/// # Errors
+///
+/// Those of the query, of the update and of a commit.
+#[twin(optional)]
+pub async fn modify_in_batches_async(
+    connection: &impl AsyncConnection,
+    mut query: Query,
+    mutation: Mutation,
+) -> Result<u64> {
+    query.pauses_at_budget = false;
+    let mut pages = connection
+        .read_in_pages(query.clone().select(Projection::Headers))
+        .await?;
+    let shards = connection.count_shards().await?.max(1);
+    let (mut batches, mut count) = (vec![Vec::new(); shards.into()], 0);
+    while let Some(page) = pages.next_page().await? {
+        for document in page.documents {
+            let batch = &mut batches[usize::from(document.header.id.shard(shards) - 1)];
+            batch.push(document.header.id);
+            if batch.len() == BATCH_DOCUMENTS {
+                count += commit_async(connection, &query, &mutation, mem::take(batch)).await?;
+            }
+        }
+    }
+    for (position, batch) in batches.into_iter().enumerate() {
+        // One batch is sent even if it is empty, so that an invalid update is always an error.
+        if position == 0 || !batch.is_empty() {
+            count += commit_async(connection, &query, &mutation, batch).await?;
+        }
+    }
+    Ok(count)
+}
+
+/// Commits a batch, in halves if its documents are too large for one transaction.
+#[twin(optional)]
+async fn commit_async(
+    connection: &impl AsyncConnection,
+    query: &Query,
+    mutation: &Mutation,
+    ids: Vec<DocumentId>,
+) -> Result<u64> {
+    let (mut parts, mut count) = (vec![ids], 0);
+    while let Some(mut ids) = parts.pop() {
+        let modification = Modification::new(
+            Target::Ids(ids.clone(), query.filter.clone()),
+            mutation.clone(),
+        );
+        match modification
+            .apply_async(query.collection.clone(), connection)
+            .await
+        {
+            Err(Error::LimitExceeded(_)) if ids.len() > 1 => {
+                parts.extend([ids.split_off(ids.len() / 2), ids])
+            }
+            modified => count += modified?.count,
+        }
+    }
+    Ok(count)
+}

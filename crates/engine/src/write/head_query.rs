@@ -1,0 +1,211 @@
+//! Queries on the *head*: the state that a plan reads, which includes commits that are not durable yet.
+//!
+//! Lazy indexes lag behind the head, and cannot catch up within a plan. So a query takes its snapshot beforehand. The transaction
+//! log then names the documents that have changed since, and those that match the filter before or after overlay the snapshot.
+
+use bonsaidb_core as core;
+use bonsaidb_core::display;
+use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
+use bonsaidb_core::evaluate::{Contents, Evaluator, Predicate};
+use bonsaidb_core::filter::Filter;
+use bonsaidb_core::find::{Aggregation, Query};
+use bonsaidb_core::transaction::Operation;
+use bonsaidb_store::{ALL_KEYS, Plan};
+
+use super::Writer;
+use crate::context::Context;
+use crate::documents::{Collection, Documents};
+use crate::find::{Overlay, Prepared};
+use crate::views::Expired;
+use crate::{Error, Result, user_code};
+
+/// The most queries of one transaction. Each holds a snapshot and a plan.
+const QUERIES_MAX: usize = 1_024;
+/// The scan budgets that they may spend together in one attempt.
+const BUDGETS_MAX: u64 = 4;
+
+/// A prepared query with a result of type `T`, across the attempts of one transaction.
+pub(super) struct HeadQuery<'a, T> {
+    context: &'a Context,
+    matcher: Matcher<'a>,
+    prepared: Prepared,
+    /// The most rows that earlier queries of the attempt may have read.
+    rows_max: u64,
+    /// The documents that overlaid the snapshot in the last execution.
+    overlaid: Vec<(DocumentId, Option<Revision>)>,
+    result: Option<T>,
+}
+
+impl<'a, T> HeadQuery<'a, T> {
+    /// Plans the query, and takes its snapshot. It may update an index, so it must not be called within a plan.
+    pub fn new(
+        writer: &'a Writer,
+        collection: &'a Collection,
+        query: &Query,
+        aggregation: Option<Aggregation>,
+    ) -> Result<Self> {
+        check_collection(query, collection)?;
+        let (context, mut query) = (&writer.context, query.clone());
+        query.pauses_at_budget = false;
+        Ok(Self {
+            context,
+            matcher: Matcher::new(context, collection, &query.filter)?,
+            rows_max: query
+                .scan_budget
+                .unwrap_or(u64::MAX)
+                .max(context.options.scan_budget)
+                .saturating_mul(BUDGETS_MAX),
+            prepared: Prepared::new(context, &writer.views, query, aggregation)?,
+            overlaid: Vec::new(),
+            result: None,
+        })
+    }
+
+    /// Returns the result on the state of `plan`, with `own` on top, which must be the same in each call. Adds to `rows_read`.
+    ///
+    /// Any concurrent write to the collection causes another attempt. That executes the query again only if the write matters to it.
+    pub fn run(
+        &mut self,
+        plan: &mut Plan<'_>,
+        own: &Overlay,
+        rows_read: &mut u64,
+        execute: impl FnOnce(&mut Prepared, &Overlay) -> Result<T>,
+    ) -> Result<&T> {
+        if *rows_read > self.rows_max {
+            let text = format!(
+                "the queries of the transaction read more than {BUDGETS_MAX} scan budgets together: add indexes, or use several transactions"
+            );
+            return Err(core::Error::limit_exceeded(text).into());
+        }
+        plan.guard_range(self.matcher.collection.documents, ALL_KEYS);
+        let mut overlay = self.changes(plan)?;
+        let revisions = overlay
+            .iter()
+            .map(|(id, new)| (id.clone(), new.as_ref().map(|new| new.header.revision)));
+        let overlaid = revisions.collect::<Vec<_>>();
+        let result = match self.result.take() {
+            Some(result) if overlaid == self.overlaid => result,
+            _ => {
+                overlay.extend(own.clone());
+                execute(&mut self.prepared, &overlay)?
+            }
+        };
+        self.overlaid = overlaid;
+        *rows_read += self.prepared.rows_read();
+        Ok(self.result.insert(result))
+    }
+
+    /// Returns the changes from the snapshot to `plan` that can affect the result.
+    fn changes(&mut self, plan: &Plan<'_>) -> Result<Overlay> {
+        let (snapshot, collection) = (self.prepared.snapshot(), self.matcher.collection);
+        let (log, since) = (&self.context.transaction_log, snapshot.sequence().as_u64());
+        let mut ids = log
+            .changed_since(plan, since, collection.documents, usize::MAX)?
+            .ok_or_else(|| conflict(self.context, collection))?;
+        for id in plan.written_keys(collection.documents) {
+            ids.insert(id.try_into()?);
+        }
+        let (before, mut overlay) = (
+            Documents {
+                reader: snapshot,
+                collection,
+            },
+            Overlay::new(),
+        );
+        // The executor reports or skips a document that cannot be evaluated.
+        let mut may_match =
+            |document: &OwnedDocument| self.matcher.matches(document).unwrap_or(true);
+        for id in ids {
+            let new = read_live(plan, collection, &id)?.filter(&mut may_match);
+            if new.is_some()
+                || before
+                    .get(&id)
+                    .map_or(true, |old| old.as_ref().is_some_and(&mut may_match))
+            {
+                overlay.insert(id, new);
+            }
+        }
+        Ok(overlay)
+    }
+}
+
+/// A filter that is bound to a collection.
+pub(super) struct Matcher<'a> {
+    collection: &'a Collection,
+    evaluator: Evaluator,
+    pub predicate: Predicate,
+}
+
+impl<'a> Matcher<'a> {
+    pub fn new(context: &Context, collection: &'a Collection, filter: &Filter) -> Result<Self> {
+        user_code::call("binding a filter", || {
+            let evaluator = context.schematic.evaluator(&collection.name)?;
+            evaluator.predicate(filter).map(|predicate| Self {
+                collection,
+                evaluator,
+                predicate,
+            })
+        })
+    }
+
+    pub fn matches(&mut self, OwnedDocument { header, contents }: &OwnedDocument) -> Result<bool> {
+        user_code::call(display::Document(&self.collection.name, &header.id), || {
+            self.evaluator
+                .row(&header.id, Contents::Plain(contents))
+                .matches(&self.predicate)
+        })
+    }
+}
+
+/// Reads a document, unless it has expired.
+pub(super) fn read_live(
+    plan: &Plan<'_>,
+    collection: &Collection,
+    id: &DocumentId,
+) -> Result<Option<OwnedDocument>> {
+    if Expired::is_expired(collection, plan, id)? {
+        return Ok(None);
+    }
+    Documents {
+        reader: plan,
+        collection,
+    }
+    .get(id)
+}
+
+/// Counts a conflict, and returns its error.
+pub(super) fn conflict(context: &Context, collection: &Collection) -> Error {
+    context.store.count_conflict();
+    core::Error::TransactionConflict {
+        collection: collection.name.clone(),
+        attempts: 1,
+    }
+    .into()
+}
+
+pub(super) fn check_query_count(operations: &[Operation]) -> Result<()> {
+    if operations
+        .iter()
+        .map(|one| one.command.count_queries())
+        .sum::<usize>()
+        <= QUERIES_MAX
+    {
+        return Ok(());
+    }
+    Err(core::Error::limit_exceeded(format!(
+        "a transaction may have {QUERIES_MAX} queries: combine them, or use several transactions"
+    ))
+    .into())
+}
+
+/// An operation is authorized for its own collection only.
+pub(super) fn check_collection(query: &Query, collection: &Collection) -> Result<()> {
+    if query.collection == collection.name {
+        return Ok(());
+    }
+    let text = format!(
+        "an operation on `{}` has a query on `{}`",
+        collection.name, query.collection
+    );
+    Err(core::Error::invalid_request(text).into())
+}

@@ -1,0 +1,244 @@
+//! The planning of deletions and field updates that run at the data.
+//!
+//! They read the head, so each builds on earlier writes that still wait for their sync, and joins their group commit.
+
+use std::collections::BTreeSet;
+use std::ops::Bound;
+
+use bonsaidb_core as core;
+
+use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
+use bonsaidb_core::evaluate::{Predicate, Updater};
+use bonsaidb_core::filter::Segment;
+use bonsaidb_core::find::{Projection, Query};
+use bonsaidb_core::transaction::{Modification, Modified, Mutation, OperationResult, Target};
+use bonsaidb_store::Plan;
+
+use super::Writer;
+use super::head_query::{HeadQuery, Matcher, check_collection};
+use super::transaction::{TransactionPlanner, check_natural_id};
+use crate::documents::{Collection, packed};
+use crate::find::Overlay;
+use crate::limits::Budget;
+use crate::{Error, Result, user_code};
+
+/// The approximate memory of one changed document in a transaction, beyond its contents.
+const DOCUMENT_BYTES: usize = 512;
+/// The least memory that the modifications of a transaction may take.
+const MEMORY_BYTES_MIN: usize = 16 << 20;
+
+/// A modification that is bound to its collection.
+pub(super) struct Modifier<'a> {
+    modification: &'a Modification,
+    candidates: Candidates<'a>,
+    /// The filter that the candidates must still pass.
+    matcher: Option<Matcher<'a>>,
+    /// `None` for a deletion.
+    updater: Option<Updater>,
+}
+
+enum Candidates<'a> {
+    Ids(Vec<DocumentId>),
+    Query(Box<HeadQuery<'a, Vec<DocumentId>>>),
+}
+
+impl<'a> Modifier<'a> {
+    /// Binds the filter and the update, outside of a plan.
+    pub fn new(
+        writer: &'a Writer,
+        collection: &'a Collection,
+        modification: &'a Modification,
+    ) -> Result<Self> {
+        let context = &writer.context;
+        let updater = match &modification.mutation {
+            Mutation::Update(update) => Some(user_code::call("binding an update", || {
+                context
+                    .schematic
+                    .evaluator(&collection.name)?
+                    .update(update)
+            })?),
+            Mutation::Delete => None,
+        };
+        let (candidates, matcher) = match &modification.target {
+            Target::Id(id) => (Candidates::Ids(vec![id.clone()]), None),
+            Target::Ids(ids, filter) => {
+                let mut seen = BTreeSet::new();
+                let distinct = ids.iter().filter(|id| seen.insert(*id)).cloned().collect();
+                (
+                    Candidates::Ids(distinct),
+                    Some(Matcher::new(context, collection, filter)?),
+                )
+            }
+            Target::Query(query) => {
+                check_collection(query, collection)?;
+                let matcher = Matcher::new(context, collection, &query.filter)?;
+                if let Some(id) = only_id(&matcher.predicate).filter(|_| is_plain(query)) {
+                    (Candidates::Ids(vec![id]), Some(matcher))
+                } else {
+                    // One document too many is enough to fail.
+                    let (mut query, excess) = (
+                        query.clone(),
+                        (memory_bytes(writer) / DOCUMENT_BYTES + 1) as u64,
+                    );
+                    query.limit = Some(query.limit.map_or(excess, |limit| limit.min(excess)));
+                    (
+                        Candidates::Query(Box::new(HeadQuery::new(
+                            writer, collection, &query, None,
+                        )?)),
+                        None,
+                    )
+                }
+            }
+        };
+        Ok(Self {
+            modification,
+            candidates,
+            matcher,
+            updater,
+        })
+    }
+
+    /// Plans one attempt, on the collection at `position` of the transaction.
+    pub fn plan(
+        &mut self,
+        writes: &mut TransactionPlanner<'_>,
+        plan: &mut Plan<'_>,
+        position: u32,
+    ) -> Result<OperationResult> {
+        let (context, collection) = (
+            &writes.writer.context,
+            writes.collections[position as usize].collection,
+        );
+        let ids = match &mut self.candidates {
+            Candidates::Ids(ids) => &*ids,
+            Candidates::Query(query) => query.run(
+                plan,
+                &Overlay::new(),
+                &mut writes.rows_read,
+                |prepared, overlay| {
+                    let rows = prepared
+                        .rows(context, &Projection::Headers, overlay, Budget::RESPONSE)?
+                        .documents;
+                    Ok(rows.into_iter().map(|row| row.header.id).collect())
+                },
+            )?,
+        };
+        let (returning, is_single) = (
+            self.modification.returning,
+            matches!(self.modification.target, Target::Id(_)),
+        );
+        let needs_contents = returning
+            || self.matcher.is_some()
+            || self.updater.is_some()
+            || context.transaction_log.history.is_some();
+        let mut modified = Modified::default();
+        writes.modified_bytes += ids.len() * DOCUMENT_BYTES;
+        for id in ids {
+            // Checked before each document, so that a single one may have any size.
+            check_memory(writes, collection)?;
+            let stored = match writes.collections[position as usize].read_existing(plan, id) {
+                Err(Error::Core(core::Error::DocumentNotFound(..))) if !is_single => continue,
+                stored => stored?,
+            };
+            let mut document = needs_contents
+                .then(|| packed::document(plan, &collection.packing, &stored, id.clone()))
+                .transpose()?;
+            writes.modified_bytes += document.as_ref().map_or(0, |old| old.contents.len());
+            if let (Some(matcher), Some(document)) = (&mut self.matcher, &document)
+                && !matcher.matches(document)?
+            {
+                continue;
+            }
+            let result = if let (Some(updater), Some(document)) = (&self.updater, &mut document) {
+                update(writes, plan, position, updater, &stored, document)?
+            } else {
+                writes.collections[position as usize].delete(plan, id, &stored)?;
+                OperationResult::DocumentDeleted {
+                    collection: collection.name.clone(),
+                    id: id.clone(),
+                }
+            };
+            writes.record_change(position, id, self.updater.is_none());
+            if is_single && !returning {
+                return Ok(result);
+            }
+            modified.count += 1;
+            modified.documents.extend(document.filter(|_| returning));
+        }
+        Ok(OperationResult::Modified(Box::new(modified)))
+    }
+}
+
+/// Updates `document`, whose row is `stored`, and plans its write.
+fn update(
+    writes: &mut TransactionPlanner<'_>,
+    plan: &mut Plan<'_>,
+    position: u32,
+    updater: &Updater,
+    stored: &[u8],
+    document: &mut OwnedDocument,
+) -> Result<OperationResult> {
+    let planner = &mut writes.collections[position as usize];
+    let (collection, id) = (planner.collection, &document.header.id);
+    let contents = user_code::call("the update", || {
+        updater.apply_to(&collection.name, document)
+    })?;
+    check_natural_id(
+        &collection.name,
+        id,
+        collection.natural_id(None, &contents).as_deref(),
+    )?;
+    writes
+        .writer
+        .check_indexable(&collection.name, Some(id), &contents)?;
+    writes.modified_bytes += contents.len().saturating_sub(document.contents.len());
+    let result = planner.replace(
+        plan,
+        id.clone(),
+        stored,
+        Revision::new(&contents),
+        &contents,
+    )?;
+    if let OperationResult::DocumentUpdated { header, .. } = &result {
+        (document.header.revision, document.contents) = (header.revision, contents.into());
+    }
+    Ok(result)
+}
+
+fn memory_bytes(writer: &Writer) -> usize {
+    (writer.context.store.memory().bytes() / 2).max(MEMORY_BYTES_MIN)
+}
+
+fn check_memory(writes: &TransactionPlanner<'_>, collection: &Collection) -> Result<()> {
+    let limit = memory_bytes(writes.writer);
+    if writes.modified_bytes <= limit {
+        return Ok(());
+    }
+    Err(core::Error::limit_exceeded(format!("changing these documents of `{}` in one transaction needs more than {} MiB: set a `limit`, or use `non_atomic()`", collection.name, limit >> 20)).into())
+}
+
+/// Returns the one id that a predicate allows. Its modification needs no snapshot, and guards only that row.
+fn only_id(predicate: &Predicate) -> Option<DocumentId> {
+    match predicate {
+        Predicate::And(all) => all.iter().find_map(only_id),
+        Predicate::Ranges(test) if test.path() == [Segment::Id] && !test.is_each() => {
+            match test.ranges() {
+                [(Bound::Included(first), Bound::Included(last))] if first == last => {
+                    first[..].try_into().ok()
+                }
+                _ => None,
+            }
+        }
+        _ => None,
+    }
+}
+
+/// Whether no option of a query can affect a result of one document.
+fn is_plain(query: &Query) -> bool {
+    query.order.is_empty()
+        && query.after.is_empty()
+        && query.skip == 0
+        && query.limit != Some(0)
+        && query.scan_budget != Some(0)
+        && !query.skip_unreadable
+}

@@ -1,0 +1,353 @@
+//! The reads of closure transactions, and their validation. [`core::transaction::reads`] has the protocol.
+//!
+//! Validation is by value: a document must have the same revision, and a query the same result. The transaction log saves that work
+//! for documents and collections that nobody has changed.
+
+use std::collections::BTreeSet;
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::keyvalue::AppliedWithKeys;
+use bonsaidb_core::serialization;
+use bonsaidb_core::transaction::reads::{
+    NEW_IDS_MAX, Output, QueryRead, Read, ReadResult, ReadSet, ReadVersion,
+};
+use bonsaidb_core::transaction::{Command, Operation, OperationResult};
+use bonsaidb_store::{ALL_KEYS, Plan};
+
+use super::head_query::{HeadQuery, check_query_count, conflict, read_live};
+use super::{PendingWrite, Submitted, Write, Writer};
+use crate::documents::{Collection, Documents, IdAssigner};
+use crate::find::{Overlay, Prepared};
+use crate::limits::Budget;
+use crate::sync::WaitPolicy;
+use crate::views::Expired;
+use crate::{Error, Result};
+
+/// The changes in the log that are worth reading to save the validation of one document, and of one query.
+const CHANGES_PER_DOCUMENT: usize = 2;
+const CHANGES_PER_QUERY: usize = 1_024;
+
+/// The validation of the read sets of one request.
+pub(super) struct Validator<'a> {
+    writer: &'a Writer,
+    parts: Vec<Part<'a>>,
+}
+
+/// The read set of one collection.
+struct Part<'a> {
+    collection: &'a Collection,
+    reads: &'a ReadSet,
+    /// Each query with the digest of its result, once they are prepared.
+    queries: Vec<HeadQuery<'a, [u8; 32]>>,
+}
+
+impl<'a> Validator<'a> {
+    pub fn new(writer: &'a Writer, operations: &'a [Operation]) -> Result<Self> {
+        let mut parts = Vec::new();
+        for operation in operations {
+            if let Command::Validate(reads) = &operation.command {
+                parts.push(Part {
+                    collection: writer.context.collection(&operation.collection)?,
+                    reads,
+                    queries: Vec::new(),
+                });
+            }
+        }
+        Ok(Self { writer, parts })
+    }
+
+    /// Prepares all queries, outside of a plan.
+    pub fn prepare(&mut self) -> Result<()> {
+        for part in &mut self.parts {
+            for (read, _) in &part.reads.queries {
+                part.queries
+                    .push(prepare(self.writer, part.collection, read)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails with a conflict unless all reads hold in `plan`, and guards them. The queries must be prepared.
+    pub fn validate(&mut self, plan: &mut Plan<'_>) -> Result<()> {
+        let mut rows_read = 0;
+        for part in &mut self.parts {
+            let changed = part.changes(self.writer, plan)?;
+            part.validate(self.writer, plan, changed.as_ref(), &mut rows_read)?;
+            let table = part.collection.documents;
+            for id in part.reads.documents.keys() {
+                plan.guard(table, id);
+            }
+            if !part.reads.queries.is_empty() {
+                plan.guard_range(table, ALL_KEYS);
+            }
+        }
+        Ok(())
+    }
+
+    /// Validates without guards. Returns false if the queries must be prepared first.
+    fn try_validate(&mut self, plan: &mut Plan<'_>) -> Result<bool> {
+        let mut rows_read = 0;
+        for part in &mut self.parts {
+            let changed = part.changes(self.writer, plan)?;
+            if part.queries.len() < part.reads.queries.len()
+                && !changed.as_ref().is_some_and(BTreeSet::is_empty)
+            {
+                return Ok(false);
+            }
+            part.validate(self.writer, plan, changed.as_ref(), &mut rows_read)?;
+        }
+        Ok(true)
+    }
+
+    /// Executes a read on the head, if the earlier reads hold there. Waits for no commit.
+    ///
+    /// A read of the last durable state would be outdated for the whole sync of each write to a contended document.
+    fn read(mut self, collection: &'a Collection, read: &Read) -> Result<ReadResult> {
+        let (writer, mut query, mut own) = (self.writer, None, Overlay::new());
+        if let Read::Query(read) = read {
+            let parts = self
+                .parts
+                .iter()
+                .filter(|part| part.collection.name == collection.name);
+            for (earlier, _) in parts.flat_map(|part| &part.reads.queries) {
+                own.extend(earlier.writes.iter().cloned());
+            }
+            own.extend(read.writes.iter().cloned());
+            query = Some((prepare(writer, collection, read)?, &read.output));
+        }
+        loop {
+            let result = writer.context.store.speculate(|plan| -> Result<_> {
+                if !self.try_validate(plan)? {
+                    return Ok(None);
+                }
+                let mut result = read_by_id(writer, plan, collection, read)?;
+                if let Some((query, output)) = &mut query {
+                    result.output = query
+                        .run(plan, &own, &mut 0, |prepared, overlay| {
+                            execute(writer, prepared, output, overlay)
+                        })?
+                        .clone()
+                        .into();
+                }
+                Ok(Some(result))
+            })??;
+            match result {
+                Some(result) => return Ok(result),
+                None => self.prepare()?,
+            }
+        }
+    }
+
+    /// Ends a transaction without writes. If its reads are of this incarnation, they only have to become durable.
+    fn confirm(mut self, wait: WaitPolicy) -> Result<PendingWrite<()>> {
+        let (writer, incarnation) = (self.writer, self.writer.incarnation());
+        let is_known = self
+            .parts
+            .iter()
+            .all(|part| part.reads.version.incarnation == incarnation);
+        if !is_known {
+            self.prepare()?;
+        } else if writer.context.options.read_only {
+            return Ok(PendingWrite::Done(Some(())));
+        }
+        let pending =
+            writer
+                .context
+                .store
+                .try_submit(wait != WaitPolicy::Inline, |plan| {
+                    match self.parts.first() {
+                        _ if !is_known => self.validate(plan),
+                        Some(part) if writer.incarnation() != incarnation => {
+                            Err(conflict(&writer.context, part.collection))
+                        }
+                        _ => Ok(()),
+                    }
+                })?;
+        Ok(PendingWrite::Submitted(pending).map(drop))
+    }
+}
+
+impl Part<'_> {
+    /// Returns the documents that have changed since the last validation, or `None` if any may have.
+    fn changes(&self, writer: &Writer, plan: &Plan<'_>) -> Result<Option<BTreeSet<DocumentId>>> {
+        let ReadSet {
+            version,
+            documents,
+            queries,
+        } = self.reads;
+        // A document expires without a transaction.
+        if version.incarnation != writer.incarnation()
+            || Expired::find(self.collection, plan)?.is_some()
+        {
+            return Ok(None);
+        }
+        let limit = documents.len() * CHANGES_PER_DOCUMENT + queries.len() * CHANGES_PER_QUERY;
+        writer.context.transaction_log.changed_since(
+            plan,
+            version.sequence,
+            self.collection.documents,
+            limit,
+        )
+    }
+
+    fn validate(
+        &mut self,
+        writer: &Writer,
+        plan: &mut Plan<'_>,
+        changed: Option<&BTreeSet<DocumentId>>,
+        rows_read: &mut u64,
+    ) -> Result<()> {
+        if changed.is_some_and(BTreeSet::is_empty) {
+            return Ok(());
+        }
+        let collection = self.collection;
+        for (id, seen) in &self.reads.documents {
+            if changed.is_none_or(|changed| changed.contains(id))
+                && revision(plan, collection, id)? != *seen
+            {
+                return Err(conflict(&writer.context, collection));
+            }
+        }
+        let mut own = Overlay::new();
+        for (query, (read, seen)) in self.queries.iter_mut().zip(&self.reads.queries) {
+            own.extend(read.writes.iter().cloned());
+            let digest = query.run(plan, &own, rows_read, |prepared, overlay| {
+                Ok(Revision::new(&execute(writer, prepared, &read.output, overlay)?).sha256)
+            })?;
+            if digest != seen {
+                return Err(conflict(&writer.context, collection));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Writer {
+    /// Executes a request of a closure that writes nothing.
+    pub(super) fn submit_read(&self, write: Write<'_>) -> Result<Submitted> {
+        let (last, earlier) = write.operations.split_last().ok_or_else(misplaced_read)?;
+        if write.kv.is_some()
+            || !earlier
+                .iter()
+                .all(|one| matches!(one.command, Command::Validate(_)))
+        {
+            return Err(misplaced_read());
+        }
+        check_query_count(write.operations)?;
+        let validator = Validator::new(self, write.operations)?;
+        let pending = if let Command::Read(read) = &last.command {
+            let result = validator.read(self.context.collection(&last.collection)?, read)?;
+            PendingWrite::Done(Some(OperationResult::Read(Box::new(result))))
+        } else {
+            validator
+                .confirm(write.wait)?
+                .map(|()| OperationResult::Success)
+        };
+        Ok(pending.map(|last| {
+            let mut documents = vec![OperationResult::Success; earlier.len()];
+            documents.push(last);
+            Some(AppliedWithKeys {
+                documents,
+                keys: Vec::new(),
+            })
+        }))
+    }
+
+    /// Returns [`ReadVersion::incarnation`].
+    fn incarnation(&self) -> u64 {
+        let store = &self.context.store;
+        self.first_incarnation
+            .wrapping_add(store.rollbacks() + store.foreign_writes())
+    }
+}
+
+pub(super) fn misplaced_read() -> Error {
+    core::Error::invalid_request("a read of a closure may follow only its validations").into()
+}
+
+/// Reads documents, or reserves ids.
+fn read_by_id(
+    writer: &Writer,
+    plan: &mut Plan<'_>,
+    collection: &Collection,
+    read: &Read,
+) -> Result<ReadResult> {
+    let version = ReadVersion {
+        incarnation: writer.incarnation(),
+        sequence: plan.sequence().as_u64(),
+    };
+    let mut result = ReadResult {
+        version,
+        ..ReadResult::default()
+    };
+    match read {
+        Read::Documents(ids) => {
+            let mut budget = Budget::RESPONSE;
+            for id in ids.iter().collect::<BTreeSet<_>>() {
+                let document = read_live(plan, collection, id)?;
+                budget.spend(document.as_ref().map_or(0, |found| found.contents.len()))?;
+                result.documents.extend(document);
+            }
+        }
+        Read::NewIds(count) if *count > NEW_IDS_MAX => {
+            return Err(core::Error::limit_exceeded(format!(
+                "a request may reserve {NEW_IDS_MAX} ids"
+            ))
+            .into());
+        }
+        Read::NewIds(count) => {
+            let mut ids = IdAssigner::default();
+            for _ in 0..*count {
+                result.ids.push(ids.next(
+                    plan,
+                    collection,
+                    writer.context.store.is_replicated(),
+                )?);
+            }
+        }
+        Read::Query(_) => {}
+    }
+    Ok(result)
+}
+
+fn revision(plan: &Plan<'_>, collection: &Collection, id: &DocumentId) -> Result<Option<Revision>> {
+    if Expired::is_expired(collection, plan, id)? {
+        return Ok(None);
+    }
+    let found = Documents {
+        reader: plan,
+        collection,
+    }
+    .header_and_size(id)?;
+    Ok(found.map(|(header, _)| header.revision))
+}
+
+fn prepare<'a, T>(
+    writer: &'a Writer,
+    collection: &'a Collection,
+    read: &QueryRead,
+) -> Result<HeadQuery<'a, T>> {
+    let aggregation = match &read.output {
+        Output::Groups(aggregation) => Some(aggregation.clone()),
+        Output::Rows(_) => None,
+    };
+    HeadQuery::new(writer, collection, &read.query, aggregation)
+}
+
+fn execute(
+    writer: &Writer,
+    prepared: &mut Prepared,
+    output: &Output,
+    overlay: &Overlay,
+) -> Result<Vec<u8>> {
+    Ok(match output {
+        Output::Rows(projection) => serialization::to_vec(&prepared.rows(
+            &writer.context,
+            projection,
+            overlay,
+            Budget::RESPONSE,
+        )?)?,
+        Output::Groups(_) => serialization::to_vec(&prepared.groups(&writer.context, overlay)?)?,
+    })
+}

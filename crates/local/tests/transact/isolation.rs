@@ -1,0 +1,172 @@
+//! The anomalies that serializability excludes. Each test forces one by writing from within the first attempt of a closure.
+
+use bonsaidb_testkit::disk::Random;
+
+use super::*;
+
+#[test]
+fn no_lost_update() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[0]);
+    db.transact(|tx| {
+        tx.get_mut::<Account>(&1)?.balance += 1;
+        if tx.attempt() == 1 {
+            deposit(db, 1, 10)?;
+        }
+        Ok(())
+    })?;
+    assert_eq!(balances(db), [11]);
+    Ok(())
+}
+
+#[test]
+fn no_write_skew() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[50, 50]);
+    db.transact(|tx| {
+        let both = tx.get_multiple::<Account>(&[1, 2])?;
+        if both.iter().map(|one| one.contents.balance).sum::<i64>() >= 100 {
+            tx.get_mut::<Account>(&1)?.balance -= 100;
+        }
+        if tx.attempt() == 1 {
+            deposit(db, 2, -100)?;
+        }
+        Ok(())
+    })?;
+    assert_eq!(balances(db), [50, -50]);
+    Ok(())
+}
+
+#[test]
+fn the_absence_of_a_document_is_validated() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[0]);
+    db.transact(|tx| {
+        if tx.get::<Account>(&7)?.is_none() {
+            tx.get_mut::<Account>(&1)?.balance = 1;
+        }
+        if tx.attempt() == 1 {
+            account(0, 7).insert_into(&7, db)?;
+        }
+        Ok(())
+    })?;
+    assert_eq!(balances(db), [0, 7]);
+    Ok(())
+}
+
+#[test]
+fn only_a_write_that_changes_the_result_of_a_query_is_a_conflict() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[1, 2]);
+    let writes: [(&dyn Fn() -> Result<u64>, u32); 5] = [
+        (&|| Ok(account(0, 3).push_into(db)?.header.id), 2),
+        (&|| Ok(account(1, 4).push_into(db)?.header.id), 1),
+        (&|| Account::find(db).update(|a| a.balance.increment(1)), 1),
+        (
+            &|| Account::find(db).limit(1).update(|a| a.branch.set(1)),
+            2,
+        ),
+        (&|| Account::find(db).filter(|a| a.branch.eq(0)).delete(), 2),
+    ];
+    for (write, expected) in writes {
+        let attempts = db.transact(|tx| {
+            // The query is validated with the first of these writes, and without the second.
+            tx.push(account(0, 0))?;
+            Account::find(tx).filter(|a| a.branch.eq(0)).count()?;
+            tx.push(account(0, 0))?;
+            if tx.attempt() == 1 {
+                write()?;
+            }
+            Ok(tx.attempt())
+        })?;
+        assert_eq!(attempts, expected);
+    }
+    Ok(())
+}
+
+#[test]
+fn a_closure_never_sees_read_skew() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[50, 50]);
+    let read = |tx: &mut bonsaidb_core::transact::Tx<'_>, id: u64, by_query| -> Result<i64> {
+        let found = if by_query {
+            Account::find(tx).skip(id - 1).first()?
+        } else {
+            tx.get::<Account>(&id)?
+        };
+        Ok(found.unwrap().contents.balance)
+    };
+    for by_query in [[false, false], [false, true], [true, false], [true, true]] {
+        db.transact(|tx| {
+            let first = read(tx, 1, by_query[0])?;
+            if tx.attempt() == 1 {
+                transfer(db, 1, 2, 10)?;
+            }
+            assert_eq!(first + read(tx, 2, by_query[1])?, 100);
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
+#[test]
+fn an_ignored_conflict_still_causes_another_attempt() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[0, 0]);
+    let exists = db.transact(|tx| {
+        tx.get::<Account>(&1)?;
+        if tx.attempt() == 1 {
+            deposit(db, 1, 1)?;
+        }
+        Ok(tx.get::<Account>(&2).is_ok())
+    })?;
+    assert!(exists);
+    Ok(())
+}
+
+#[test]
+fn a_reader_does_not_conflict_with_later_writes() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[0]);
+    let attempts = db.transact(|tx| {
+        tx.get::<Account>(&1)?;
+        deposit(db, 1, 1)?;
+        Ok(tx.attempt())
+    })?;
+    assert_eq!(attempts, 1);
+    Ok(())
+}
+
+#[test]
+fn a_concurrent_bank_keeps_its_total() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[100; 8]);
+    threads(8, |seed| {
+        let mut random = Random::new(seed);
+        for _ in 0..40 {
+            let [a, b] = [(); 2].map(|()| random.number() % 8 + 1);
+            transfer(db, a, b, 7).unwrap();
+            let audit = db.transact(|tx| {
+                let one = tx.get_mut::<Account>(&a)?.balance;
+                let others = Account::find(tx)
+                    .filter(|x| x.branch.eq(0) & x.id().ne(a))
+                    .sum(|x| &x.balance)?;
+                assert_eq!(others, i128::from(800 - one));
+                Ok(())
+            });
+            audit.unwrap();
+        }
+    });
+    assert_eq!(balances(db).iter().sum::<i64>(), 800);
+    Ok(())
+}
+
+#[test]
+fn concurrent_closures_keep_a_quota() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[]);
+    threads(8, |_| {
+        for branch in 0..40 {
+            let opened = db.transact(|tx| {
+                if Account::find(tx).filter(|a| a.branch.eq(branch)).count()? < 2 {
+                    tx.push(account(branch, 0))?;
+                }
+                Ok(())
+            });
+            opened.unwrap();
+        }
+    });
+    assert_eq!(balances(db).len(), 80);
+    Ok(())
+}
