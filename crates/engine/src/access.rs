@@ -110,13 +110,9 @@ impl<'a> Access<'a> {
                 engine.prepare(*query, aggregation)?.explain(engine)?.into()
             }
             Request::Reduce(query) => Response::Reduced(self.reduce(query)?.into()),
-            Request::ReduceGrouped(ViewQuery { after: Some(_), .. }) => {
-                let text = "`reduce_grouped` cannot begin with `after`: select a key range instead";
-                return Err(core::Error::invalid_request(text).into());
-            }
-            Request::ReduceGrouped(query) => {
-                let (view, budget) = (engine.view(&query.view)?, self.policy.response_budget());
-                view.reduce_grouped(engine, &query, budget)?.into()
+            Request::ReduceGrouped(query) => self.reduce_grouped(&query, None)?,
+            Request::ReduceByFirstFields(query, level) => {
+                self.reduce_grouped(&query, Some(level))?
             }
             Request::DeleteSelected(query) => self.delete_selected(&query)?.into(),
             Request::ListTransactions(first, limit) => {
@@ -266,6 +262,20 @@ impl<'a> Access<'a> {
             fold = fold.push(view, page.mappings)?;
         }
         fold.finish(view)
+    }
+
+    fn reduce_grouped(&self, query: &ViewQuery, level: Option<u8>) -> Result<Response> {
+        if query.after.is_some() {
+            let text = "`reduce_grouped` cannot begin with `after`: select a key range instead";
+            return Err(core::Error::invalid_request(text).into());
+        }
+        let (view, budget) = (
+            self.engine.view(&query.view)?,
+            self.policy.response_budget(),
+        );
+        Ok(view
+            .reduce_grouped(self.engine, query, level, budget)?
+            .into())
     }
 
     fn expiration(&self, namespace: Option<String>, key: String) -> Result<Option<Timestamp>> {

@@ -345,7 +345,6 @@ impl Fixture {
                 limit,
                 access_policy,
                 skip_unreadable: false,
-                group_level: None,
             },
             with_documents: self.random.chance(50),
         };

@@ -41,11 +41,12 @@ impl Reduction<'_> {
             .await
     }
 
-    /// Reduces the mappings of each key. The first groups of the query are among the first ones of their shards.
-    pub async fn groups(&self) -> Result<Vec<Partial>> {
-        let mut groups = match self.combined_groups().await? {
+    /// Reduces the mappings of each key, or of each value of its first `level` fields.
+    /// The first groups of the query are among the first ones of their shards.
+    pub async fn groups(&self, level: Option<u8>) -> Result<Vec<Partial>> {
+        let mut groups = match self.combined_groups(level).await? {
             Some(groups) => groups,
-            None => self.scanned_groups().await?,
+            None => self.scanned_groups(level).await?,
         };
         if matches!(self.query.order, Sort::Descending) {
             groups.reverse();
@@ -69,12 +70,15 @@ impl Reduction<'_> {
         Ok(partials)
     }
 
-    async fn combined_groups(&self) -> Result<Option<Vec<Partial>>> {
+    async fn combined_groups(&self, level: Option<u8>) -> Result<Option<Vec<Partial>>> {
         let mut totals = BTreeMap::new();
         for number in 1..=self.shards.count() {
-            let request = Request::ReduceGrouped(self.query.clone());
+            let request = match level {
+                Some(level) => Request::ReduceByFirstFields(self.query.clone(), level),
+                None => Request::ReduceGrouped(self.query.clone()),
+            };
             let groups: Vec<Partial> = self.shards.call(number, request).await?.try_into()?;
-            let group_of = self.grouping()?;
+            let group_of = self.grouping(level)?;
             let combine = move |reducer: Reducer| {
                 for mut group in groups {
                     if let Some(total) = totals.get(group_of(&group.key)) {
@@ -92,11 +96,11 @@ impl Reduction<'_> {
         Ok(Some(totals.into_values().collect()))
     }
 
-    async fn scanned_groups(&self) -> Result<Vec<Partial>> {
+    async fn scanned_groups(&self, level: Option<u8>) -> Result<Vec<Partial>> {
         let mut totals = Vec::<Partial>::new();
         let mut pages = self.mappings(Sort::Ascending, None).await?;
         while let Some(page) = pages.next_page().await? {
-            let group_of = self.grouping()?;
+            let group_of = self.grouping(level)?;
             let add = move |reducer: Reducer| {
                 for group in page.mappings.chunk_by(|one, next| one.key == next.key) {
                     let mappings = group.iter().map(|one| (&one.key[..], &one.value[..]));
@@ -118,13 +122,13 @@ impl Reduction<'_> {
         Ok(totals)
     }
 
-    fn grouping(&self) -> Result<impl Fn(&[u8]) -> &[u8] + use<>> {
+    fn grouping(&self, level: Option<u8>) -> Result<impl Fn(&[u8]) -> &[u8] + use<>> {
         let layout = self
             .shards
             .schematic()
             .view_by_name(&self.query.view)?
             .key_layout();
-        Ok(group_of(layout, self.query.group_level))
+        Ok(group_of(layout, level))
     }
 
     async fn mappings(&self, order: Sort, limit: Option<u32>) -> Result<Merge> {

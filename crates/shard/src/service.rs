@@ -41,7 +41,6 @@ impl AsyncService for Sharded<'_> {
                 Ok(Response::Number(count))
             }
             Request::Reduce(query) => Ok(Reduction { shards, query }.total().await?.into()),
-            Request::ReduceGrouped(query) => Ok(Reduction { shards, query }.groups().await?.into()),
             Request::Aggregate(query, aggregation) => {
                 Ok(find::aggregate(shards, &query, &aggregation).await?.into())
             }
@@ -50,6 +49,13 @@ impl AsyncService for Sharded<'_> {
                     .await?
                     .into())
             }
+            Request::ReduceGrouped(query) => {
+                Ok(Reduction { shards, query }.groups(None).await?.into())
+            }
+            Request::ReduceByFirstFields(query, level) => Ok(Reduction { shards, query }
+                .groups(Some(level))
+                .await?
+                .into()),
             Request::CountShards => Ok(shards.count().into()),
             Request::TransactionWithKeys(..) if !request.operations().is_empty() => {
                 Err(Error::unsupported(format!(

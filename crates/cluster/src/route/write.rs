@@ -57,6 +57,7 @@ impl Writer<'_> {
             | Request::Explain(..)
             | Request::Reduce(_)
             | Request::ReduceGrouped(_)
+            | Request::ReduceByFirstFields(..)
             | Request::ListKeys(_)
             | Request::KeyExpiration(..)
             | Request::ListTransactions(..)

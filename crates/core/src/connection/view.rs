@@ -16,6 +16,7 @@ use crate::connection::{
 use crate::document::{CollectionDocument, OwnedDocument};
 use crate::key::{self, ByteSource, CompositeKey, FirstFields, IntoPrefixRange, KeyEncoding};
 use crate::mapping::Serialized;
+use crate::request::Request;
 use crate::schema::reductions::WithCount;
 use crate::schema::view::map::{MappedDocuments, ViewMappings};
 use crate::schema::view::map::{MappedSerializedValue, decoded_value};
@@ -338,9 +339,9 @@ where
     where
         First: FirstFields<V::Key> + for<'k> key::Key<'k>,
     {
-        let mut query = self.checked_query().await?;
-        query.group_level = Some(First::COUNT);
-        let groups = self.connection.reduce_selected_grouped(query).await?;
+        let request = Request::ReduceByFirstFields(self.checked_query().await?, First::COUNT);
+        let groups: Vec<MappedSerializedValue> =
+            self.connection.execute_request(request).await?.try_into()?;
         let layout = <V::Key as KeyEncoding>::layout();
         let decode = |group: &MappedSerializedValue| {
             let first = ByteSource::Borrowed(layout.first_fields(&group.key, First::COUNT)?);

@@ -23,9 +23,6 @@ pub struct ViewQuery {
     pub access_policy: AccessPolicy,
     /// Whether to ignore documents that the view could not index, instead of failing with [`Error::IncompleteView`].
     pub skip_unreadable: bool,
-    /// Makes a grouped reduce combine all keys that agree in this number of leading fields, as in CouchDB. Each group
-    /// is returned under one of its keys.
-    pub group_level: Option<u8>,
 }
 
 impl ViewQuery {
@@ -43,7 +40,6 @@ impl ViewQuery {
             limit: None,
             access_policy,
             skip_unreadable: false,
-            group_level: None,
         }
     }
 
@@ -55,8 +51,8 @@ impl ViewQuery {
 
     /// Fails if the query has options that the operations by name cannot express.
     pub(crate) fn expect_keys_only(&self) -> Result<()> {
-        if self.is_partial() || self.skip_unreadable || self.group_level.is_some() {
-            let text = "this connection reduces and deletes by keys only, without `limit`, `after`, `skip_unreadable` or groups of keys";
+        if self.is_partial() || self.skip_unreadable {
+            let text = "this connection reduces and deletes by keys only, without `limit`, `after` or `skip_unreadable`";
             return Err(Error::unsupported(text));
         }
         Ok(())

@@ -74,6 +74,8 @@ pub enum Request {
     Aggregate(Box<Query>, Aggregation),
     /// Executes a query by filter, for its documents or for aggregates, and describes the execution: `Explanation`.
     Explain(Box<Query>, Option<Aggregation>),
+    /// Reduces each group of selected keys that agree in this number of leading fields: `Groups`, each under one of its keys.
+    ReduceByFirstFields(ViewQuery, u8),
 }
 
 /// The part of a database that [`Request::Compact`] names.
@@ -127,7 +129,9 @@ impl Request {
                 Resource::Collection(collection),
             ),
             Self::Reduce(query) if query.is_partial() => Needs::QueryAndReduce(&query.view),
-            Self::Reduce(query) | Self::ReduceGrouped(query) => {
+            Self::Reduce(query)
+            | Self::ReduceGrouped(query)
+            | Self::ReduceByFirstFields(query, _) => {
                 Needs::action(View(ViewAction::Reduce), Resource::View(&query.view))
             }
             Self::DeleteSelected(query) => {
@@ -191,7 +195,9 @@ impl Request {
             Self::Explain(..) => ("explain", Read, Replica),
             Self::Count(..) => ("count", Read, Replica),
             Self::Reduce(_) => ("reduce", Read, Replica),
-            Self::ReduceGrouped(_) => ("reduce_grouped", Read, Replica),
+            Self::ReduceGrouped(_) | Self::ReduceByFirstFields(..) => {
+                ("reduce_grouped", Read, Replica)
+            }
             Self::DeleteSelected(_) => ("delete_docs", Write, Leader),
             Self::ListKeys(_) => ("list_keys", Read, Replica),
             Self::KeyExpiration(..) => ("key_expiration", Read, Replica),

@@ -248,14 +248,15 @@ impl ViewIndex {
     }
 
     /// Returns the reduction of each matching key, in query order. Reads one node for a heavy key, and the entries of a
-    /// light one.
+    /// light one. With a `level`, keys that agree in so many leading fields form one group.
     pub fn reduce_grouped(
         self: &Arc<Self>,
         context: &Arc<Context>,
         query: &ViewQuery,
+        level: Option<u8>,
         budget: Budget,
     ) -> Result<Vec<MappedSerializedValue>> {
-        Reduction::new(self, context).run_query(query, &|reader| match query.group_level {
+        Reduction::new(self, context).run_query(query, &|reader| match level {
             Some(level) => reader.reduce_by_first_fields(query, level, budget),
             None => reader.reduce_grouped(query.key.as_ref(), query.order, query.limit, budget),
         })

@@ -109,7 +109,6 @@ fn answers(db: &Database, random: &mut Random) -> Vec<(&'static str, Vec<u8>)> {
             limit,
             access_policy: NOW,
             skip_unreadable: false,
-            group_level: None,
         },
         with_documents: true,
     };

@@ -249,6 +249,7 @@ fn subject(request: &[u8]) -> Option<String> {
         Request::Select(Selection::Mappings { query, .. })
         | Request::Reduce(query)
         | Request::ReduceGrouped(query)
+        | Request::ReduceByFirstFields(query, _)
         | Request::DeleteSelected(query) => Some(query.view.to_string()),
         _ => None,
     }

@@ -120,7 +120,6 @@ where
             limit: self.limit,
             access_policy: self.access_policy,
             skip_unreadable: self.skip_unreadable,
-            group_level: None,
         })
     }
 
