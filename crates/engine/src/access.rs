@@ -123,6 +123,8 @@ impl<'a> Access<'a> {
                 collection,
                 wait,
             } => self.follow(after, collection.as_ref(), wait)?.into(),
+            // The caller does the waiting.
+            Request::Watch(watch) => engine.live.poll(&engine.newest(), &watch)?.into(),
             Request::LastTransactionId => {
                 let last = engine.store.snapshot()?.sequence().as_u64();
                 Response::TransactionId((last > log.epoch).then_some(last))

@@ -51,6 +51,16 @@ struct PoolState {
     idle: usize,
 }
 
+/// A delayed job, which is cancelled when this is dropped.
+pub struct Timer(Arc<Pool>, (Instant, u64));
+
+impl Drop for Timer {
+    fn drop(&mut self) {
+        let job = self.0.state.lock().queue.remove(&self.1);
+        drop(job); // Not under the lock.
+    }
+}
+
 impl Jobs {
     /// Returns a pool that runs due jobs in order, on at least one thread.
     pub fn new(threads_max: usize) -> Self {
@@ -90,6 +100,12 @@ impl Jobs {
         self.pool.enqueue(due, Box::new(job), self.threads_max);
     }
 
+    /// Like [`spawn_at`](Self::spawn_at), unless the timer is dropped first. Returns `None` if the pool is stopping.
+    pub fn timer(&self, due: Instant, job: impl FnOnce() + Send + 'static) -> Option<Timer> {
+        let number = self.pool.enqueue(due, Box::new(job), self.threads_max)?;
+        Some(Timer(Arc::clone(&self.pool), (due, number)))
+    }
+
     /// Runs a job that may take minutes. Such jobs have one thread of their own, so that they delay no others.
     pub fn spawn_long(&self, due: Instant, job: impl FnOnce() + Send + 'static) {
         self.long.enqueue(due, Box::new(job), 1);
@@ -117,10 +133,11 @@ impl Jobs {
 }
 
 impl Pool {
-    fn enqueue(self: &Arc<Self>, due: Instant, job: Job, threads_max: usize) {
+    /// Returns the number of the job, unless the pool is stopping.
+    fn enqueue(self: &Arc<Self>, due: Instant, job: Job, threads_max: usize) -> Option<u64> {
         let mut state = self.state.lock();
         if self.is_stopping() {
-            return;
+            return None;
         }
         state.last_number += 1;
         let number = state.last_number;
@@ -141,6 +158,7 @@ impl Pool {
         }
         drop(state);
         self.changed.notify_one();
+        Some(number)
     }
 
     fn stop(&self) {

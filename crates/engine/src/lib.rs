@@ -30,6 +30,7 @@ pub mod jobs;
 pub mod json;
 pub mod kv;
 pub mod limits;
+pub mod live;
 mod options;
 pub mod progress;
 mod replica;

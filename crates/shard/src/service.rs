@@ -33,12 +33,13 @@ impl AsyncService for Sharded<'_> {
                 let mut pages = Merge::begin(shards, selection, usize::MAX).await?;
                 Ok(pages.next_page().await?.unwrap_or_default().into())
             }
-            Request::Count(..) => {
-                let mut count = 0;
+            // The sum of the shards' random versions changes with each of them.
+            Request::Count(..) | Request::Watch(_) => {
+                let mut sum = 0_u64;
                 for number in 1..=shards.count() {
-                    count += u64::try_from(shards.call(number, request.clone()).await?)?;
+                    sum = sum.wrapping_add(shards.call(number, request.clone()).await?.try_into()?);
                 }
-                Ok(Response::Number(count))
+                Ok(Response::Number(sum))
             }
             Request::Reduce(query) => Ok(Reduction { shards, query }.total().await?.into()),
             Request::Aggregate(query, aggregation) => {

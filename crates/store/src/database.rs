@@ -104,6 +104,22 @@ impl Database {
         self.inner.pipeline.on_commit(Box::new(notify));
     }
 
+    /// Returns the snapshots before and after each group of transactions that was published since the last call, and
+    /// records the following ones. There can be only one caller.
+    ///
+    /// Returns `None` if commits were not recorded: at the first call, after [`stop_recording`](Self::stop_recording),
+    /// and if too many have accumulated.
+    pub fn take_commits(&self) -> Option<Vec<[Snapshot; 2]>> {
+        let snapshot = |version| Snapshot::new(version, Arc::clone(&self.store));
+        let commits = self.inner.pipeline.take_recording(true)?.into_iter();
+        Some(commits.map(|versions| versions.map(snapshot)).collect())
+    }
+
+    /// Ends the recording that [`take_commits`](Self::take_commits) began.
+    pub fn stop_recording(&self) {
+        self.inner.pipeline.take_recording(false);
+    }
+
     /// Sets a callback to run before an idle file is suspended. It should drop cached snapshots, which keep the file
     /// open. Only the first call has an effect.
     pub fn on_idle(&self, release: impl Fn() + Send + Sync + 'static) {

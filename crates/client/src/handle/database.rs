@@ -2,20 +2,26 @@
 
 use std::ops::Deref;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bonsaidb_core::connection::{
     self, AsyncPages, HasSchema, HasSession, Page, Selection, Session,
 };
 use bonsaidb_core::handle::{AsyncDatabaseHandle, AsyncPubSubHandle};
-use bonsaidb_core::networking::Error::RequestTimeout;
-use bonsaidb_core::request::{AsyncService, Request, Response};
+use bonsaidb_core::networking::Error::{Connect, RequestTimeout};
+use bonsaidb_core::request::{AsyncService, Request, Response, WatchRequest};
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::{Error, Result};
 use bonsaidb_wire::decode;
+use bonsaidb_wire::runtime::Instant;
 
 use super::pages::RemotePages;
 use super::{AsyncClient, AsyncRemoteSubscriber};
+use crate::deadline::pause;
+
+/// The pause between the attempts of a live query to reach its server.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A database on a server. Each operation is one request.
 #[derive(Clone)]
@@ -69,9 +75,51 @@ impl HasSchema for AsyncRemoteDatabase {
     }
 }
 
+impl AsyncRemoteDatabase {
+    /// Splits the wait of a live query into polls that end within the request timeout. Once it has subscribed, it retries
+    /// for that long if the server is unreachable.
+    async fn watch(&self, mut watch: Box<WatchRequest>) -> Result<Response> {
+        let (begun, wait, timeout) = (Instant::now(), watch.wait, self.client.timeout);
+        let mut failing_since = None;
+        loop {
+            watch.wait = wait.saturating_sub(begun.elapsed()).min(timeout / 2);
+            let request = Request::Watch(watch.clone());
+            let call = self.prepare(Some(&self.name), &request, request.effect())?;
+            match self.link.call(&call).await.map_err(networking_error) {
+                Ok(response) => {
+                    let version = u64::try_from(decode::<Response>(&response.last)?)?;
+                    if watch.version != Some(version) || begun.elapsed() >= wait {
+                        return Ok(version.into());
+                    }
+                    failing_since = None;
+                }
+                Err(Error::Networking(_) | Error::Unavailable(_))
+                    if watch.version.is_some()
+                        && begun.elapsed() < wait
+                        && failing_since.get_or_insert_with(Instant::now).elapsed() < timeout =>
+                {
+                    pause(&self.link.runtime, RETRY_INTERVAL).await;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}
+
+/// Reports the failures of all transports as [`Error::Networking`], after which a live query continues.
+fn networking_error(error: crate::Error) -> Error {
+    match error {
+        crate::Error::Core(_) | crate::Error::Network(_) => error.into(),
+        other => Error::Networking(Connect(other.to_string())),
+    }
+}
+
 #[async_trait]
 impl AsyncService for AsyncRemoteDatabase {
     async fn call(&self, request: Request) -> Result<Response> {
+        if let Request::Watch(watch) = request {
+            return Box::pin(self.watch(watch)).await;
+        }
         let is_long_poll = matches!(request, Request::FollowTransactions { wait: true, .. });
         let call = self.prepare(Some(&self.name), &request, request.effect())?;
         drop(request);

@@ -45,7 +45,9 @@ impl<'a> Reader<'a> {
             if let Some((_, output)) = self.read_local(&read).await? {
                 return Ok(output);
             }
-            if let ReplicaRead::Request(Request::FollowTransactions { .. }) = read {
+            if let ReplicaRead::Request(Request::FollowTransactions { .. } | Request::Watch(_)) =
+                read
+            {
                 self.peers.watch(name);
             }
             leader::current_replica(self.local).await?;

@@ -62,6 +62,7 @@ impl Writer<'_> {
             | Request::KeyExpiration(..)
             | Request::ListTransactions(..)
             | Request::FollowTransactions { .. }
+            | Request::Watch(_)
             | Request::LastTransactionId
             | Request::CountShards
             | Request::Compact(_) => return Err(Error::internal("a read was routed as a write")),

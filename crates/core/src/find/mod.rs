@@ -36,6 +36,7 @@
 
 mod aggregate;
 mod builder;
+mod filter_watch;
 mod functions;
 mod modify;
 mod non_atomic;
@@ -43,6 +44,7 @@ mod select;
 
 pub use self::aggregate::Grouped;
 pub use self::builder::{Find, Findable};
+pub use self::filter_watch::FilterWatch;
 pub use self::functions::{Aggregates, Function, average, count, max, min, sum};
 pub use self::modify::UpdateFields;
 #[cfg(feature = "async")]

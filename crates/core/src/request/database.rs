@@ -7,7 +7,7 @@
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Effect, Needs, Resource};
+use super::{Effect, Needs, Resource, WatchRequest};
 use crate::key::range::Range;
 use crate::keyvalue::{Command, KeyOperation, KeyRange, KeyTransaction};
 use crate::names::CollectionName;
@@ -76,6 +76,8 @@ pub enum Request {
     Explain(Box<Query>, Option<Aggregation>),
     /// Reduces each group of selected keys that agree in this number of leading fields: `Groups`, each under one of its keys.
     ReduceByFirstFields(ViewQuery, u8),
+    /// Waits for a change of the documents that match a filter: `Number`, their version.
+    Watch(Box<WatchRequest>),
 }
 
 /// The part of a database that [`Request::Compact`] names.
@@ -145,6 +147,10 @@ impl Request {
                 transactions(TransactionAction::ListExecuted)
             }
             Self::LastTransactionId => transactions(TransactionAction::GetLastId),
+            Self::Watch(watch) => Needs::action(
+                Document(DocumentAction::List),
+                Resource::Collection(&watch.collection),
+            ),
             Self::CountShards => Needs::Anything,
             Self::Compact(target) => Needs::action(
                 DatabaseAction::Compact,
@@ -204,6 +210,7 @@ impl Request {
             Self::ListTransactions(..) => ("list_executed_transactions", Read, Replica),
             Self::FollowTransactions { .. } => ("follow_transactions", Read, Replica),
             Self::LastTransactionId => ("last_transaction_id", Read, Replica),
+            Self::Watch(_) => ("watch", Read, Replica),
             Self::CountShards => ("count_shards", Read, Node),
             Self::Compact(_) => ("compact", Idempotent, Replica),
         }

@@ -14,6 +14,7 @@ mod effect;
 mod response;
 mod service;
 mod storage;
+mod watch;
 
 #[cfg(feature = "async")]
 pub use blocking::{Blocking, block_on};
@@ -27,3 +28,4 @@ pub use service::{PAGE_BYTES, Service};
 pub use storage::StorageRequest;
 
 pub use crate::permissions::needs::{Needs, Resource};
+pub use watch::WatchRequest;

@@ -23,6 +23,7 @@ use crate::housekeeping::Housekeeper;
 use crate::idempotency::IDEMPOTENCY_TABLE;
 use crate::index::Indexes;
 use crate::kv::KeyValueStore;
+use crate::live::Dispatcher;
 use crate::options::EngineOptions;
 use crate::replica::ReplicaState;
 use crate::statistics::ViewStatistics;
@@ -43,6 +44,8 @@ pub struct Engine {
     pub key_value: Arc<KeyValueStore>,
     /// The write path.
     pub writer: Writer,
+    /// The live queries.
+    pub live: Arc<Dispatcher>,
     /// The background work.
     pub housekeeper: Arc<Housekeeper>,
     /// The current engine of the database, shared with all predecessors and successors.
@@ -136,6 +139,10 @@ impl Engine {
                 &indexes,
                 outdated.map(|old| &*old.housekeeper),
             ),
+            live: outdated.map_or_else(
+                || Dispatcher::new(&context.options.live_jobs),
+                |old| Arc::clone(&old.live),
+            ),
             current: outdated.map_or_else(Arc::default, |old| Arc::clone(&old.current)),
             context,
             indexes,
@@ -169,10 +176,13 @@ impl Engine {
             engine.inspect(|engine| engine.indexes.release_before(u64::MAX));
         });
         let commits = Arc::clone(&self.transaction_log.commits);
+        let live = Arc::clone(&self.live);
         self.store.on_commit(move || {
+            on_commit(); // First, so that the long polls see changed permissions.
             commits.notify();
-            on_commit();
+            live.on_commit();
         });
+        self.live.attach(self);
         self.key_value.start()?;
         super::sweeper::start(self);
         Ok(())
@@ -197,6 +207,12 @@ impl Engine {
     /// Plans a query by filter, and takes its snapshot.
     pub fn prepare(&self, query: Query, aggregation: Option<Aggregation>) -> Result<Prepared> {
         Prepared::new(&self.context, &self.views, query, aggregation)
+    }
+
+    /// Makes all long polls repeat their request, after an event that is no local commit.
+    pub fn wake_long_polls(&self) {
+        self.transaction_log.commits.notify();
+        self.live.waiters.wake_all();
     }
 
     /// Returns all views, by name.

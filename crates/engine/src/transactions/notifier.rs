@@ -18,6 +18,12 @@ impl Notifier {
     /// Returns a receiver that fires at the next notification. Subscribe first and then read, to miss no change.
     pub fn next(&self) -> Receiver<()> {
         let (sender, receiver) = flume::bounded(1);
+        self.subscribe(sender);
+        receiver
+    }
+
+    /// Like [`next`](Self::next), for a channel that has other senders too.
+    pub fn subscribe(&self, sender: Sender<()>) {
         let mut waiters = lock(&self.waiters);
         if waiters.len().is_power_of_two() {
             waiters.retain(|sender: &Sender<()>| !sender.is_disconnected());
@@ -25,7 +31,6 @@ impl Notifier {
         waiters.push(sender);
         // A lock of the store orders this flag: the subscriber's read and the commit both take it.
         self.has_waiters.store(true, Ordering::Release);
-        receiver
     }
 
     /// Wakes all waiters. The change must be visible already.

@@ -146,7 +146,7 @@ impl<H: Host> Catalog<'_, H> {
         if let Some(open) = state.database.take() {
             open.key_value.abandon();
             open.close();
-            open.transaction_log.commits.notify(); // Ends the change feeds.
+            open.wake_long_polls(); // Ends the change feeds and live queries.
         }
         Ok(())
     }

@@ -208,6 +208,7 @@ impl StorageConfiguration {
         EngineOptions {
             id_filter: None,
             jobs: Arc::new(Jobs::new(self.workers.worker_count)),
+            live_jobs: Arc::new(Jobs::new(2)),
             kv_flusher: Arc::new(Jobs::new(1)),
             timers: Arc::new(Jobs::new(1)),
             key_value_persistence: self.key_value_persistence.clone(),

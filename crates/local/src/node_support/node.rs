@@ -63,18 +63,14 @@ impl Storage {
         Ok(())
     }
 
-    /// Wakes the long polls on a database's change feed.
+    /// Wakes the long polls on a database's change feed and live queries.
     ///
     /// # Errors
     ///
     /// Those of opening the database.
     #[doc(hidden)]
     pub fn wake_readers(&self, database: &str) -> Result<()> {
-        self.open_local(database)?
-            .state
-            .transaction_log
-            .commits
-            .notify();
+        self.open_local(database)?.state.wake_long_polls();
         Ok(())
     }
 

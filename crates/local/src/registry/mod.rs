@@ -219,7 +219,7 @@ impl Registry {
                 encrypted => encrypted?,
             }
         }
-        open.transaction_log.commits.notify(); // A Raft snapshot may have brought changes.
+        open.wake_long_polls(); // A Raft snapshot may have brought changes.
         open.housekeeper.start();
         Ok(open)
     }
@@ -253,7 +253,7 @@ impl Registry {
         let closed = self.store.close();
         for database in &open {
             // Only now, or readers of the change feed would wait again.
-            database.transaction_log.commits.notify();
+            database.wake_long_polls();
         }
         flushed.and(closed.map_err(Error::from))
     }
@@ -266,6 +266,7 @@ impl Registry {
         self.options.jobs.stop();
         self.options.kv_flusher.stop();
         self.options.timers.stop();
+        self.options.live_jobs.stop();
         let mut open = self.slots.take_all();
         open.extend(
             lock(&self.reopened_admin)

@@ -1,12 +1,13 @@
 //! The authorization middleware: it checks each request against the session's permissions, and keeps documents that the
 //! session may not read out of responses and errors.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::slice;
 use std::time::{Duration, Instant};
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
-use bonsaidb_core::connection::{Page, Pages, Selection};
+use bonsaidb_core::connection::{HasSession, Page, Pages, Selection, Session};
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::request::{Needs, Request, Response, Service};
@@ -46,6 +47,7 @@ impl AsyncService for AsyncAuthorize<'_> {
         check(database, &request)?;
         #[only(async)]
         let request = database.inspect(request, check).await?;
+        let request = with_owner(database, request);
         let view_collection = match &request {
             Request::Select(selection) => view_collection(selection).cloned(),
             _ => None,
@@ -128,6 +130,15 @@ fn check(database: &Database, request: &Request) -> Result<()> {
     database.check(request.needs())?;
     let mut operations = request.operations().iter();
     operations.try_for_each(|operation| validate(&database.state, operation))
+}
+
+/// Charges a live query to the identity of the session. All anonymous sessions share one quota.
+fn with_owner(database: &Database, mut request: Request) -> Request {
+    if let Request::Watch(watch) = &mut request {
+        let identity = database.session().and_then(Session::identity);
+        watch.owner = Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(identity));
+    }
+    request
 }
 
 /// Returns the collection of a view query. Each document that it returns needs the permission to get it.

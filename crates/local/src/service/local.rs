@@ -88,6 +88,26 @@ impl LocalService {
         Box::pin(self.run(work)).await
     }
 
+    /// Like [`run`](Self::run), for live queries. One commit may wake thousands, which queue without a thread.
+    pub(super) async fn run_for_watch<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Database) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let (database, (sender, output)) = (self.database.clone(), tokio::sync::oneshot::channel());
+        // A semaphore would not do: a stream that is no longer polled would keep its permit.
+        let job = move || {
+            let result = work(&database);
+            drop(database); // The caller's handle must be the last.
+            drop(sender.send(result));
+        };
+        let _queued = self
+            .state
+            .options
+            .live_jobs
+            .timer(std::time::Instant::now(), job);
+        output.await.map_err(|_| bonsaidb_store::Error::Closed)?
+    }
+
     /// Whether planning these operations is short, and calls no `map` function.
     pub fn is_quick_to_plan(&self, operations: &[Operation]) -> bool {
         is_quick_to_plan(self, operations)
@@ -174,6 +194,10 @@ impl AsyncService for LocalService {
             Request::Transaction(transaction) => return self.apply(transaction).await,
             Request::DeleteSelected(query) => return Box::pin(self.delete_selected(query)).await,
             Request::Publish(..) | Request::CountShards => return Direct(self).call(request),
+            Request::Watch(_) => {
+                let poll = self.run_for_watch(|database| database.access().execute(request));
+                return Ok(Box::pin(poll).await?);
+            }
             Request::Get(..) => true,
             Request::TransactionWithKeys(..)
             | Request::KeyOperation(_)

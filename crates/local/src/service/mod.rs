@@ -21,6 +21,7 @@ mod read_ahead;
 #[cfg(feature = "async")]
 mod stack;
 mod validate;
+mod watch;
 
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::{HasSession, Pages, Selection};
@@ -52,6 +53,11 @@ impl Database {
 
 impl Service for Database {
     fn call(&self, request: Request) -> Result<Response> {
+        if let Request::Watch(request) = &request
+            && !request.wait.is_zero()
+        {
+            return watch::long_poll(self, self, &watch::open_shards(self)?, request);
+        }
         enter_operation!(request.name(), self);
         #[cfg(feature = "shards")]
         if self.is_distributed() {

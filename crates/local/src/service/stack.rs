@@ -3,10 +3,10 @@
 use async_trait::async_trait;
 use bonsaidb_core::Result;
 use bonsaidb_core::connection::{AsyncPages, HasSession, ReadLevel, Selection};
-use bonsaidb_core::request::{AsyncService, Request, Response, Scope};
+use bonsaidb_core::request::{AsyncService, Request, Response, Scope, WatchRequest};
 
-use super::LocalService;
 use super::authorize::AsyncAuthorize;
+use super::{LocalService, watch};
 
 /// The entry to the layers. It also serves long polls, so that they hold no thread and are authorized on each attempt.
 pub(crate) struct Stack<'a>(pub &'a LocalService);
@@ -35,6 +35,14 @@ impl Stack<'_> {
         Some(cluster.route(self.0.clone()))
     }
 
+    async fn watch(&self, request: &WatchRequest) -> Result<Response> {
+        let shards = match self.0.shards() {
+            1 => Vec::new(),
+            _ => self.0.run_for_watch(watch::open_shards).await?,
+        };
+        watch::long_poll_async(self, self.0, &shards, request).await
+    }
+
     /// Passes a request through the layers once: a long poll does not wait.
     async fn call_once(&self, request: Request) -> Result<Response> {
         self.await_lease(request.scope()).await?;
@@ -50,6 +58,11 @@ impl Stack<'_> {
 #[async_trait]
 impl AsyncService for Stack<'_> {
     async fn call(&self, mut request: Request) -> Result<Response> {
+        if let Request::Watch(request) = &request
+            && !request.wait.is_zero()
+        {
+            return Box::pin(self.watch(request)).await;
+        }
         let Request::FollowTransactions {
             after,
             wait: ref mut wait @ true,

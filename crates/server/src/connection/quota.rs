@@ -17,12 +17,16 @@ use tokio::sync::{Notify, Semaphore};
 use crate::quota::{ConnectionPermit, Meter, Principal, Quota};
 use crate::state::ServerState;
 
+/// The most live queries that wait on one connection. The rest of its 1,024 requests in flight stay free for others.
+const WATCHES_MAX: usize = 1_000;
+
 pub(super) struct ConnectionQuota {
     server: Arc<ServerState>,
     /// Notified when the connection must close: it was replaced or evicted, or exceeded a limit.
     pub close_signal: Arc<Notify>,
     /// The per-client limit on concurrent requests.
     pub permits: Semaphore,
+    watches: Semaphore,
     is_privileged: AtomicBool,
     pub unprivileged_meter: Arc<Meter>,
     pub address: Arc<Quota>,
@@ -39,6 +43,7 @@ impl ConnectionQuota {
             server: Arc::clone(server),
             close_signal,
             permits: Semaphore::new(server.requests_per_client),
+            watches: Semaphore::new(WATCHES_MAX),
             is_privileged: AtomicBool::new(false),
             unprivileged_meter: Arc::default(),
             address: server.quotas.of(Principal::Address(address)),
@@ -79,6 +84,13 @@ impl ConnectionQuota {
     fn promote(&self) {
         self.is_privileged.store(true, Ordering::Relaxed);
         self.server.unprivileged.remove(&self.close_signal);
+    }
+
+    /// Counts the long poll of a live query, until the result is dropped.
+    pub fn admit_watch(&self) -> Result<impl Sized + Send + use<'_>> {
+        self.watches.try_acquire().map_err(|_| {
+            Error::limit_exceeded(format!("a connection may have {WATCHES_MAX} live queries"))
+        })
     }
 
     /// Returns the meter for a new request.

@@ -10,7 +10,9 @@ use std::time::SystemTime;
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{HasSession, Selection, Session};
-use bonsaidb_core::request::{AsyncService, PAGE_BYTES, Request, RequestContext, Response};
+use bonsaidb_core::request::{
+    AsyncService, PAGE_BYTES, Request, RequestContext, Response, WatchRequest,
+};
 use bonsaidb_engine::sync::lock;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::{Control, Envelope, Fault, decode, encode};
@@ -91,8 +93,10 @@ impl Connection {
         // The duration of these requests does not reflect the server's speed.
         let may_wait = matches!(
             operation,
-            Operation::Database(_, Some(Request::FollowTransactions { .. }))
-                | Operation::Control(Control::HttpStream(_) | Control::CallApi(..))
+            Operation::Database(
+                _,
+                Some(Request::FollowTransactions { .. } | Request::Watch(_))
+            ) | Operation::Control(Control::HttpStream(_) | Control::CallApi(..))
         );
         let (timer, running) = (state.metrics.begin(self.protocol(), name), meter.begin());
         let reply = match operation {
@@ -188,6 +192,7 @@ impl Connection {
                     database.call(request).await
                 }
             },
+            Request::Watch(watch) => Box::pin(self.watch(&database, watch)).await,
             // It mostly runs inline, but takes a thread when the disk is slow.
             Request::Get(..) => {
                 let _permits = (
@@ -214,6 +219,10 @@ impl Connection {
         let permit = self.quota.acquire_worker_for(envelope).await?;
         let mut pages = match request.map_or_else(|| decode(envelope.operation), Ok)? {
             Request::Select(selection) => database.scan(selection, PAGE_BYTES).await?,
+            Request::Watch(watch) => {
+                drop(permit);
+                return encode(&self.watch(database, watch).await?);
+            }
             request => return encode(&database.call(request).await?),
         };
         let mut page = pages.next_page().await?.unwrap_or_default();
@@ -226,6 +235,21 @@ impl Connection {
             page = pages.next_page().await?.unwrap_or_default();
         }
         encode(&Response::Page(page))
+    }
+
+    /// Serves the long poll of a live query, which holds no worker. It returns early at shutdown.
+    async fn watch(
+        &self,
+        database: &AsyncDatabase,
+        watch: Box<WatchRequest>,
+    ) -> Result<Response, Error> {
+        let _permit = self.quota.admit_watch()?;
+        self.quota.current().await_capacity().await;
+        let seen = watch.version;
+        tokio::select! {
+            response = database.call(Request::Watch(watch)) => response,
+            Some(version) = self.server.state.shutdown.begun().map(|()| seen) => Ok(version.into()),
+        }
     }
 
     pub(super) fn protocol(&self) -> Protocol {

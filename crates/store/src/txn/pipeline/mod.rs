@@ -18,6 +18,7 @@
 
 mod admission;
 mod commit;
+mod recording;
 mod state;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -130,6 +131,7 @@ impl Pipeline {
                 stop: None,
                 is_suspended: false,
                 was_used: true,
+                recording: None,
             }),
         }
     }

@@ -5,6 +5,7 @@
 
 use std::sync::{Arc, Weak};
 
+use super::recording::Recording;
 use crate::error::Error;
 use crate::memtable::Memtable;
 use crate::mvcc::{FrozenMemtable, Version};
@@ -33,6 +34,8 @@ pub(super) struct State {
     pub(super) is_suspended: bool,
     /// The reference bit for the file cache's CLOCK eviction.
     pub(super) was_used: bool,
+    /// The published commits, while a consumer asks for them.
+    pub(super) recording: Option<Recording>,
 }
 
 /// The reason for an orderly stop of the pipeline.
@@ -74,6 +77,11 @@ impl State {
         let before = std::mem::replace(&mut self.published, Arc::new(after));
         let entry = std::mem::replace(&mut self.committed, last);
         self.rotate();
+        if let Some(recording) = &mut self.recording
+            && !recording.push(&before, &self.published)
+        {
+            self.recording = None;
+        }
         if self.committed.writes.bytes() > RETAINED_BYTES_MAX {
             self.release_last_writes();
         }

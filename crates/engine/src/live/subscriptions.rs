@@ -1,0 +1,235 @@
+//! The subscribed filters of one database: their quotas, their leases, and their invalidation by commits.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::OwnedDocument;
+use bonsaidb_core::evaluate::{Contents, Evaluator, Predicate};
+use bonsaidb_core::request::WatchRequest;
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::transaction::DocumentChanges;
+use bonsaidb_store::Snapshot;
+
+use super::predicate_index::{Entry, PredicateIndex};
+use super::{FilterHash, Waiters};
+use crate::context::Context;
+use crate::documents::Documents;
+use crate::{Result, user_code};
+
+/// The estimated memory that the subscriptions of one owner may take, and those of all owners.
+const OWNER_BYTES_MAX: usize = 32 << 20;
+const BYTES_MAX: usize = 256 << 20;
+/// The bytes of filters and documents that are compared for one owner in one batch of commits. Further candidates count
+/// as changed, which moves the work to the owner's own queries.
+const OWNER_WORK_MAX: usize = 256 << 20;
+
+/// The identity that is charged for a subscription. `None` has no quota.
+type Owner = Option<u64>;
+
+#[derive(Default)]
+pub(super) struct Subscriptions {
+    by_version: BTreeMap<u64, Subscription>,
+    versions: BTreeMap<(Owner, FilterHash), u64>,
+    collections: BTreeMap<CollectionName, (Evaluator, PredicateIndex)>,
+    /// The memory of each owner.
+    bytes: BTreeMap<u64, usize>,
+    /// The work for each owner in this batch.
+    work: BTreeMap<u64, usize>,
+}
+
+struct Subscription {
+    owner: Owner,
+    filter: FilterHash,
+    collection: CollectionName,
+    predicate: Predicate,
+    entry: Entry,
+    /// Whether it was polled or waited for since the last [`Subscriptions::expire`].
+    is_renewed: bool,
+}
+
+/// Estimates the memory of a subscription. Bound constants are much larger than serialized ones.
+const fn memory(filter: FilterHash) -> usize {
+    512 + 32 * filter.bytes
+}
+
+impl Subscriptions {
+    pub fn is_empty(&self) -> bool {
+        self.by_version.is_empty()
+    }
+
+    /// Renews or creates a subscription, and returns its version.
+    pub fn subscribe(
+        &mut self,
+        context: &Context,
+        request: &WatchRequest,
+        waiters: &Waiters,
+    ) -> Result<u64> {
+        let (owner, filter) = (request.owner, FilterHash::of(request)?);
+        if let Some(version) = self.versions.get(&(owner, filter))
+            && let Some(subscription) = self.by_version.get_mut(version)
+        {
+            subscription.is_renewed = true;
+            return Ok(*version);
+        }
+        let collection = request.collection.clone();
+        let evaluator = context.schematic.evaluator(&collection)?;
+        let predicate =
+            user_code::call("binding a filter", || evaluator.predicate(&request.filter))?;
+        if let Some(owner) = owner {
+            self.reserve(owner, memory(filter), waiters)?;
+        }
+        let version = RandomState::new().hash_one(());
+        let watched = self.collections.entry(collection.clone());
+        let (_, index) = watched.or_insert((evaluator, PredicateIndex::default()));
+        let entry = index.insert(&predicate, version);
+        self.versions.insert((owner, filter), version);
+        let subscription = Subscription {
+            owner,
+            filter,
+            collection,
+            predicate,
+            entry,
+            is_renewed: true,
+        };
+        self.by_version.insert(version, subscription);
+        Ok(version)
+    }
+
+    /// Removes the subscriptions that were not used since the last call.
+    pub fn expire(&mut self, waiters: &Waiters) {
+        self.remove_where(waiters, |one| {
+            let was_renewed = std::mem::replace(&mut one.is_renewed, waiters.contains(one.filter));
+            !was_renewed && !one.is_renewed
+        });
+    }
+
+    pub fn clear(&mut self, waiters: &Waiters) {
+        self.remove_where(waiters, |_| true);
+    }
+
+    /// Removes the subscriptions that a changed document matches, before or after its commit.
+    pub fn invalidate(
+        &mut self,
+        context: &Context,
+        commits: Vec<[Snapshot; 2]>,
+        waiters: &Waiters,
+    ) -> Result<()> {
+        self.work.clear();
+        for images in commits {
+            let [mut position, end] = images.each_ref().map(|image| image.sequence().as_u64());
+            while position < end && !self.is_empty() {
+                let page = context.transaction_log.after(&images[1], position, None)?;
+                page.check(position).map_err(core::Error::from)?;
+                position = page.last_id.max(page.epoch);
+                for changes in page
+                    .executed
+                    .iter()
+                    .filter_map(|executed| executed.changes.documents())
+                {
+                    self.test_changes(context, changes, &images, waiters)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn test_changes(
+        &mut self,
+        context: &Context,
+        changes: &DocumentChanges,
+        images: &[Snapshot; 2],
+        waiters: &Waiters,
+    ) -> Result<()> {
+        for (name, changed) in changes {
+            context.check_open()?;
+            if !self.collections.contains_key(name) {
+                continue;
+            }
+            let collection = context.collection(name)?;
+            for reader in images {
+                let documents = Documents { reader, collection };
+                let Some(image) = documents.get(&changed.id)? else {
+                    continue;
+                };
+                match user_code::call("testing a filter", || self.matching(name, &image)) {
+                    Ok(versions) => self.remove(versions, waiters),
+                    Err(_) => self.remove_where(waiters, |one| one.collection == *name),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the versions of the subscriptions that a document may match.
+    fn matching(
+        &mut self,
+        collection: &CollectionName,
+        document: &OwnedDocument,
+    ) -> core::Result<Vec<u64>> {
+        let Some((evaluator, index)) = self.collections.get_mut(collection) else {
+            return Ok(Vec::new());
+        };
+        let mut row = evaluator.row(&document.header.id, Contents::Plain(&document.contents));
+        let mut versions = index.candidates(&mut row)?;
+        versions.retain(|version| {
+            let candidate = &self.by_version[version];
+            let is_over_quota = candidate.owner.is_some_and(|owner| {
+                let work = self.work.entry(owner).or_default();
+                *work = work.saturating_add(candidate.filter.bytes + document.contents.len());
+                *work > OWNER_WORK_MAX
+            });
+            is_over_quota || row.matches(&candidate.predicate).unwrap_or(true)
+        });
+        Ok(versions)
+    }
+
+    /// Charges memory to an owner, whose idle subscriptions make room if necessary.
+    fn reserve(&mut self, owner: u64, bytes: usize, waiters: &Waiters) -> Result<()> {
+        let fits = |used: &BTreeMap<u64, usize>| {
+            used.get(&owner).unwrap_or(&0) + bytes <= OWNER_BYTES_MAX
+                && used.values().sum::<usize>() + bytes <= BYTES_MAX
+        };
+        if !fits(&self.bytes) {
+            self.remove_where(waiters, |one| {
+                one.owner == Some(owner) && !waiters.contains(one.filter)
+            });
+            if !fits(&self.bytes) {
+                let text = "there are too many different live queries on this database: end some, or shorten their filters";
+                return Err(core::Error::limit_exceeded(text).into());
+            }
+        }
+        *self.bytes.entry(owner).or_default() += bytes;
+        Ok(())
+    }
+
+    fn remove_where(&mut self, waiters: &Waiters, mut test: impl FnMut(&mut Subscription) -> bool) {
+        let all = self.by_version.iter_mut();
+        let versions = all
+            .filter_map(|(version, one)| test(one).then_some(*version))
+            .collect();
+        self.remove(versions, waiters);
+    }
+
+    fn remove(&mut self, versions: Vec<u64>, waiters: &Waiters) {
+        for removed in versions
+            .into_iter()
+            .filter_map(|version| self.by_version.remove(&version))
+        {
+            self.versions.remove(&(removed.owner, removed.filter));
+            if let Some((_, index)) = self.collections.get_mut(&removed.collection) {
+                index.remove(&removed.entry);
+                if index.is_empty() {
+                    self.collections.remove(&removed.collection);
+                }
+            }
+            if let Some(owner) = removed.owner
+                && let Some(bytes) = self.bytes.remove(&owner)
+                && bytes > memory(removed.filter)
+            {
+                self.bytes.insert(owner, bytes - memory(removed.filter));
+            }
+            waiters.wake(removed.filter);
+        }
+    }
+}
