@@ -14,6 +14,8 @@ use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{
     AsyncConnection, AsyncStorageConnection, HasSession, StorageConnection,
 };
+use bonsaidb_core::filter::Filter;
+use bonsaidb_core::find::{AsyncFind, FilterWatch, Findable};
 use bonsaidb_core::keyvalue::AsyncKeyValue;
 use bonsaidb_core::networking;
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
@@ -103,7 +105,7 @@ impl AsyncWrite for FlakyStream {
 impl Connect for FlakyTransport {
     async fn connect(&self) -> Result<Box<dyn Stream>, Error> {
         let server = self.server.lock().unwrap().clone();
-        let down = || core::Error::other("test", "the server is down");
+        let down = || networking::Error::Connect("the server is down".to_owned());
         let server = server.ok_or_else(down)?;
         let (near, far) = tokio::io::duplex(1_000);
         let address = (Ipv4Addr::LOCALHOST, 0).into();
@@ -460,4 +462,89 @@ async fn a_session_with_a_revoked_token_or_password_does_not_resume() {
         session.list_databases().await.unwrap();
         assert!(session.session().is_none());
     }
+}
+
+#[tokio::test]
+async fn a_live_query_misses_nothing_after_a_disconnect_at_any_byte() {
+    let (net, client) = FlakyNetwork::new().await;
+    let db = client.database::<Note>("notes").await.unwrap();
+    let server = net.transport.server.lock().unwrap().clone().unwrap();
+    let local = server.database::<Note>("notes").await.unwrap();
+    let mut live = Note::find_async(&db).watch_with(AsyncFind::count);
+    for bytes in 0.. {
+        Note {
+            text: String::new(),
+        }
+        .push_into_async(&local)
+        .await
+        .unwrap();
+        net.cut_after(bytes);
+        assert_eq!(
+            live.next().await.unwrap().unwrap(),
+            bytes.unsigned_abs() + 1
+        );
+        if net.is_uncut() {
+            assert!(bytes > 50, "{bytes}");
+            break;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_waiting_live_query_outlasts_the_request_timeout_and_a_restart() {
+    let (net, _) = FlakyNetwork::new().await;
+    let client = Builder::<Async>::over(Arc::new(net.transport.clone()))
+        .with_request_timeout(Duration::from_secs(3));
+    let db = client
+        .build()
+        .unwrap()
+        .database::<Note>("notes")
+        .await
+        .unwrap();
+    let mut live = Note::find_async(&db).watch();
+    live.next().await.unwrap().unwrap();
+    assert!(
+        tokio::time::timeout(Duration::from_secs(4), live.next())
+            .await
+            .is_err()
+    );
+    let restart = async {
+        let server = net.transport.server.lock().unwrap().take().unwrap();
+        server
+            .shutdown(Some(Duration::from_secs(30)))
+            .await
+            .unwrap();
+        drop(server);
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        let local = net.start().await.database::<Note>("notes").await.unwrap();
+        Note {
+            text: String::new(),
+        }
+        .push_into_async(&local)
+        .await
+        .unwrap();
+    };
+    tokio::join!(restart, async {
+        while live.next().await.unwrap().unwrap().is_empty() {}
+    });
+}
+
+#[tokio::test]
+async fn live_queries_leave_room_for_other_requests() {
+    let (_net, client) = FlakyNetwork::new().await;
+    let db = client.database::<Note>("notes").await.unwrap();
+    let mut listeners = tokio::task::JoinSet::new();
+    for db in vec![db.clone(); 1_001] {
+        let mut watch = FilterWatch::new(Note::collection_name(), Filter::TRUE);
+        listeners.spawn(async move {
+            watch.changed_async(&db, Duration::MAX).await?;
+            watch.changed_async(&db, Duration::MAX).await
+        });
+    }
+    let refused = listeners.join_next().await.unwrap().unwrap();
+    assert!(
+        matches!(refused, Err(core::Error::LimitExceeded(_))),
+        "{refused:?}"
+    );
+    assert_eq!(Note::all_async(&db).count().await.unwrap(), 0);
 }

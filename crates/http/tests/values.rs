@@ -40,8 +40,16 @@ struct User {
 #[serde(transparent)]
 struct Thing(Value);
 
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "readings", id = uuid_v7)]
+#[index(lower(station), desc(celsius), name = by_station)]
+struct Reading {
+    station: String,
+    celsius: f64,
+}
+
 #[derive(Debug, Schema)]
-#[schema(name = "shop", collections = [Sale, Odd, User, Thing])]
+#[schema(name = "shop", collections = [Sale, Odd, User, Thing, Reading])]
 struct Shop;
 
 struct Fixture(AsyncStorage, AsyncDatabase);
@@ -305,4 +313,30 @@ async fn a_cursor_is_valid_for_one_epoch() {
         3
     );
     other.refuses(get(&next), 410, "other-history").await;
+}
+
+#[tokio::test]
+async fn generated_ids_and_modified_keys_are_text() {
+    let fixture = Fixture::new().await;
+    let reading = r#"{"station": "Bern", "celsius": -1.5}"#;
+    let created = fixture
+        .json(request(Method::Post, "docs/readings", reading))
+        .await;
+    let id = created["id"].as_str().unwrap();
+    assert_eq!((id.len(), &id[14..15]), (36, "7"));
+    fixture.text(get(&format!("docs/readings/{id}"))).await;
+    let found = fixture
+        .text(get("views/readings/by-station?key=BERN,-1.5"))
+        .await;
+    assert!(
+        found.contains(id) && found.contains(r#"["bern",-1.5]"#),
+        "{found}"
+    );
+    fixture
+        .refuses(
+            get("views/readings/by-station?from=bern,-5&to=bern,5"),
+            400,
+            "descending",
+        )
+        .await;
 }

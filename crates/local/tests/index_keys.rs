@@ -8,6 +8,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::field::Fields;
 use bonsaidb_core::filter::DisplayPath;
+use bonsaidb_core::find::Findable;
 use bonsaidb_core::key::Lowercase;
 use bonsaidb_core::schema::index::{Entries, ReductionKind};
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
@@ -279,6 +280,41 @@ fn modifiers_and_nested_fields_combine() {
         ((None, None::<u8>), None),
         ((Some("Chur".to_owned()), None), Some(9.0))
     ]));
+}
+
+#[test]
+fn queries_by_filter_use_these_indexes() {
+    let db = members();
+    let ann = Member {
+        email: Some("Ann".to_owned()),
+        has_left: false,
+        tags: vec!["UI".to_owned()],
+        home: address("Bern", -0.0),
+        office: Some(Address {
+            floor: Some(3),
+            ..address("Chur", 0.0)
+        }),
+    };
+    Member::push_all(vec![Member::default(); 50], &db).unwrap();
+    let id = ann.push_into(&db).unwrap().header.id;
+    let find = || Member::find(&db).require_index();
+    for query in [
+        find().filter(|m| m.email.lower().eq("ann") & m.has_left.eq(false)),
+        find().filter(|m| m.tags.any(|tag| tag.lower().starts_with("u"))),
+        find().filter(|m| m.home.city.eq("Bern") & m.home.spot.height.ge(0.0)),
+        find().filter(|m| m.office.city.eq("Chur") & m.office.floor.gt(2)),
+    ] {
+        assert!(
+            query
+                .clone()
+                .headers()
+                .unwrap()
+                .iter()
+                .map(|header| header.id)
+                .eq([id]),
+            "{query:?}"
+        );
+    }
 }
 
 #[test]

@@ -54,6 +54,7 @@ mod large_documents;
 #[cfg(feature = "full")]
 mod large_views;
 #[cfg(feature = "full")]
+mod live_queries;
 mod lost_files;
 #[cfg(feature = "full")]
 mod many_databases;

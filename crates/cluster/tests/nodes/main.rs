@@ -3,6 +3,7 @@
 mod failover;
 mod faults;
 mod lease;
+mod live_queries;
 mod machines;
 mod modes;
 mod placement;

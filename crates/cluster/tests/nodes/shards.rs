@@ -68,3 +68,46 @@ fn a_write_to_shards_is_applied_once_and_read_through_any_node() {
         assert_eq!(Reading::by_number(&readings).count().unwrap(), 24);
     }
 }
+
+#[test]
+fn a_retried_push_keeps_its_generated_id() {
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "events", id = uuid_v7)]
+    struct Event;
+
+    let machines = cluster::<2>(Mode::Leader);
+    let storages = machines.each_ref().map(|machine| &machine.storage);
+    for storage in storages {
+        storage.register_schema::<Event>().unwrap();
+    }
+    let events = storages[0]
+        .create_sharded_database::<Event>("events", 2, false)
+        .unwrap();
+    for number in 1..=8 {
+        let [first, retry] = [0, 1].map(|at| {
+            let token = Some(WriteToken {
+                client: [7; 16],
+                slot: 0,
+                number,
+            });
+            let context = RequestContext {
+                token,
+                is_retry: at > 0,
+                ..RequestContext::default()
+            };
+            let handle = storages[at].database::<Event>("events").unwrap();
+            Event
+                .push_into(&handle.with_context(context))
+                .unwrap()
+                .header
+                .id
+        });
+        assert_eq!(first, retry);
+    }
+    assert_eq!(
+        Event::all(&events.with_read_level(ReadLevel::Current))
+            .count()
+            .unwrap(),
+        8
+    );
+}

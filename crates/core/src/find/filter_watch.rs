@@ -32,6 +32,11 @@ impl FilterWatch {
         })
     }
 
+    /// Makes the next call report a change. The version stays `Some`, with which a client waits for its server.
+    pub(super) fn forget_version(&mut self) {
+        self.0.version = self.0.version.map(|version| version.wrapping_add(1));
+    }
+
     /// Waits until a document that matches, or that matched, has changed since the previous call. Returns false after
     /// `timeout`, which may be [`Duration::MAX`].
     ///

@@ -38,6 +38,7 @@ mod aggregate;
 mod builder;
 mod filter_watch;
 mod functions;
+mod live;
 mod modify;
 mod non_atomic;
 mod select;
@@ -46,13 +47,16 @@ pub use self::aggregate::Grouped;
 pub use self::builder::{Find, Findable};
 pub use self::filter_watch::FilterWatch;
 pub use self::functions::{Aggregates, Function, average, count, max, min, sum};
+pub use self::live::LiveQuery;
 pub use self::modify::UpdateFields;
 #[cfg(feature = "async")]
 pub use self::non_atomic::{AsyncNonAtomic, modify_in_batches_async};
 pub use self::non_atomic::{NonAtomic, modify_in_batches};
 pub use self::select::{PageToken, ResultPage, Select};
 #[cfg(feature = "async")]
-pub use self::{aggregate::AsyncGrouped, builder::AsyncFind, select::AsyncSelect};
+pub use self::{
+    aggregate::AsyncGrouped, builder::AsyncFind, live::AsyncLiveQuery, select::AsyncSelect,
+};
 pub use crate::statement::{
     Aggregate, Aggregation, Explanation, Group, Partial, Projection, Query, SortKeys, SortMethod,
     values,

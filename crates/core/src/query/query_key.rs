@@ -1,6 +1,7 @@
 //! The key filter of a view query, typed ([`QueryKey`]) and encoded ([`SerializedQueryKey`]).
 
 use std::borrow::Borrow;
+use std::ops::Deref;
 
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
@@ -59,7 +60,7 @@ where
             Self::Matches(key) => encode(&**key).map(SerializedQueryKey::Matches),
             Self::Range(range) => {
                 let range = range.as_ord_bytes().map_err(Error::key_serialization)?;
-                check_direction(&range, <KOwned as KeyEncoding>::layout)?;
+                range.check_direction(&<KOwned as KeyEncoding>::layout)?;
                 Ok(SerializedQueryKey::Range(range))
             }
             Self::Multiple(keys) => keys
@@ -82,7 +83,7 @@ impl<KOwned> QueryKey<'_, KOwned> {
             let next = next
                 .map_ref(|field| field)
                 .map_result(encode::<Next, Given>)?;
-            check_direction(&next, Next::layout)?;
+            next.check_direction(&Next::layout)?;
             Ok(composite_range(&prefix, &next, Next::LENGTH))
         }))
     }
@@ -97,18 +98,21 @@ fn composite_range(prefix: &[u8], next: &Range<Bytes>, length: Option<usize>) ->
         .map(Bytes)
 }
 
-/// Refuses a range that is empty because it ascends in a descending field.
-fn check_direction(range: &Range<Bytes>, layout: fn() -> KeyLayout) -> Result<()> {
-    if let Bound::Included(start) | Bound::Excluded(start) = &range.start
-        && let Bound::Included(end) | Bound::Excluded(end) = &range.end
-        && start[..] > end[..]
-        && has_descending_field(&layout())
-    {
-        return Err(Error::invalid_request(
-            "the range ends before it starts: a descending field runs from `Reverse(greatest)` to `Reverse(least)`",
-        ));
+impl<T: Deref<Target: AsRef<[u8]>>> Range<T> {
+    /// Refuses a range of encoded keys that is empty because it ascends in a descending field.
+    #[doc(hidden)]
+    pub fn check_direction(&self, layout: &dyn Fn() -> KeyLayout) -> Result<()> {
+        if let Bound::Included(start) | Bound::Excluded(start) = &self.start
+            && let Bound::Included(end) | Bound::Excluded(end) = &self.end
+            && start.as_ref() > end.as_ref()
+            && has_descending_field(&layout())
+        {
+            return Err(Error::invalid_request(
+                "the range ends before it starts: a descending field runs from its greatest value to its least",
+            ));
+        }
+        Ok(())
     }
-    Ok(())
 }
 
 fn has_descending_field(layout: &KeyLayout) -> bool {

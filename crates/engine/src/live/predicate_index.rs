@@ -99,3 +99,53 @@ fn equalities(predicate: &Predicate) -> Vec<(&Column, &[u8])> {
     });
     equalities.take(FIELDS_MAX).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::evaluate::{Contents, Evaluator};
+    use bonsaidb_core::field::root;
+    use bonsaidb_core::schema::Collection;
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "bugs")]
+    struct Bug {
+        is_open: bool,
+        team: u64,
+        votes: u64,
+    }
+
+    #[test]
+    fn only_the_predicates_of_one_team_are_candidates() {
+        let (mut evaluator, mut index, b) = (
+            Evaluator::of::<Bug>(),
+            PredicateIndex::default(),
+            root::<Bug>(),
+        );
+        let conditions = (0..1_000).map(|n| b.is_open.eq(true) & b.team.eq(n / 10) & b.votes.gt(n));
+        let entries = (0..)
+            .zip(conditions.chain([b.team.eq(1) | b.votes.eq(1)]))
+            .map(|(number, condition)| {
+                index.insert(
+                    &evaluator.predicate(&condition.into_filter()).unwrap(),
+                    number,
+                )
+            });
+        let entries = entries.collect::<Vec<_>>();
+        let bug = Bug {
+            is_open: true,
+            team: 7,
+            votes: 0,
+        };
+        let candidates = index
+            .candidates(&mut evaluator.row(&[0; 8], Contents::Decoded(&bug)))
+            .unwrap();
+        assert!(candidates.into_iter().eq((70..80).chain([1_000])));
+        for entry in &entries {
+            index.remove(entry);
+        }
+        assert!(index.is_empty());
+    }
+}

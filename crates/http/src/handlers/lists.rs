@@ -227,10 +227,12 @@ pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>
                 Some(key) => layout.parse(&key).map(Bound::Included),
                 None => Ok(Bound::Unbounded),
             };
-            Ok(Range {
+            let range = Range {
                 start: bound(from)?,
                 end: bound(to)?,
-            })
+            };
+            range.check_direction(&|| layout.clone())?;
+            Ok(range)
         }
         _ => Err(Problem::invalid(
             "a range is `key`, `prefix`, or `from` and `to`: give one of these",

@@ -4,12 +4,12 @@ use std::num::{NonZeroI32, NonZeroU8};
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::key::NextValueError;
+use bonsaidb_core::key::{Lowercase, NextValueError};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_macros::twin;
 
-use super::schema::{Color, Keyed, Line, Named, Note, SampleKey};
+use super::schema::{Color, Keyed, Line, Named, Note, Reading, SampleKey};
 
 behaviours! { $ ids:
     the_first_id_follows_the_first_value,
@@ -21,6 +21,7 @@ behaviours! { $ ids:
     ids_continue_below_a_taken_maximum,
     exhausted_ids_undo_the_transaction,
     key_types_without_next_value_are_unsupported,
+    documents_with_generated_ids_are_read_and_grouped,
     natural_ids_are_used,
     a_natural_id_in_use_is_a_conflict,
     concurrent_pushes_never_share_an_id,
@@ -209,6 +210,38 @@ mod behaviours_async {
         is_unsupported::<bool, _>(&db).await;
         is_unsupported::<Color, _>(&db).await;
         is_unsupported::<(String, i32), _>(&db).await;
+    }
+
+    pub async fn documents_with_generated_ids_are_read_and_grouped<F: AsyncFixture>(fixture: &F) {
+        let db = keys_async(fixture).await;
+        let readings =
+            [("Bern", 1.5), ("Chur", 0.0), ("BERN", -2.0)].map(|(station, celsius)| Reading {
+                station: station.to_owned(),
+                celsius,
+            });
+        let pushed = Reading::push_all_async(readings, &db).await.unwrap();
+        assert!(
+            pushed
+                .iter()
+                .all(|one| one.header.id.get_version_num() == 7)
+        );
+        assert_eq!(
+            Reading::get_async(&pushed[1].header.id, &db)
+                .await
+                .unwrap()
+                .as_ref(),
+            Some(&pushed[1])
+        );
+        let groups = Reading::by_station_and_celsius_async(&db)
+            .reduce_grouped_by::<(Lowercase,)>()
+            .await
+            .unwrap();
+        assert!(
+            groups
+                .iter()
+                .map(|group| (&*group.key.0, group.value.get()))
+                .eq([("bern", 2), ("chur", 1)])
+        );
     }
 
     pub async fn natural_ids_are_used<F: AsyncFixture>(fixture: &F) {

@@ -117,6 +117,7 @@ macro_rules! conformance {
         $crate::query_options! { $how, $fixture }
         $crate::transaction_log! { $how, $fixture }
         $crate::change_feed! { $how, $fixture }
+        $crate::live_queries! { $how, $fixture }
         $crate::key_value! { $how, $fixture }
         $crate::pubsub! { $how, $fixture }
         $crate::files! { $how, $fixture }
@@ -150,6 +151,7 @@ macro_rules! sample {
             streaming: a_stream_does_not_see_later_writes a_stream_borrows_nothing;
             transaction_log: changes_are_recorded_in_order;
             change_feed: changes_come_once_and_in_order;
+            live_queries: a_live_count_follows_concurrent_writers;
             key_value: keys_may_have_half_a_mebibyte documents_and_kv_entries_change_atomically;
             pubsub: messages_come_in_the_order_of_their_publisher a_subscriber_ends_with_its_session;
             files: any_part_of_a_file_can_be_read;

@@ -31,6 +31,7 @@ pub mod ids;
 pub mod key_order;
 pub mod key_value;
 pub mod lazy_views;
+pub mod live_queries;
 pub mod logins;
 pub mod permission_matrix;
 pub mod permissions;

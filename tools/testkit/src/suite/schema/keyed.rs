@@ -141,7 +141,7 @@ macro_rules! sample_keys {
 
             fn define_collections(schema: &mut Schematic) -> Result<(), Error> {
                 $(schema.define_collection::<Keyed<$type>>()?;)*
-                Ok(())
+                schema.define_collection::<super::Reading>()
             }
         }
 

@@ -44,6 +44,17 @@ pub struct Other;
 #[schema(name = "unregistered", authority = "suite", collections = [Number])]
 pub struct Unregistered;
 
+/// A document with a generated id, and an index of two fields.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "readings", authority = "suite", id = uuid_v7)]
+#[index(lower(station), desc(celsius))]
+pub struct Reading {
+    /// The first field of the index.
+    pub station: String,
+    /// The second one.
+    pub celsius: f64,
+}
+
 /// A document whose id is part of its contents.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Collection)]
 #[collection(name = "named", authority = "suite")]

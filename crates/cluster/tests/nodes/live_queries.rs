@@ -1,0 +1,54 @@
+//! Tests of live queries on leaders, on followers, and on nodes without a replica.
+
+use std::time::{Duration, Instant};
+
+use bonsaidb_cluster::Mode;
+use bonsaidb_core::find::{Find, Findable};
+
+use crate::machines::{Machine, Note, cluster, until};
+
+#[test]
+fn every_node_follows_a_database_that_moves() {
+    let machines = cluster::<3>(Mode::Quorum);
+    let [first, second, third] = &machines;
+    let handles = machines.each_ref().map(Machine::notes);
+    let mut lives = handles.each_ref().map(|notes| {
+        Note::find(notes)
+            .filter(|n| n.parity.eq(1))
+            .watch_with(Find::count)
+    });
+    let mut round = |count: u64, event: &dyn Fn()| {
+        // Shorter than the interval at which a node without a replica renews its subscriptions.
+        let limit = Duration::from_secs(20);
+        let written = std::thread::scope(|scope| {
+            for live in &mut lives {
+                scope.spawn(
+                    move || while live.next_timeout(limit * 4).unwrap().unwrap() != count {},
+                );
+            }
+            std::thread::sleep(Duration::from_millis(200));
+            event();
+            first.push([2 * count + 1]);
+            Instant::now()
+        });
+        assert!(written.elapsed() < limit);
+        lives
+            .iter_mut()
+            .for_each(|live| drop(live.next_timeout(Duration::ZERO)));
+        first.push([2 * count]);
+        for live in &mut lives {
+            assert_eq!(live.next_timeout(Duration::from_millis(100)).unwrap(), None);
+        }
+    };
+    round(1, &|| ());
+    round(2, &|| {
+        first.move_notes(&[second]);
+        until(|| !first.has("notes") && !third.has("notes"));
+    });
+    round(3, &|| ());
+    round(4, &|| {
+        first.move_notes(&[third]);
+        until(|| !second.has("notes"));
+    });
+    round(5, &|| ());
+}
