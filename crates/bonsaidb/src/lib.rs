@@ -1,7 +1,7 @@
 //! A document database for Rust programs, embedded or as a server or cluster.
 //!
-//! Data is described as Rust types. A [`Collection`](core::schema::Collection) holds documents of one type; a
-//! [`View`](core::schema::View) is an index over them that its program defines with `map` and `reduce`; a database is a set
+//! Data is described as Rust types. A [`Collection`](core::schema::Collection) holds documents of one type;
+//! [`find`](core::find) queries them by conditions that the compiler checks; a database is a set
 //! of collections that change together, in transactions.
 //!
 //! ```
@@ -9,9 +9,7 @@
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let folder = tempfile::tempdir()?;
 //! # let path = folder.path().join("notes.bonsaidb");
-//! use bonsaidb::core::schema::{Collection, SerializedCollection};
-//! use bonsaidb::local::Database;
-//! use bonsaidb::local::config::{Builder, StorageConfiguration};
+//! use bonsaidb::prelude::*;
 //! use serde::{Deserialize, Serialize};
 //!
 //! #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -24,7 +22,7 @@
 //! let mut note = Note { text: "Water the tree".to_owned() }.push_into(&database)?;
 //! note.contents.text.push_str(", but not too much");
 //! note.update(&database)?;
-//! for note in Note::all(&database).query()? {
+//! for note in Note::find(&database).filter(|n| n.text.contains("tree")).documents()? {
 //!     println!("{}: {}", note.header.id, note.contents.text);
 //! }
 //! # Ok(())
@@ -72,6 +70,7 @@
 //! | to | see |
 //! |---|---|
 //! | store and read values | [`SerializedCollection`](core::schema::SerializedCollection) |
+//! | filter, sort and aggregate them | [`find`](core::find), [`field`](core::field) |
 //! | stream or paginate them | [`Stream`](core::connection::Stream), `core::connection::AsyncStream` |
 //! | update with optimistic concurrency | [`CollectionDocument`](core::document::CollectionDocument) |
 //! | choose primary keys and formats | [`Collection`](core::schema::Collection), [`key`](core::key) |
@@ -80,7 +79,7 @@
 //! | aggregate its entries | [`CollectionMapReduce`](core::schema::CollectionMapReduce) |
 //! | query it | [`schema::view`](core::schema::view), [`AccessPolicy`](core::connection::AccessPolicy) |
 //! | change the type of documents that are stored already | [`versions`](core::schema::versions) |
-//! | change several documents at once | [`Transaction`](core::transaction::Transaction) |
+//! | change several documents at once | [`transact`](core::transact), [`Transaction`](core::transaction::Transaction) |
 //! | list committed changes | [`Executed`](core::transaction::Executed) |
 //! | define users and permissions | [`admin`](core::admin), [`permissions`](core::permissions) |
 //! | open a database, or several | `local::Database`, `local::Storage`, `local::config::StorageConfiguration` |
@@ -96,6 +95,7 @@
 mod any;
 #[cfg(all(feature = "cli", feature = "client", feature = "server"))]
 pub mod cli;
+pub mod prelude;
 
 #[cfg(all(feature = "client", feature = "server"))]
 pub use any::{AnyDatabase, AnyServerConnection};
