@@ -13,6 +13,7 @@ mod quake;
 mod record;
 mod sqlite;
 mod ticket;
+mod ticket_type;
 mod workloads;
 
 use std::env;

@@ -19,12 +19,12 @@ pub trait Columns: Sized {
 }
 
 pub struct Sqlite {
-    connection: Connection,
+    pub connection: Connection,
     insert: String,
 }
 
 impl Sqlite {
-    fn select<R: Columns>(
+    pub fn select<R: Columns>(
         &self,
         sql: &str,
         parameters: impl Params,
