@@ -1,4 +1,4 @@
-//! An example that imports a week of earthquake reports, and queries them with map/reduce views.
+//! An example that imports a week of earthquake reports, and queries them with typed filters and map/reduce views.
 //!
 //! ```text
 //! cargo run --bin earthquakes [-- [FILE] [--data DIR]]
@@ -6,9 +6,9 @@
 //!
 //! It shows:
 //!
-//! - a collection with natural ids, and four views: `schema.rs`
+//! - a collection with natural ids, an index and two views: `schema.rs`
 //! - an upsert of many documents in one transaction: `import.rs`
-//! - counts, sums and rankings from views: `report.rs`
+//! - counts, sums and rankings: `report.rs`
 //!
 //! `arguments.rs`, `feed.rs` and `calendar.rs` do not use the database.
 

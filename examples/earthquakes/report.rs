@@ -1,17 +1,17 @@
-//! The printed summary of the earthquakes example, computed by view queries.
+//! The printed summary of the earthquakes example, computed by queries and views.
 
 use std::error::Error;
 use std::io::Write;
 
-use bonsaidb::core::connection::Connection;
-use bonsaidb::core::schema::{SerializedCollection, SerializedView};
+use bonsaidb::core::schema::SerializedView;
+use bonsaidb::prelude::*;
 
 use crate::calendar;
-use crate::schema::{ByDay, ByMagnitude, ByWholeMagnitude, Earthquake, Felt, Magnitude};
+use crate::schema::{ByDay, ByWholeMagnitude, Earthquake};
 
 /// Writes a summary of all earthquakes in the database.
 pub fn print(database: &impl Connection, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
-    writeln!(out, "reports: {}", Earthquake::all(database).count()?)?;
+    writeln!(out, "reports: {}", Earthquake::find(database).count()?)?;
 
     writeln!(out)?;
     for group in ByWholeMagnitude::entries(database).reduce_grouped()? {
@@ -24,20 +24,21 @@ pub fn print(database: &impl Connection, out: &mut impl Write) -> Result<(), Box
     }
 
     writeln!(out)?;
-    let strongest = ByMagnitude::entries(database)
-        .descending()
-        .limit(1)
-        .query_with_collection_docs()?;
-    for mapping in &strongest {
-        let earthquake = &mapping.document.contents;
+    let strongest = Earthquake::find(database)
+        .filter(|e| e.magnitude.is_some())
+        .order_by(|e| e.magnitude.desc())
+        .first()?;
+    if let Some(document) = strongest {
+        let earthquake = document.contents;
         let place = earthquake.place.as_deref().unwrap_or("at an unknown place");
         let magnitude = earthquake.magnitude.unwrap_or_default();
         writeln!(out, "strongest: {} M{magnitude:.1} {place}", earthquake.id)?;
     }
-    let strong = ByMagnitude::entries(database)
-        .with_key_range(Magnitude::from(4.5)..)
-        .reduce()?;
+    let strong = Earthquake::find(database)
+        .filter(|e| e.magnitude.ge(4.5))
+        .count()?;
     writeln!(out, "magnitude 4.5 or more: {strong}")?;
-    writeln!(out, "felt reports: {}", Felt::entries(database).reduce()?)?;
+    let felt = Earthquake::find(database).sum(|e| e.felt)?;
+    writeln!(out, "felt reports: {felt}")?;
     Ok(())
 }
