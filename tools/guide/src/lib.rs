@@ -2,6 +2,8 @@
 //!
 //! Rustdoc compiles all of them into one program, and runs each in a process of its own.
 
+pub mod bugs;
+
 use std::net::TcpStream;
 use std::thread;
 use std::time::Duration;
@@ -60,6 +62,8 @@ chapters! {
     Migrations "migrations.md"
     Operations "../operations/running.md"
     Permissions "permissions.md"
+    QueryPlans "query-plans.md"
+    Queries "queries.md"
     Reduce "reduce.md"
     Server "server.md"
     Transactions "transactions.md"
