@@ -31,6 +31,8 @@ mod encryption;
 #[cfg(feature = "full")]
 mod executed_transactions;
 #[cfg(feature = "full")]
+mod find;
+#[cfg(feature = "full")]
 mod foreign_folders;
 #[cfg(feature = "full")]
 mod full_disk;

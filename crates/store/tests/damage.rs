@@ -307,7 +307,11 @@ fn temporary_files_are_removed_after_a_crash() {
     // Once when the database is created, once when it is there already.
     for _ in 0..2 {
         stores.clear();
-        for leftover in ["test/data.redb.new", "test/data.redb.compact"] {
+        for leftover in [
+            "test/data.redb.new",
+            "test/data.redb.compact",
+            "test/data.redb.spill",
+        ] {
             let file = folder.open(leftover, OpenMode::Create).unwrap();
             file.write(0, b"half").unwrap();
         }

@@ -115,6 +115,7 @@ macro_rules! conformance {
         $crate::unique_views! { $how, $fixture }
         $crate::streaming! { $how, $fixture }
         $crate::query_options! { $how, $fixture }
+        $crate::find! { $how, $fixture }
         $crate::transaction_log! { $how, $fixture }
         $crate::change_feed! { $how, $fixture }
         $crate::live_queries! { $how, $fixture }

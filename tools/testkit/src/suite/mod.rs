@@ -26,6 +26,7 @@ pub mod documents;
 pub mod eager_views;
 pub mod failing_views;
 pub mod files;
+pub mod find;
 mod fixture;
 pub mod ids;
 pub mod key_order;

@@ -1,0 +1,164 @@
+//! Scan budgets, the memory of groups, and permissions.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::Page;
+use bonsaidb_core::filter::Order;
+use bonsaidb_core::find::{Findable, Projection};
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
+use bonsaidb_core::permissions::{Permissions, Statement};
+use bonsaidb_core::request::{Request, Service};
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_local::config::Builder;
+
+use super::fixture::{Bug, bug, bugs, create, fails_with, in_memory};
+
+#[test]
+fn a_budget_counts_rejected_documents_and_entries() {
+    let db = bugs(900);
+    let scan = Bug::find(&db).filter(|b| b.size.eq(0));
+    assert_eq!(scan.clone().scan_budget(900).count().unwrap(), 1);
+    fails_with(
+        scan.clone().scan_budget(899).count(),
+        "more documents than its scan budget of 899 allows: add `#[index(size)]`",
+    );
+    assert!(scan.scan_budget(1).exists().unwrap());
+    fails_with(
+        Bug::find(&db)
+            .filter(|b| b.status.eq(1) & b.owner.eq(99))
+            .scan_budget(100)
+            .documents(),
+        "more index entries",
+    );
+    assert_eq!(
+        Bug::find(&db)
+            .order_by(|b| b.created)
+            .limit(10)
+            .scan_budget(10)
+            .documents()
+            .unwrap()
+            .len(),
+        10
+    );
+}
+
+#[test]
+fn a_session_cannot_raise_its_budget() {
+    for shards in [1, 2] {
+        let db = create(in_memory().scan_budget(50), shards, 300);
+        let session = db
+            .with_effective_permissions(Permissions::allow_all())
+            .unwrap();
+        assert_eq!(Bug::find(&db).filter(|b| b.size.eq(0)).count().unwrap(), 1);
+        let scan = || {
+            Bug::find(&session)
+                .filter(|b| b.size.eq(0))
+                .scan_budget(1_000)
+        };
+        for result in [
+            scan().count().map(drop),
+            scan().documents().map(drop),
+            scan().stream().map(drop),
+            scan().explain().map(drop),
+        ] {
+            fails_with(result, "scan budget of 50");
+        }
+        assert_eq!(
+            Bug::find(&session)
+                .filter(|b| b.status.eq(0))
+                .count()
+                .unwrap(),
+            100
+        );
+    }
+}
+
+#[test]
+fn a_paused_query_resumes_without_a_gap() {
+    for (shards, order) in [(1, "-$id"), (1, "created"), (3, "$id"), (3, "-created")] {
+        let db = create(in_memory(), shards, 600);
+        let find = Bug::find(&db)
+            .filter(|b| b.size.lt(30))
+            .ordered(Order::parse_list(order).unwrap())
+            .limit(99);
+        let (mut query, mut seen, mut pauses) = (
+            find.clone().scan_budget(25).into_query().unwrap(),
+            Vec::new(),
+            0,
+        );
+        query.pauses_at_budget = true;
+        loop {
+            let page = Page::try_from(
+                db.call(Request::Select(query.clone().select(Projection::Headers)))
+                    .unwrap(),
+            )
+            .unwrap();
+            seen.extend(
+                page.documents
+                    .into_iter()
+                    .map(|document| document.header.try_into().unwrap()),
+            );
+            let Some(key) = page.paused_at else { break };
+            (query.after, pauses) = (query.token(&key, page.epoch), pauses + 1);
+        }
+        assert!(pauses > 5);
+        assert_eq!(find.headers().unwrap(), seen);
+    }
+}
+
+#[test]
+fn too_many_groups_are_an_error() {
+    let db = create(in_memory().memory_bytes(8 << 20), 1, 0);
+    Bug::push_all(
+        (0..1_500).map(|id| Bug {
+            title: format!("{id:1000}"),
+            ..bug(1)
+        }),
+        &db,
+    )
+    .unwrap();
+    fails_with(
+        Bug::find(&db).group_by(|b| b.title).count(),
+        "groups do not fit",
+    );
+    assert_eq!(
+        Bug::find(&db)
+            .limit(100)
+            .group_by(|b| b.title)
+            .count()
+            .unwrap()
+            .len(),
+        100
+    );
+}
+
+#[test]
+fn every_query_needs_the_permission_to_list() {
+    let db = bugs(10);
+    for action in [
+        DocumentAction::List,
+        DocumentAction::Count,
+        DocumentAction::ListHeaders,
+        DocumentAction::Get,
+    ] {
+        let statement = Statement::for_any()
+            .allowing(&BonsaiAction::Database(DatabaseAction::Document(action)));
+        let session = db
+            .with_effective_permissions(Permissions::from(vec![statement]))
+            .unwrap();
+        let find = || Bug::find(&session).filter(|b| b.team.eq(1));
+        for result in [
+            find().count().map(drop),
+            find().headers().map(drop),
+            find().stream().map(drop),
+            find().explain().map(drop),
+        ] {
+            match action {
+                DocumentAction::List => result.unwrap(),
+                _ => assert!(
+                    matches!(result, Err(Error::PermissionDenied(_))),
+                    "{action:?}"
+                ),
+            }
+        }
+    }
+}

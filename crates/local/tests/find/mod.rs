@@ -1,0 +1,9 @@
+//! Tests of queries by filter.
+
+mod aggregates;
+mod fixture;
+mod limits;
+mod paging;
+mod plans;
+mod spilling;
+mod unreadable;
