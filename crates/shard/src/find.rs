@@ -24,10 +24,7 @@ pub(crate) async fn aggregate(
         for group in Vec::<Group>::try_from(shards.call(number, request).await?)? {
             match groups.entry(group.key.to_vec()) {
                 Entry::Vacant(new) => budget.spend(new.insert(group).bytes())?,
-                Entry::Occupied(known) => {
-                    let mut pairs = known.into_mut().results.iter_mut().zip(group.results);
-                    pairs.try_for_each(|(result, more)| result.merge(more))?;
-                }
+                Entry::Occupied(known) => known.into_mut().merge(group)?,
             }
         }
     }

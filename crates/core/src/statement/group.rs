@@ -20,6 +20,18 @@ pub struct Group {
 }
 
 impl Group {
+    /// Adds the results for other documents of the same group.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Partial::merge`].
+    pub fn merge(&mut self, other: Self) -> Result<()> {
+        self.results
+            .iter_mut()
+            .zip(other.results)
+            .try_for_each(|(result, more)| result.merge(more))
+    }
+
     /// Returns the approximate size in memory.
     pub fn bytes(&self) -> usize {
         let results = self.results.iter().map(|result| match result {

@@ -11,10 +11,11 @@ use bonsaidb_store::{Reservation, Usage};
 
 use super::bind::BoundAggregation;
 use super::matches::Matches;
+use super::parallel::consume;
 use super::prepared::Execution;
 use super::rows::{Counters, Extracted, Label, Wanted};
 use crate::tables::continue_if;
-use crate::{Error, Result, user_code};
+use crate::{Result, user_code};
 
 /// The divisor of the memory budget that limits the groups and sorts of all queries together.
 const MEMORY_DIVISOR: usize = 4;
@@ -33,21 +34,32 @@ pub(super) struct Groups<'a> {
 
 /// Aggregates the matching documents.
 pub(super) fn aggregate(execution: &Execution<'_>) -> Result<(Vec<Group>, Counters)> {
-    let mut groups = Groups::new(execution)?;
-    let (keys, values) = inputs(groups.aggregation);
+    let (aggregation, limit) = (execution.aggregation()?, execution.bound.query.limit);
+    let (keys, values) = inputs(aggregation);
     let wanted = Wanted {
         keys: &keys,
         values: &values,
         ..Wanted::default()
     };
     let mut matches = Matches::open(execution, wanted)?;
-    let mut remaining = execution.bound.query.limit.unwrap_or(u64::MAX);
-    matches.visit(execution, wanted, remaining, &mut |id, row| {
-        user_code::call(Label(execution, id), || groups.add(row))?;
-        remaining -= 1;
-        Ok(continue_if(remaining > 0))
+    let fill = |matches: &mut Matches| {
+        let (mut groups, mut remaining) = (Groups::new(execution)?, limit.unwrap_or(u64::MAX));
+        matches.visit(execution, wanted, remaining, &mut |id, row| {
+            user_code::call(Label(execution, id), || groups.add(row))?;
+            remaining -= 1;
+            Ok(continue_if(remaining > 0))
+        })?;
+        Ok(groups.finish())
+    };
+    // Each thread would need the memory of all groups.
+    let may_split = limit.is_none() && aggregation.group_by.is_empty();
+    let groups = consume(execution, &mut matches, may_split, &fill, |whole, part| {
+        Ok(whole
+            .iter_mut()
+            .zip(part)
+            .try_for_each(|(group, other)| group.merge(other))?)
     })?;
-    Ok((groups.finish(), matches.reader.counters))
+    Ok((groups, matches.reader.counters))
 }
 
 /// Returns the columns whose keys, and those whose values, [`Groups::add`] takes from a row.
@@ -74,11 +86,7 @@ fn inputs(aggregation: &BoundAggregation) -> (Vec<Column>, Vec<Column>) {
 
 impl<'a> Groups<'a> {
     pub fn new(execution: &Execution<'a>) -> Result<Self> {
-        let aggregation = execution
-            .bound
-            .aggregation
-            .as_ref()
-            .ok_or(Error::InternalCommunication)?;
+        let aggregation = execution.aggregation()?;
         let mut groups = Self {
             aggregation,
             positions: BTreeMap::new(),

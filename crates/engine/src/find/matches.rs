@@ -1,16 +1,19 @@
 //! [`Matches`]: the resumable stream of the documents that match a query, in the order of its result.
 
+use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{self as store, Read};
 
 use super::entries::{IndexScan, Run, direction};
+use super::parallel::{RangeQueue, consume};
 use super::plan::Strategy;
 use super::prepared::Execution;
 use super::records::Records;
 use super::rows::{Extracted, RowReader, Stored, Wanted};
 use super::sorter::{Sorted, Sorter};
+use crate::sync::lock;
 use crate::tables::{ABSENT, continue_if};
 use crate::views::EntryRange;
 use crate::{Error, Result};
@@ -30,10 +33,14 @@ pub(super) struct Matches {
     has_keys: bool,
     /// The sort key of the last candidate, if the query may pause.
     pub position: Option<Vec<u8>>,
+    /// The number of documents after which a read of the table stops, to go on [in parallel](super::parallel).
+    pub stop_after: u64,
+    /// The further ranges of a parallel read.
+    queue: Option<RangeQueue>,
 }
 
 enum Source {
-    Table(Run),
+    Table(VecDeque<EntryRange>),
     Index(IndexScan),
     Sorted(Sorted),
 }
@@ -53,20 +60,14 @@ impl Matches {
         let (plan, query) = (execution.plan, &execution.bound.query);
         let mut reader = RowReader::new(execution)?;
         let source = if plan.primary().is_some() && !execution.has_unindexed() {
-            Source::Table(Run::new(execution, 0, 0))
+            Source::Table(Run::new(execution, 0, 0).ranges)
         } else {
             Source::Index(IndexScan::new(
                 execution,
                 Self::unindexed(execution, &mut reader)?,
             ))
         };
-        let mut matches = Self {
-            reader,
-            source,
-            batch: Records::default(),
-            has_keys: execution.has_entry_keys(),
-            position: None,
-        };
+        let mut matches = Self::new(execution, reader, source);
         if query.limit == Some(0) {
             return Ok(matches);
         }
@@ -91,6 +92,38 @@ impl Matches {
             Ok(continue_if(skip > 0))
         })?;
         Ok(matches)
+    }
+
+    fn new(execution: &Execution<'_>, reader: RowReader, source: Source) -> Self {
+        Self {
+            reader,
+            source,
+            batch: Records::default(),
+            has_keys: execution.has_entry_keys(),
+            position: None,
+            stop_after: u64::MAX,
+            queue: None,
+        }
+    }
+
+    /// Returns the matches in the ranges of ids that this thread takes from a queue.
+    pub fn sharing(execution: &Execution<'_>, queue: RangeQueue) -> Result<Self> {
+        Ok(Self {
+            queue: Some(queue),
+            ..Self::new(
+                execution,
+                RowReader::new(execution)?,
+                Source::Table(VecDeque::new()),
+            )
+        })
+    }
+
+    /// Removes the unread ranges of ids, if the plan reads the table.
+    pub fn take_ranges(&mut self) -> Vec<EntryRange> {
+        match &mut self.source {
+            Source::Table(ranges) => ranges.drain(..).collect(),
+            Source::Index(_) | Source::Sorted(_) => Vec::new(),
+        }
     }
 
     /// Evaluates the documents whose entries do not apply, and returns the matches as a sorted run.
@@ -139,21 +172,10 @@ impl Matches {
             execution.context,
             execution.bound.rows_needed().filter(|_| is_final),
         );
-        loop {
-            scan.next_batch(
-                execution,
-                &mut self.reader.counters,
-                u64::MAX,
-                &mut self.batch,
-            )?;
-            if self.batch.is_empty() {
-                return self.continue_with(sorter);
-            }
-            self.batch
-                .iter()
-                .try_for_each(|(key, id)| sorter.push(key, id))?;
-            self.batch.advance(self.batch.len());
-        }
+        sorter.extend(&mut |batch| {
+            scan.next_batch(execution, &mut self.reader.counters, u64::MAX, batch)
+        })?;
+        self.continue_with(sorter)
     }
 
     /// Sorts the matches, which arrive in the order of the first `presorted` sort fields.
@@ -164,24 +186,29 @@ impl Matches {
         presorted: usize,
     ) -> Result<()> {
         let (order, needed) = (&execution.bound.order, execution.bound.rows_needed());
-        let (mut sorter, wanted) = (
-            Sorter::new(execution.context, needed),
-            Wanted {
-                sort_key: true,
-                ..checked
-            },
-        );
-        self.visit(
-            execution,
-            wanted,
-            needed.unwrap_or(u64::MAX),
-            &mut |id, row| {
-                sorter.push(&row.sort_key, id)?;
-                Ok(continue_if(
-                    presorted == 0 || !sorter.excludes(order.prefix(&row.sort_key, presorted)),
-                ))
-            },
-        )?;
+        let wanted = Wanted {
+            sort_key: true,
+            ..checked
+        };
+        let fill = |matches: &mut Self| {
+            let mut sorter = Sorter::new(execution.context, needed);
+            matches.visit(
+                execution,
+                wanted,
+                needed.unwrap_or(u64::MAX),
+                &mut |id, row| {
+                    if sorter.excludes(&row.sort_key) {
+                        return Ok(continue_if(
+                            presorted == 0
+                                || !sorter.excludes(order.prefix(&row.sort_key, presorted)),
+                        ));
+                    }
+                    sorter.push(&row.sort_key, id).map(ControlFlow::Continue)
+                },
+            )?;
+            Ok(sorter)
+        };
+        let sorter = consume(execution, self, needed.is_some(), &fill, Sorter::absorb)?;
         if !self.has_keys || self.reader.may_reject(execution) {
             self.reader.covered = None;
         }
@@ -233,8 +260,10 @@ impl Matches {
             execution.plan.paths[0].order.is_backward,
         );
         let (reader, may_pause) = (&mut self.reader, execution.bound.query.pauses_at_budget);
-        while let Source::Table(run) = &mut self.source
-            && let Some(range) = run.ranges.front_mut()
+        while let Source::Table(ranges) = &mut self.source
+            && let Some(mut range) = ranges
+                .pop_front()
+                .or_else(|| lock(self.queue.as_ref()?).pop())
             && table != ABSENT
         {
             let mut last = None;
@@ -250,16 +279,18 @@ impl Matches {
                     position.clear();
                     execution.bound.order.append_id(id, position);
                 }
-                if is_match && visitor(id, &mut reader.extracted)?.is_break() {
+                if (is_match && visitor(id, &mut reader.extracted)?.is_break())
+                    || reader.counters.documents == self.stop_after
+                {
                     last = Some(EntryRange::of_row(id));
                 }
                 Ok::<_, Error>(continue_if(last.is_none()))
             })?;
             if let Some(last) = last {
                 range.begin_after(&last, is_backward);
+                ranges.push_front(range);
                 break;
             }
-            run.ranges.pop_front();
         }
         Ok(())
     }

@@ -18,6 +18,7 @@ mod entries;
 mod explain;
 mod matches;
 mod order;
+mod parallel;
 mod plan;
 mod prepared;
 mod records;

@@ -9,7 +9,7 @@ use bonsaidb_core::find::{Aggregation, Group, Projection, Query};
 use bonsaidb_store::Snapshot;
 
 use super::aggregate::aggregate;
-use super::bind::BoundQuery;
+use super::bind::{BoundAggregation, BoundQuery};
 use super::choose::{Sources, Views, choose};
 use super::plan::Plan;
 use super::scanner::Scanner;
@@ -17,7 +17,7 @@ use crate::context::Context;
 use crate::documents::Collection;
 use crate::limits::Budget;
 use crate::views::Expired;
-use crate::{Result, user_code};
+use crate::{Error, Result, user_code};
 
 /// Uncommitted documents, which replace those of the snapshot. `None` hides one.
 pub type Overlay = BTreeMap<DocumentId, Option<OwnedDocument>>;
@@ -142,7 +142,14 @@ impl Prepared {
     }
 }
 
-impl Execution<'_> {
+impl<'a> Execution<'a> {
+    pub fn aggregation(&self) -> Result<&'a BoundAggregation> {
+        self.bound
+            .aggregation
+            .as_ref()
+            .ok_or(Error::InternalCommunication)
+    }
+
     /// Whether the index entries of some documents do not apply.
     pub fn has_unindexed(&self) -> bool {
         !self.overlay.is_empty() || !self.sources.unindexed.is_empty()

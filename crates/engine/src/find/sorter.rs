@@ -85,6 +85,25 @@ impl<'a> Sorter<'a> {
         Ok(())
     }
 
+    /// Adds the records of another sort.
+    pub fn absorb(&mut self, other: Self) -> Result<()> {
+        let mut other = other.finish()?;
+        self.extend(&mut |batch| other.next_batch(batch))
+    }
+
+    /// Adds the batches that `fill` yields, until one is empty.
+    pub fn extend(&mut self, fill: &mut dyn FnMut(&mut Records) -> Result<()>) -> Result<()> {
+        let mut batch = Records::default();
+        loop {
+            fill(&mut batch)?;
+            if batch.is_empty() {
+                return Ok(());
+            }
+            batch.iter().try_for_each(|(key, id)| self.push(key, id))?;
+            batch.advance(batch.len());
+        }
+    }
+
     fn keep_best(&mut self) {
         let mut all = mem::take(&mut self.records);
         all.sort();

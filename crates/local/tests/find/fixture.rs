@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 #[index(created, reduce = (sum(votes), sum(hours), min(owner), max(hours), average(votes)))]
 #[index(each(labels), name = by_label)]
 #[index(lower(title), name = by_title)]
-#[index(each(alias), unique, name = by_alias)]
+#[index(each(alias), name = by_alias)]
 #[index(votes, eager, name = urgent, where = |b| b.priority.le(1))]
 pub struct Bug {
     pub team: u32,

@@ -2,6 +2,7 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Page;
+use bonsaidb_core::document::CollectionHeader;
 use bonsaidb_core::filter::Order;
 use bonsaidb_core::find::{Findable, Projection};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
@@ -95,7 +96,7 @@ fn a_paused_query_resumes_without_a_gap() {
             seen.extend(
                 page.documents
                     .into_iter()
-                    .map(|document| document.header.try_into().unwrap()),
+                    .map(|document| CollectionHeader::<u64>::try_from(document.header).unwrap()),
             );
             let Some(key) = page.paused_at else { break };
             (query.after, pauses) = (query.token(&key, page.epoch), pauses + 1);

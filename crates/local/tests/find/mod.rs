@@ -4,6 +4,7 @@ mod aggregates;
 mod fixture;
 mod limits;
 mod paging;
+mod parallel;
 mod plans;
 mod spilling;
 mod unreadable;

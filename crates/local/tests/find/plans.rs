@@ -2,11 +2,12 @@
 
 use bonsaidb_core::connection::AccessPolicy;
 use bonsaidb_core::find::{Findable, SortMethod, sum};
-use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use serde::{Deserialize, Serialize};
 
-use super::fixture::{Bug, Query, bug, bugs, create, fails_with, ids, work};
+use super::fixture::{Bug, Query, bug, bugs, create, fails_with, ids, in_memory, work};
 
 #[track_caller]
 fn reads(query: Query<'_>, indexes: &str, entries: u64, documents: u64) {
@@ -50,12 +51,7 @@ fn conditions_read_only_their_ranges() {
         14,
         14,
     );
-    reads(
-        find(db).filter(|b| b.alias.eq("a15") & b.team.eq(5)),
-        "by-alias",
-        1,
-        1,
-    );
+    reads(find(db).filter(|b| b.alias.eq("a15")), "by-alias", 1, 1);
     reads(find(db).filter(|b| b.team.eq(1) & b.team.eq(2)), "", 0, 0);
 }
 
@@ -174,13 +170,13 @@ fn counts_choose_the_smallest_range_or_a_scan() {
 
 #[test]
 fn only_the_chosen_index_is_built() {
-    let db = &bugs(2_100);
-    assert_eq!(find(db).count().unwrap(), 2_100);
+    let db = &bugs(10_500);
+    assert_eq!(find(db).count().unwrap(), 10_500);
     reads(
         find(db).filter(|b| b.status.eq(1) & b.priority.eq(3) & b.created.lt(20)),
         "by-status",
-        100,
-        100,
+        500,
+        500,
     );
     assert!(
         Bug::by_created(db)
@@ -270,4 +266,51 @@ fn an_explanation_reads_as_numbered_steps() {
         "this index would help: #[index(team, votes, hours)]",
     ];
     assert_eq!(query.explain().unwrap().to_string(), lines.join("\n"));
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "seats")]
+#[index(row, desc(label), unique, name = by_place)]
+struct Seat {
+    row: u8,
+    label: String,
+}
+
+#[test]
+fn a_unique_index_answers_lookups_and_pages() {
+    let db = &Database::open::<Seat>(in_memory()).unwrap();
+    let labels = ["", "a", "a\0", "ab", "b"];
+    Seat::push_all(
+        (0..3).flat_map(|row| {
+            labels.map(|label| Seat {
+                row,
+                label: label.into(),
+            })
+        }),
+        db,
+    )
+    .unwrap();
+    let row = Seat::find(db).filter(|s| s.row.eq(1));
+    assert_eq!(
+        work(
+            &row.clone()
+                .filter(|s| s.label.eq("a"))
+                .explain_count()
+                .unwrap()
+        ),
+        ("by-place".into(), 1, 0)
+    );
+    let mut token = None;
+    for label in labels {
+        let page = row
+            .clone()
+            .order_by(|s| s.label)
+            .scan_budget(3)
+            .select(|s| s.label)
+            .page(1, &token)
+            .unwrap();
+        assert_eq!(page.items, [label]);
+        token = page.next;
+    }
+    assert_eq!(token, None);
 }
