@@ -448,3 +448,20 @@ fn what_was_deleted_before_the_newest_backup_is_not_restored() {
             .all(|one| one.name != "gone" && one.name != "notes")
     );
 }
+
+#[test]
+fn a_forwarded_query_keeps_its_scan_budget() {
+    use bonsaidb_core::find::Findable;
+
+    let first = Machine::new().bootstrap();
+    first.move_notes(&[&first]);
+    let second = Machine::new().join(&first);
+    second.push(0..6);
+    assert!(!second.has("notes"));
+    let notes = second.notes();
+    let all = Note::find(&notes).order_by(|note| note.parity.desc());
+    assert_eq!(all.clone().sum(|note| note.number).unwrap(), 15);
+    assert_eq!(all.clone().stream().unwrap().map(Result::unwrap).count(), 6);
+    let refused = all.scan_budget(5).documents().unwrap_err();
+    assert!(refused.to_string().contains("scan budget of 5"));
+}

@@ -1,6 +1,8 @@
 //! Floats, decimals, descending and lower-case keys, the times of other crates, and the key ranges of indexes.
 
 #[cfg(feature = "rust_decimal")]
+mod decimal_queries;
+#[cfg(feature = "rust_decimal")]
 mod decimals;
 mod index_ranges;
 #[cfg(all(feature = "chrono", feature = "jiff", feature = "time"))]
