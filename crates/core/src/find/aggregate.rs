@@ -106,6 +106,7 @@ impl<'a, Cn: AsyncLowLevelConnection, C: 'static> AsyncFind<'a, Cn, C> {
         }
     }
 
+    #[allow(clippy::needless_pass_by_value)] // a reference would need `Sync` in a future
     async fn compute<A: Aggregates<C>>(self, functions: A) -> Result<A::Output> {
         let aggregates = functions.aggregates();
         let groups =
@@ -210,6 +211,7 @@ impl<Cn: AsyncLowLevelConnection, C: 'static, K> AsyncGrouped<'_, Cn, C, K> {
         .await
     }
 
+    #[allow(clippy::needless_pass_by_value)] // a reference would need `Sync` in a future
     async fn compute<A: Aggregates<C>>(self, functions: A) -> Result<Vec<(K, A::Output)>> {
         let aggregates = functions.aggregates();
         let groups = read_groups_async(

@@ -183,7 +183,7 @@ impl Partial {
             (_, Value::None | Value::Unit) => return Ok(false),
             (_, Value::Float(number)) if number.is_nan() => return Ok(false),
             (Self::Min(extreme) | Self::Max(extreme), _) => {
-                *extreme = Some((key.into(), to_vec(value)?.into()))
+                *extreme = Some((key.into(), to_vec(value)?.into()));
             }
             _ => {}
         }

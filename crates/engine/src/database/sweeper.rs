@@ -120,7 +120,7 @@ impl Sweeper {
                     return writer.evict(collection, ids);
                 }
                 (Err(error), [_, _, ..]) if is_of_document(&error) => {
-                    ids = &ids[..ids.len().div_ceil(8)]
+                    ids = &ids[..ids.len().div_ceil(8)];
                 }
                 (evicted, _) => return evicted,
             }

@@ -72,7 +72,7 @@ impl FieldNames {
         if let Some(table) = self.tables.first() {
             // After an error, the other copy is loaded.
             let _ = snapshot.visit_value(*table, &self.key, &mut |stored| {
-                is_complete = stored.len() <= cached.as_bytes().len()
+                is_complete = stored.len() <= cached.as_bytes().len();
             });
         }
         if is_complete {

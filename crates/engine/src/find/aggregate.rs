@@ -26,7 +26,7 @@ const BYTES_MIN: usize = 1 << 20;
 pub(super) struct Groups<'a> {
     pub aggregation: &'a BoundAggregation,
     positions: BTreeMap<Vec<u8>, usize>,
-    groups: Vec<Group>,
+    list: Vec<Group>,
     key: Vec<u8>,
     bytes: usize,
     memory: Reservation,
@@ -90,7 +90,7 @@ impl<'a> Groups<'a> {
         let mut groups = Self {
             aggregation,
             positions: BTreeMap::new(),
-            groups: Vec::new(),
+            list: Vec::new(),
             key: Vec::new(),
             bytes: 0,
             memory: execution.context.store.memory().reserve(Usage::Queries),
@@ -140,10 +140,10 @@ impl<'a> Groups<'a> {
         change: impl FnOnce(&mut [Partial]) -> core::Result<()>,
     ) -> core::Result<()> {
         if keys.is_empty() {
-            return change(&mut self.groups[0].results);
+            return change(&mut self.list[0].results);
         }
         let position = self.position(keys, values)?;
-        let group = &mut self.groups[position];
+        let group = &mut self.list[position];
         self.bytes -= group.bytes();
         change(&mut group.results)?;
         self.bytes += group.bytes();
@@ -182,9 +182,9 @@ impl<'a> Groups<'a> {
             results: results.collect(),
         };
         self.bytes += group.bytes() + size_of::<(Vec<u8>, usize)>() + self.key.len();
-        self.positions.insert(self.key.clone(), self.groups.len());
-        self.groups.push(group);
-        Ok(self.groups.len() - 1)
+        self.positions.insert(self.key.clone(), self.list.len());
+        self.list.push(group);
+        Ok(self.list.len() - 1)
     }
 
     fn check_memory(&self) -> core::Result<()> {
@@ -195,7 +195,7 @@ impl<'a> Groups<'a> {
         {
             return Err(core::Error::limit_exceeded(format!(
                 "more than {} groups do not fit into a quarter of the memory budget: narrow the filter, or stream the documents in the order of the groups",
-                self.groups.len() - 1
+                self.list.len() - 1
             )));
         }
         Ok(())
@@ -205,7 +205,7 @@ impl<'a> Groups<'a> {
     pub fn finish(mut self) -> Vec<Group> {
         self.positions
             .values()
-            .map(|position| std::mem::take(&mut self.groups[*position]))
+            .map(|position| std::mem::take(&mut self.list[*position]))
             .collect()
     }
 }

@@ -90,7 +90,7 @@ impl Prepared {
         ) {
             (_, 0) => steps.push("read nothing: the filter cannot match".to_owned()),
             (Strategy::Merge | Strategy::Incremental(_), runs @ 2..) => {
-                steps.push(format!("merge {runs} ranges by {order}"))
+                steps.push(format!("merge {runs} ranges by {order}"));
             }
             (Strategy::SortEntries, _) => steps.push(sort("entries")),
             _ => {}
@@ -104,7 +104,7 @@ impl Prepared {
         match plan.strategy {
             Strategy::SortDocuments => steps.push(sort("documents")),
             Strategy::Incremental(_) => {
-                steps.push(sort("documents") + ", until the index has no better one")
+                steps.push(sort("documents") + ", until the index has no better one");
             }
             _ => {}
         }

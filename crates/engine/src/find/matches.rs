@@ -240,7 +240,7 @@ impl Matches {
                 Source::Table(_) => return self.visit_table(execution, wanted, visitor),
                 _ if !self.batch.is_empty() => {}
                 Source::Index(scan) => {
-                    scan.next_batch(execution, &mut self.reader.counters, count, &mut self.batch)?
+                    scan.next_batch(execution, &mut self.reader.counters, count, &mut self.batch)?;
                 }
                 Source::Sorted(sorted) => sorted.next_batch(&mut self.batch)?,
             }

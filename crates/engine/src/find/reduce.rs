@@ -258,7 +258,7 @@ fn from_state(aggregate: &Aggregate, column: &Column, state: &Value) -> core::Re
         (Aggregate::Average(_), _) => result = Partial::Average(state.deserialize_as()?),
         // A sum of floats, and its rounding error.
         (Aggregate::Sum(_), Value::List(parts)) => {
-            parts.iter().try_for_each(|part| result.add(part))?
+            parts.iter().try_for_each(|part| result.add(part))?;
         }
         (Aggregate::Sum(_), _) => result.add(state)?,
         (_, Value::None) => {}

@@ -111,7 +111,7 @@ impl Scanner {
         let reader = &mut self.matches.reader;
         match &self.matches.position {
             Some(position) if reader.counters.is_over_budget => {
-                page.paused_at = Some(position.clone().into())
+                page.paused_at = Some(position.clone().into());
             }
             _ => visited?,
         }

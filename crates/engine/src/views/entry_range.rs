@@ -61,7 +61,7 @@ impl EntryRange {
     fn begin_at(&mut self, bound: Option<&Vec<u8>>, is_backward: bool) -> bool {
         match (bound, is_backward) {
             (Some(end), true) if self.end.as_ref().is_none_or(|own| end < own) => {
-                self.end = Some(end.clone())
+                self.end = Some(end.clone());
             }
             (Some(start), false) if *start > self.start => self.start.clone_from(start),
             (None, false) => self.end = Some(Vec::new()),

@@ -311,7 +311,7 @@ impl<'a> CollectionPlanner<'a> {
             };
             match &mut self.deferred {
                 Some(deferred) => {
-                    deferred.record_store(plan, self.collection, &header.id, index)?
+                    deferred.record_store(plan, self.collection, &header.id, index)?;
                 }
                 None => index(plan)?,
             }

@@ -20,7 +20,7 @@ impl<'a> MarkedField<'a> {
         let mut places = vec![(&input.attrs, None)];
         match &input.data {
             Data::Struct(data) => {
-                places.extend(data.fields.iter().map(|field| (&field.attrs, Some(field))))
+                places.extend(data.fields.iter().map(|field| (&field.attrs, Some(field))));
             }
             Data::Enum(data) => {
                 for variant in &data.variants {
