@@ -9,8 +9,6 @@ use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use sha2::{Digest, Sha256};
-
 use crate::document::{DocumentId, Header, OwnedDocument, Revision};
 use crate::schema::CollectionName;
 use crate::transaction::reads::{QueryRead, Read, ReadResult, ReadSet};
@@ -109,7 +107,7 @@ impl Workspace {
         let part = self.collection(collection);
         match read {
             Read::Documents(ids) => part.record_documents(ids, result.documents),
-            Read::Query(query) => part.record_query(*query, &result.output),
+            Read::Query(query) => part.record_query(*query, result.digest),
             Read::NewIds(_) => {}
         }
         for part in self.collections.values_mut() {
@@ -194,10 +192,8 @@ impl CollectionWorkspace {
         }
     }
 
-    fn record_query(&mut self, query: QueryRead, output: &[u8]) {
+    fn record_query(&mut self, query: QueryRead, digest: [u8; 32]) {
         self.unsent.clear();
-        Arc::make_mut(&mut self.reads)
-            .queries
-            .push((query, Sha256::digest(output).into()));
+        Arc::make_mut(&mut self.reads).queries.push((query, digest));
     }
 }

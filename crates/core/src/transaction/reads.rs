@@ -81,6 +81,8 @@ pub struct ReadResult {
     pub documents: Vec<OwnedDocument>,
     /// The [`Output`] of the query, in Pot.
     pub output: Bytes,
+    /// The digest of that output.
+    pub digest: [u8; 32],
     /// The reserved ids.
     pub ids: Vec<DocumentId>,
 }

@@ -5,9 +5,9 @@
 
 mod collection;
 mod constraints;
+mod contents;
 mod eviction;
 mod head_query;
-mod indexable;
 mod integrity;
 mod modify;
 mod pending;

@@ -183,14 +183,14 @@ fn update(
     let contents = user_code::call("the update", || {
         updater.apply_to(&collection.name, document)
     })?;
+    writes
+        .writer
+        .check_contents(&collection.name, Some(id), &contents)?;
     check_natural_id(
         &collection.name,
         id,
-        collection.natural_id(None, &contents).as_deref(),
+        collection.natural_id(Some(id), &contents).as_deref(),
     )?;
-    writes
-        .writer
-        .check_indexable(&collection.name, Some(id), &contents)?;
     writes.modified_bytes += contents.len().saturating_sub(document.contents.len());
     let result = planner.replace(
         plan,

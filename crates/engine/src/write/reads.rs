@@ -22,7 +22,7 @@ use crate::find::{Overlay, Prepared};
 use crate::limits::Budget;
 use crate::sync::WaitPolicy;
 use crate::views::Expired;
-use crate::{Error, Result};
+use crate::{Error, Result, varint};
 
 /// The changes in the log that are worth reading to save the validation of one document, and of one query.
 const CHANGES_PER_DOCUMENT: usize = 2;
@@ -123,12 +123,15 @@ impl<'a> Validator<'a> {
                 }
                 let mut result = read_by_id(writer, plan, collection, read)?;
                 if let Some((query, output)) = &mut query {
-                    result.output = query
-                        .run(plan, &own, &mut 0, |prepared, overlay| {
-                            execute(writer, prepared, output, overlay)
-                        })?
-                        .clone()
-                        .into();
+                    let (digest, encoded) =
+                        query.run(plan, &own, &mut 0, |prepared, overlay| {
+                            let mut encoded = Vec::new();
+                            Ok((
+                                execute(writer, prepared, output, overlay, Some(&mut encoded))?,
+                                encoded,
+                            ))
+                        })?;
+                    (result.digest, result.output) = (*digest, encoded.clone().into());
                 }
                 Ok(Some(result))
             })??;
@@ -213,7 +216,7 @@ impl Part<'_> {
         for (query, (read, seen)) in self.queries.iter_mut().zip(&self.reads.queries) {
             own.extend(read.writes.iter().cloned());
             let digest = query.run(plan, &own, rows_read, |prepared, overlay| {
-                Ok(Revision::new(&execute(writer, prepared, &read.output, overlay)?).sha256)
+                execute(writer, prepared, &read.output, overlay, None)
             })?;
             if digest != seen {
                 return Err(conflict(&writer.context, collection));
@@ -335,19 +338,30 @@ fn prepare<'a, T>(
     HeadQuery::new(writer, collection, &read.query, aggregation)
 }
 
+/// Executes a query, and returns the digest of its result. Rows count by their headers: a selected hash map has no stable encoding.
 fn execute(
     writer: &Writer,
     prepared: &mut Prepared,
     output: &Output,
     overlay: &Overlay,
-) -> Result<Vec<u8>> {
-    Ok(match output {
-        Output::Rows(projection) => serialization::to_vec(&prepared.rows(
-            &writer.context,
-            projection,
-            overlay,
-            Budget::RESPONSE,
-        )?)?,
-        Output::Groups(_) => serialization::to_vec(&prepared.groups(&writer.context, overlay)?)?,
-    })
+    encoded: Option<&mut Vec<u8>>,
+) -> Result<[u8; 32]> {
+    let mut digested = Vec::new();
+    if let Output::Rows(projection) = output {
+        let page = prepared.rows(&writer.context, projection, overlay, Budget::RESPONSE)?;
+        for row in &page.documents {
+            varint::push_bytes(&row.header.id, &mut digested);
+            digested.extend(row.header.revision.id.to_le_bytes());
+            digested.extend(row.header.revision.sha256);
+        }
+        if let Some(encoded) = encoded {
+            *encoded = serialization::to_vec(&page)?;
+        }
+    } else {
+        digested = serialization::to_vec(&prepared.groups(&writer.context, overlay)?)?;
+        if let Some(encoded) = encoded {
+            encoded.clone_from(&digested);
+        }
+    }
+    Ok(Revision::new(&digested).sha256)
 }

@@ -1,9 +1,8 @@
-//! The validation of documents that untrusted clients write: they must deserialize as the collection's type, and be
-//! indexable. One bad document would make lists and views fail for every user.
+//! The validation of documents that untrusted clients write, before their transaction is planned.
 
+use bonsaidb_core::Result;
 use bonsaidb_core::transaction::{Command, Operation};
-use bonsaidb_core::{Error, Result};
-use bonsaidb_engine::{Engine, user_code};
+use bonsaidb_engine::Engine;
 
 /// Fails unless the document of an operation decodes, and can be indexed.
 pub(super) fn validate(
@@ -24,12 +23,5 @@ pub(super) fn validate(
         | Command::Delete { .. }
         | Command::Check { .. } => return Ok(()),
     };
-    let checked = user_code::call("deserialization", || {
-        engine.schematic.check_document(collection, id, contents)
-    });
-    checked.map_err(|error| Error::InvalidDocument {
-        collection: collection.clone(),
-        reason: error.to_string(),
-    })?;
-    engine.writer.check_indexable(collection, id, contents)
+    engine.writer.check_contents(collection, id, contents)
 }

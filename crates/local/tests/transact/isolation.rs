@@ -170,3 +170,20 @@ fn concurrent_closures_keep_a_quota() -> Result<()> {
     assert_eq!(balances(db).len(), 80);
     Ok(())
 }
+
+#[test]
+fn the_order_of_a_hash_map_is_no_conflict() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[]);
+    Offer {
+        fees: (0..20).zip(0..).collect(),
+        ..Offer::default()
+    }
+    .push_into(db)?;
+    db.transact(|tx| {
+        assert_eq!(tx.attempt(), 1);
+        Offer::find(tx).select(|o| (o.rate, o.fees)).first()?;
+        Offer::default().push_into(db)?;
+        tx.push(account(0, 0))
+    })?;
+    Ok(())
+}

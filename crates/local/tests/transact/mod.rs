@@ -40,8 +40,24 @@ struct Card {
     account: Ref<Account>,
 }
 
+#[derive(Debug, Default, Serialize, Deserialize, Collection)]
+#[collection(name = "offers")]
+struct Offer {
+    #[serde(deserialize_with = "percent")]
+    rate: u8,
+    fees: std::collections::HashMap<u8, u8>,
+    #[expires]
+    until: Option<std::time::SystemTime>,
+}
+
+fn percent<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
+    Some(u8::deserialize(deserializer)?)
+        .filter(|rate| *rate <= 100)
+        .ok_or_else(|| serde::de::Error::custom("more than 100"))
+}
+
 #[derive(Debug, Schema)]
-#[schema(name = "bank", collections = [Account, Card])]
+#[schema(name = "bank", collections = [Account, Card, Offer])]
 struct Bank;
 
 struct Fixture {

@@ -218,3 +218,43 @@ fn shards_allow_only_batches_and_single_documents() -> Result<()> {
     assert_eq!(balances(db), [1, 2, 3]);
     Ok(())
 }
+
+#[test]
+fn an_update_must_leave_a_document_that_decodes() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[]);
+    Offer::default().push_into(db)?;
+    assert!(Offer::find(db).update(|o| o.rate.increment(101)).is_err());
+    assert_eq!(
+        Offer::update_fields(&1, db, |o| o.rate.increment(100))?
+            .contents
+            .rate,
+        100
+    );
+    Ok(())
+}
+
+#[test]
+fn an_expired_document_is_absent() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[]);
+    Offer {
+        until: Some(std::time::UNIX_EPOCH),
+        ..Offer::default()
+    }
+    .push_into(db)?;
+    assert_eq!(Offer::find(db).update(|o| o.rate.set(1))?, 0);
+    assert!(matches!(
+        Offer::update_fields(&1, db, |o| o.rate.set(1)),
+        Err(Error::DocumentNotFound(..))
+    ));
+    db.transact(|tx| tx.insert(&1, Offer::default()))?;
+    Ok(())
+}
+
+#[test]
+fn the_scan_budget_applies() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[0; 9]);
+    let all = Account::find(db).filter(|a| a.balance.eq(0)).scan_budget(5);
+    assert!(matches!(all.delete(), Err(Error::LimitExceeded(_))));
+    assert_eq!(balances(db).len(), 9);
+    Ok(())
+}

@@ -1,4 +1,5 @@
-//! The check that the keys of a long document fit into its lazy views. One key that is too long makes a view incomplete for all users.
+//! The validation of contents that come from a session or a field update: they must deserialize as the collection's type, and be
+//! indexable. One bad document would make lists and views fail for every user.
 
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
 use bonsaidb_core::schema::CollectionName;
@@ -11,21 +12,25 @@ use crate::{user_code, views};
 const LONG_BYTES: usize = 64 << 10;
 
 impl Writer {
-    /// Fails with [`Error::InvalidDocument`] if a lazy view could not hold a key of the document.
-    pub fn check_indexable(
+    /// Fails with [`Error::InvalidDocument`] if the contents do not decode, or a lazy view could not hold one of their keys.
+    pub fn check_contents(
         &self,
         collection: &CollectionName,
         id: Option<&DocumentId>,
         contents: &[u8],
     ) -> Result<()> {
-        if contents.len() < LONG_BYTES {
-            return Ok(());
-        }
         let invalid = |reason| Error::InvalidDocument {
             collection: collection.clone(),
             reason,
         };
         let schematic = &self.context.schematic;
+        user_code::call("deserialization", || {
+            schematic.check_document(collection, id, contents)
+        })
+        .map_err(|error| invalid(error.to_string()))?;
+        if contents.len() < LONG_BYTES {
+            return Ok(());
+        }
         let first = || schematic.next_id_for_collection(collection, None);
         let id = id
             .cloned()
