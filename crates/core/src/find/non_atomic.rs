@@ -60,6 +60,7 @@ impl<Cn: AsyncConnection, C: 'static> AsyncNonAtomic<'_, Cn, C> {
 ///
 /// Those of the query, of the update and of a commit.
 #[twin(optional)]
+#[allow(clippy::needless_pass_by_value)] // like `Modification::new`
 pub async fn modify_in_batches_async(
     connection: &impl AsyncConnection,
     mut query: Query,
@@ -108,7 +109,7 @@ async fn commit_async(
             .await
         {
             Err(Error::LimitExceeded(_)) if ids.len() > 1 => {
-                parts.extend([ids.split_off(ids.len() / 2), ids])
+                parts.extend([ids.split_off(ids.len() / 2), ids]);
             }
             modified => count += modified?.count,
         }

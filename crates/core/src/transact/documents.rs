@@ -16,6 +16,7 @@ use crate::schema::{CollectionName, SerializedCollection};
 use crate::{Error, Result};
 
 #[twin(optional)]
+#[allow(clippy::needless_pass_by_value)] // Contents move into the database, as with `push_into`.
 impl AsyncTx<'_> {
     /// Reads a document. The commit validates its revision, or its absence.
     ///

@@ -38,7 +38,7 @@ fn racing() -> Result<Database> {
     HOOK.set(Some(Box::new(move || {
         drop(threads(1, |_| {
             Job { state: 0 }.insert_into(&2, &other).unwrap()
-        }))
+        }));
     })));
     Ok(db)
 }

@@ -77,7 +77,7 @@ fn failures_and_reads_commit_nothing() -> Result<()> {
 }
 
 #[test]
-fn retries_are_bounded() -> Result<()> {
+fn retries_are_bounded() {
     let Fixture { db, .. } = &bank(&[0]);
     let result = db.transact(|tx| {
         tx.get_mut::<Account>(&1)?.balance = -1;
@@ -88,7 +88,6 @@ fn retries_are_bounded() -> Result<()> {
         Err(Error::TransactionConflict { attempts: 64, .. })
     ));
     assert_eq!(balances(db), [64]);
-    Ok(())
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn with_token(db: &Database, slot: u16) -> Database {
 }
 
 #[test]
-fn all_forms_of_an_increment_share_a_sync() -> Result<()> {
+fn all_forms_of_an_increment_share_a_sync() {
     let Fixture { db, disk, .. } = &bank(&[0]);
     let increment = |number| match number % 4 {
         0 => deposit(db, 1, 1).map(drop),
@@ -72,11 +72,10 @@ fn all_forms_of_an_increment_share_a_sync() -> Result<()> {
         assert_eq!(balances(db), [0]);
     });
     assert_eq!(balances(db), [32]);
-    Ok(())
 }
 
 #[test]
-fn a_filter_sees_queued_writes() -> Result<()> {
+fn a_filter_sees_queued_writes() {
     let Fixture { db, disk, .. } = &bank(&[1, 1, 0]);
     thread::scope(|scope| {
         let _held = disk.hold_syncs();
@@ -92,11 +91,10 @@ fn a_filter_sees_queued_writes() -> Result<()> {
         await_queued(db, 2, 9);
     });
     assert_eq!(balances(db), [0, 9, 9]);
-    Ok(())
 }
 
 #[test]
-fn no_result_depends_on_a_write_that_is_rolled_back() -> Result<()> {
+fn no_result_depends_on_a_write_that_is_rolled_back() {
     let Fixture { db, disk, .. } = &bank(&[0]);
     let (seen, balance) = mpsc::channel();
     thread::scope(|scope| {
@@ -132,7 +130,6 @@ fn no_result_depends_on_a_write_that_is_rolled_back() -> Result<()> {
             "{result:?}"
         );
     });
-    Ok(())
 }
 
 #[test]

@@ -131,7 +131,7 @@ fn a_reader_does_not_conflict_with_later_writes() -> Result<()> {
 }
 
 #[test]
-fn a_concurrent_bank_keeps_its_total() -> Result<()> {
+fn a_concurrent_bank_keeps_its_total() {
     let Fixture { db, .. } = &bank(&[100; 8]);
     threads(8, |seed| {
         let mut random = Random::new(seed);
@@ -150,11 +150,10 @@ fn a_concurrent_bank_keeps_its_total() -> Result<()> {
         }
     });
     assert_eq!(balances(db).iter().sum::<i64>(), 800);
-    Ok(())
 }
 
 #[test]
-fn concurrent_closures_keep_a_quota() -> Result<()> {
+fn concurrent_closures_keep_a_quota() {
     let Fixture { db, .. } = &bank(&[]);
     threads(8, |_| {
         for branch in 0..40 {
@@ -168,7 +167,6 @@ fn concurrent_closures_keep_a_quota() -> Result<()> {
         }
     });
     assert_eq!(balances(db).len(), 80);
-    Ok(())
 }
 
 #[test]

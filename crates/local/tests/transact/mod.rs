@@ -135,12 +135,14 @@ fn transfer(db: &Database, a: u64, b: u64, n: i64) -> Result<()> {
 fn threads<T: Send>(count: u64, work: impl Fn(u64) -> T + Sync) -> Vec<T> {
     let (work, start) = (&work, &std::sync::Barrier::new(count.try_into().unwrap()));
     std::thread::scope(|scope| {
-        let threads = Vec::from_iter((0..count).map(|number| {
-            scope.spawn(move || {
-                start.wait();
-                work(number)
+        let threads = (0..count)
+            .map(|number| {
+                scope.spawn(move || {
+                    start.wait();
+                    work(number)
+                })
             })
-        }));
+            .collect::<Vec<_>>();
         threads
             .into_iter()
             .map(|thread| thread.join().unwrap())

@@ -100,7 +100,7 @@ fn a_dry_run_and_a_malformed_operation_change_nothing() -> Result<()> {
 }
 
 #[test]
-fn each_job_goes_to_one_worker() -> Result<()> {
+fn each_job_goes_to_one_worker() {
     let Fixture { db, .. } = &bank(&[0; 300]);
     let next = || {
         Account::find(db)
@@ -120,11 +120,10 @@ fn each_job_goes_to_one_worker() -> Result<()> {
     });
     assert_eq!(taken.iter().sum::<usize>(), 300);
     assert_eq!(balances(db), [1; 300]);
-    Ok(())
 }
 
 #[test]
-fn a_large_update_makes_progress_among_small_ones() -> Result<()> {
+fn a_large_update_makes_progress_among_small_ones() {
     let Fixture { db, .. } = &bank(&[0; 1_000]);
     let is_done = AtomicBool::new(false);
     let deposits = threads(4, |number| {
@@ -145,7 +144,6 @@ fn a_large_update_makes_progress_among_small_ones() -> Result<()> {
         balances(db).iter().sum::<i64>().cast_unsigned(),
         deposits.iter().sum::<u64>()
     );
-    Ok(())
 }
 
 #[test]
@@ -180,7 +178,7 @@ fn what_does_not_fit_into_memory_needs_batches() -> Result<()> {
 
 #[test]
 fn batches_change_each_document_once_though_it_moves_in_the_index() -> Result<()> {
-    let Fixture { db, .. } = &bank(&[0; 2_500]);
+    let Fixture { db, .. } = &bank(&vec![0; 2_500]);
     let by_branch = Account::find(db).order_by(|a| a.branch.asc());
     assert_eq!(
         by_branch
@@ -188,7 +186,7 @@ fn batches_change_each_document_once_though_it_moves_in_the_index() -> Result<()
             .update(|a| a.branch.increment(1) & a.balance.increment(1))?,
         2_500
     );
-    assert_eq!(balances(db), [1; 2_500]);
+    assert_eq!(balances(db), vec![1; 2_500]);
     Ok(())
 }
 
@@ -251,10 +249,9 @@ fn an_expired_document_is_absent() -> Result<()> {
 }
 
 #[test]
-fn the_scan_budget_applies() -> Result<()> {
+fn the_scan_budget_applies() {
     let Fixture { db, .. } = &bank(&[0; 9]);
     let all = Account::find(db).filter(|a| a.balance.eq(0)).scan_budget(5);
     assert!(matches!(all.delete(), Err(Error::LimitExceeded(_))));
     assert_eq!(balances(db).len(), 9);
-    Ok(())
 }

@@ -48,11 +48,10 @@ fn each_call_needs_exactly_its_actions() -> Result<()> {
         }),
     ];
     for (actions, call) in calls {
-        let all = Vec::from_iter(
-            actions
-                .iter()
-                .map(|action| allow(Statement::for_any(), *action)),
-        );
+        let all = actions
+            .iter()
+            .map(|action| allow(Statement::for_any(), *action))
+            .collect::<Vec<_>>();
         for missing in 0..all.len() {
             let mut others = all.clone();
             drop(others.remove(missing));
@@ -67,7 +66,7 @@ fn each_call_needs_exactly_its_actions() -> Result<()> {
 }
 
 #[test]
-fn a_filter_needs_the_action_on_all_documents() -> Result<()> {
+fn a_filter_needs_the_action_on_all_documents() {
     let Fixture { db, .. } = &bank(&[0, 0]);
     let id = DocumentId::from_u64(1);
     let first = Statement::for_resource(
@@ -82,5 +81,4 @@ fn a_filter_needs_the_action_on_all_documents() -> Result<()> {
         Err(Error::PermissionDenied(_))
     ));
     assert_eq!(balances(db), [0, 0]);
-    Ok(())
 }

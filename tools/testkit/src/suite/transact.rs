@@ -116,7 +116,7 @@ mod behaviours_async {
             .await
             .concat();
         ids.sort_unstable();
-        assert_eq!(ids, Vec::from_iter(1..=30));
+        assert_eq!(ids, (1..=30).collect::<Vec<_>>());
     }
 
     pub async fn modifications_obey_order_and_limit<F: AsyncFixture>(fixture: &F) {
