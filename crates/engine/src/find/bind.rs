@@ -14,7 +14,7 @@ use super::order::{SortField, SortOrder, SortPosition};
 pub(super) struct BoundQuery {
     pub query: Query,
     pub evaluator: Evaluator,
-    predicate: Predicate,
+    pub predicate: Predicate,
     pub order: SortOrder,
     pub after: Option<SortPosition>,
     pub aggregation: Option<BoundAggregation>,

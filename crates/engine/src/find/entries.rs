@@ -186,6 +186,15 @@ impl Run {
         let Some(mut range) = self.ranges.pop_front().filter(|_| table.id != ABSENT) else {
             return Ok(0);
         };
+        if let Some(view) = &table.view
+            && execution.plan.paths[self.path].is_lookup()
+        {
+            let Some(value) = table.snapshot.get(table.id, &range.start)? else {
+                return Ok(0);
+            };
+            let id = view.split_entry(&range.start, &value, &mut decoder.view_key)?;
+            return decoder.push(execution, self.path, id, queue).map(|()| 1);
+        }
         let (is_backward, reverses) = (
             order.is_backward != self.is_in_ties,
             order.reverses_ties && !self.is_in_ties,

@@ -58,7 +58,7 @@ impl Matches {
     /// Runs the sorts of the plan, and passes the rows that the query skips. The caller will extract the `wanted` parts.
     pub fn open(execution: &Execution<'_>, wanted: Wanted<'_>) -> Result<Self> {
         let (plan, query) = (execution.plan, &execution.bound.query);
-        let mut reader = RowReader::new(execution)?;
+        let mut reader = RowReader::new(execution);
         let source = if plan.primary().is_some() && !execution.has_unindexed() {
             Source::Table(Run::new(execution, 0, 0).ranges)
         } else {
@@ -107,15 +107,15 @@ impl Matches {
     }
 
     /// Returns the matches in the ranges of ids that this thread takes from a queue.
-    pub fn sharing(execution: &Execution<'_>, queue: RangeQueue) -> Result<Self> {
-        Ok(Self {
+    pub fn sharing(execution: &Execution<'_>, queue: RangeQueue) -> Self {
+        Self {
             queue: Some(queue),
             ..Self::new(
                 execution,
-                RowReader::new(execution)?,
+                RowReader::new(execution),
                 Source::Table(VecDeque::new()),
             )
-        })
+        }
     }
 
     /// Removes the unread ranges of ids, if the plan reads the table.
@@ -197,13 +197,13 @@ impl Matches {
                 wanted,
                 needed.unwrap_or(u64::MAX),
                 &mut |id, row| {
-                    if sorter.excludes(&row.sort_key) {
-                        return Ok(continue_if(
-                            presorted == 0
-                                || !sorter.excludes(order.prefix(&row.sort_key, presorted)),
-                        ));
+                    sorter.push(&row.sort_key, id)?;
+                    if presorted == 0 {
+                        row.cutoff.clone_from(&sorter.cutoff);
                     }
-                    sorter.push(&row.sort_key, id).map(ControlFlow::Continue)
+                    Ok(continue_if(
+                        !sorter.excludes(order.prefix(&row.sort_key, presorted)),
+                    ))
                 },
             )?;
             Ok(sorter)
@@ -212,7 +212,7 @@ impl Matches {
         if !self.has_keys || self.reader.may_reject(execution) {
             self.reader.covered = None;
         }
-        self.has_keys = true;
+        (self.has_keys, self.reader.extracted.cutoff) = (true, None);
         self.continue_with(sorter)
     }
 

@@ -51,8 +51,8 @@ pub(super) fn consume<T: Send>(
     }));
     let parts = Mutex::new(Vec::new());
     run_on(threads, &|| {
-        let part = Matches::sharing(execution, Arc::clone(&queue))
-            .and_then(|mut own| Ok((consumer(&mut own)?, own.reader.counters.documents)));
+        let mut own = Matches::sharing(execution, Arc::clone(&queue));
+        let part = consumer(&mut own).map(|part| (part, own.reader.counters.documents));
         // After an error, this stops the other threads.
         lock(&queue).clear();
         lock(&parts).push(part);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::connection::DamagedDocument;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
-use bonsaidb_core::evaluate::{Column, Contents, Evaluator};
+use bonsaidb_core::evaluate::{Column, Contents, Evaluator, Row};
 use bonsaidb_core::find::SortMethod;
 use bonsaidb_core::serialization::Value;
 use bonsaidb_core::{self as core, display};
@@ -48,6 +48,8 @@ pub(super) struct Wanted<'a> {
 #[derive(Default)]
 pub(super) struct Extracted {
     pub sort_key: Vec<u8>,
+    /// The sort key from which on the caller needs no documents.
+    pub cutoff: Option<Vec<u8>>,
     pub keys: Vec<Vec<u8>>,
     pub values: Vec<Value>,
     pub document: Option<OwnedDocument>,
@@ -62,7 +64,8 @@ pub(super) enum Stored<'a> {
 
 pub(super) struct RowReader {
     evaluator: Evaluator,
-    names: Arc<Dictionary>,
+    /// Loaded for the first document that is evaluated.
+    names: Option<Arc<Dictionary>>,
     /// The contents of a compressed or long document.
     buffer: Vec<u8>,
     /// The conjuncts that need no test. `None` after a sort, whose documents have matched and were counted.
@@ -116,21 +119,56 @@ impl Wanted<'_> {
     }
 }
 
+impl Extracted {
+    /// Returns false if the row lies before the page token or beyond the cutoff. It stays out of the loop over rejected rows.
+    #[inline(never)]
+    fn fill(
+        &mut self,
+        execution: &Execution<'_>,
+        id: &[u8],
+        row: &mut Row<'_>,
+        wanted: &Wanted<'_>,
+    ) -> core::Result<bool> {
+        if wanted.sort_key {
+            let (order, key) = (&execution.bound.order, &mut self.sort_key);
+            key.clear();
+            for field in &order.fields {
+                field.append_row(row, key)?;
+            }
+            if self.cutoff.as_ref().is_some_and(|cutoff| *key >= *cutoff) {
+                return Ok(false);
+            }
+            order.append_id(id, key);
+            if !execution.is_after_token(key) {
+                return Ok(false);
+            }
+        }
+        if self.keys.len() != wanted.keys.len() {
+            self.keys.resize_with(wanted.keys.len(), Vec::new);
+        }
+        for (column, key) in wanted.keys.iter().zip(&mut self.keys) {
+            key.clear();
+            row.key(column, key)?;
+        }
+        self.values.clear();
+        for column in wanted.values {
+            self.values.push(row.value(column)?);
+        }
+        Ok(true)
+    }
+}
+
 impl RowReader {
-    pub fn new(execution: &Execution<'_>) -> Result<Self> {
-        Ok(Self {
+    pub fn new(execution: &Execution<'_>) -> Self {
+        Self {
             evaluator: execution.bound.evaluator.clone(),
-            names: execution
-                .collection
-                .packing
-                .names
-                .covering(&execution.sources.documents)?,
+            names: None,
             buffer: Vec::new(),
             covered: Some(execution.plan.covered),
             extracted: Extracted::default(),
             counters: Counters::default(),
             skipped: Vec::new(),
-        })
+        }
     }
 
     /// Whether [`read`](Self::read) may reject a document.
@@ -142,8 +180,9 @@ impl RowReader {
 
     #[inline]
     fn has_residual(&self, execution: &Execution<'_>) -> bool {
+        let count = execution.bound.conjuncts().len();
         self.covered
-            .is_some_and(|covered| uncovered(execution.bound, covered).next().is_some())
+            .is_some_and(|covered| (covered.trailing_ones() as usize) < count)
     }
 
     /// Returns whether a document is part of the result, and if so extracts its parts.
@@ -167,12 +206,23 @@ impl RowReader {
                 return Ok(false);
             }
         }
-        match stored {
-            Ok(stored) => self
-                .extract(execution, id, stored, wanted)
-                .or_else(|error| self.skip(execution, id, error)),
-            Err(error) => self.skip(execution, id, error.into()),
+        let stored = match stored {
+            Ok(stored) => stored,
+            Err(error) => return self.skip(execution, id, error.into()),
+        };
+        if self.has_residual(execution) || wanted.needs_fields() {
+            match self.evaluate(execution, id, stored, wanted) {
+                Ok(true) => {}
+                Ok(false) => return Ok(false),
+                Err(error) => return self.skip(execution, id, error),
+            }
         }
+        if let Some(with_contents) = wanted.document
+            && let Err(error) = self.copy(execution, id, stored, with_contents)
+        {
+            return self.skip(execution, id, error);
+        }
+        Ok(true)
     }
 
     #[inline]
@@ -193,31 +243,24 @@ impl RowReader {
         Ok(())
     }
 
-    #[inline]
-    fn extract(
+    #[inline(never)]
+    fn copy(
         &mut self,
         execution: &Execution<'_>,
         id: &[u8],
         stored: Stored<'_>,
-        wanted: &Wanted<'_>,
-    ) -> Result<bool> {
-        if (wanted.needs_fields() || self.has_residual(execution))
-            && !self.evaluate(execution, id, stored, wanted)?
-        {
-            return Ok(false);
+        with_contents: bool,
+    ) -> Result<()> {
+        let document = document(execution, id, stored, with_contents)?;
+        if with_contents && execution.bound.query.skip_unreadable && self.covered.is_some() {
+            // Otherwise a document that the caller cannot decode would count towards the limit.
+            let (schematic, name) = (&execution.context.schematic, &execution.collection.name);
+            user_code::call(Label(execution, id), || {
+                schematic.check_document(name, Some(&document.header.id), &document.contents)
+            })?;
         }
-        if let Some(with_contents) = wanted.document {
-            let document = document(execution, id, stored, with_contents)?;
-            if with_contents && execution.bound.query.skip_unreadable && self.covered.is_some() {
-                // Otherwise a document that the caller cannot decode would count towards the limit.
-                let (schematic, name) = (&execution.context.schematic, &execution.collection.name);
-                user_code::call(Label(execution, id), || {
-                    schematic.check_document(name, Some(&document.header.id), &document.contents)
-                })?;
-            }
-            self.extracted.document = Some(document);
-        }
-        Ok(true)
+        self.extracted.document = Some(document);
+        Ok(())
     }
 
     #[inline]
@@ -229,11 +272,21 @@ impl RowReader {
         wanted: &Wanted<'_>,
     ) -> Result<bool> {
         let (bound, extracted) = (execution.bound, &mut self.extracted);
+        let names = match &mut self.names {
+            Some(names) => names,
+            none => none.insert(
+                execution
+                    .collection
+                    .packing
+                    .names
+                    .covering(&execution.sources.documents)?,
+            ),
+        };
         let contents = match stored {
             Stored::Row(row) => packed::contents(
                 &execution.sources.documents,
                 &execution.collection.packing,
-                &self.names,
+                names,
                 (id, row),
                 &mut self.buffer,
             )?,
@@ -241,35 +294,20 @@ impl RowReader {
         };
         user_code::call(Label(execution, id), || {
             let mut row = self.evaluator.row(id, contents);
-            if let Some(covered) = self.covered {
-                for conjunct in uncovered(bound, covered) {
-                    if !row.matches(conjunct)? {
-                        return Ok(false);
+            match self.covered {
+                Some(0) if !bound.conjuncts().is_empty() && !row.matches(&bound.predicate)? => {
+                    return Ok(false);
+                }
+                Some(0) | None => {}
+                Some(covered) => {
+                    for conjunct in uncovered(bound, covered) {
+                        if !row.matches(conjunct)? {
+                            return Ok(false);
+                        }
                     }
                 }
             }
-            if wanted.sort_key {
-                extracted.sort_key.clear();
-                for field in &bound.order.fields {
-                    field.append_row(&mut row, &mut extracted.sort_key)?;
-                }
-                bound.order.append_id(id, &mut extracted.sort_key);
-                if !execution.is_after_token(&extracted.sort_key) {
-                    return Ok(false);
-                }
-            }
-            if !wanted.keys.is_empty() {
-                extracted.keys.resize_with(wanted.keys.len(), Vec::new);
-            }
-            for (column, key) in wanted.keys.iter().zip(&mut extracted.keys) {
-                key.clear();
-                row.key(column, key)?;
-            }
-            extracted.values.clear();
-            for column in wanted.values {
-                extracted.values.push(row.value(column)?);
-            }
-            Ok::<_, core::Error>(true)
+            extracted.fill(execution, id, &mut row, wanted)
         })
     }
 

@@ -28,7 +28,7 @@ pub(super) struct Sorter<'a> {
     memory: Reservation,
     limit: usize,
     /// The key from which on no record is within the limit.
-    cutoff: Option<Vec<u8>>,
+    pub cutoff: Option<Vec<u8>>,
     spill: Option<Spill>,
 }
 

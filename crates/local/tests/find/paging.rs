@@ -241,7 +241,7 @@ fn a_union_of_lazy_indexes_sees_one_snapshot() {
                 assert_eq!(ids(&query.documents().unwrap()), [0, 1, 2, 3, 4, 5, 6]);
             }
         });
-        (0..)
+        (0..u64::MAX)
             .take_while(|_| !reader.is_finished())
             .for_each(|step| write(step % 7, step % 2 == 0));
     });

@@ -1,7 +1,7 @@
 //! A B+ tree cursor over a key range, in either direction. It reads no page outside the range, and can skip a damaged
 //! one.
 
-use std::ops::{Bound, Range};
+use std::ops::{Bound, ControlFlow, Range};
 use std::sync::Arc;
 
 use super::Tree;
@@ -278,6 +278,31 @@ impl<'t> Cursor<'t> {
             }) => self.group.key(*current),
             _ => &self.key,
         }
+    }
+
+    /// Advances through the rest of the current leaf, and calls `visitor` with each key and value until it breaks. This saves long
+    /// scans the dispatch for each row.
+    #[inline]
+    pub fn visit_leaf(
+        &mut self,
+        mut visitor: impl FnMut(&[u8], Option<&[u8]>) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        if let Some(Level {
+            node: Node::Leaf(page),
+            rest,
+            current,
+            ..
+        }) = self.path.last_mut()
+        {
+            let leaf = Leaf::new(page);
+            while let Some(next) = self.direction.next(rest) {
+                *current = next;
+                self.key.truncate(leaf.prefix.len());
+                self.key.extend_from_slice(leaf.suffix(next));
+                visitor(&self.key, leaf.checked_value(next, &self.key))?;
+            }
+        }
+        ControlFlow::Continue(())
     }
 
     /// Returns the value of the current row, or `None` if it is damaged.

@@ -1,7 +1,7 @@
 //! The on-disk input of the merging iterator: a range scan of the B+ tree file, which can report damaged pages and
 //! continue.
 
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 
 use super::Version;
 use crate::btree::Cursor;
@@ -48,6 +48,20 @@ pub(crate) enum ScanItem<'r> {
 }
 
 impl<'r> ScanItem<'r> {
+    /// A damaged row has no value.
+    #[inline]
+    fn of_row(row_key: &'r [u8], sort_key: &'r [u8], value: Option<&'r [u8]>) -> Self {
+        if let Some(value) = value {
+            return Self::Intact(sort_key, value);
+        }
+        let (table, key) = split_row_key(row_key).unwrap_or((TableId::META, &[]));
+        Self::Damaged {
+            table,
+            key,
+            sort_key,
+        }
+    }
+
     /// Returns the key that orders this item.
     pub(crate) fn sort_key(self) -> &'r [u8] {
         match self {
@@ -124,14 +138,25 @@ impl<'a> FileRange<'a> {
             return Some(ScanItem::LostPage(lost));
         }
         let (cursor, (sort_key, _)) = (self.cursor.as_ref()?, self.sort_key()?);
-        if let Some(value) = cursor.value() {
-            return Some(ScanItem::Intact(sort_key, value));
-        }
-        let (table, key) = split_row_key(cursor.key()).unwrap_or((TableId::META, &[]));
-        Some(ScanItem::Damaged {
-            table,
-            key,
-            sort_key,
+        Some(ScanItem::of_row(cursor.key(), sort_key, cursor.value()))
+    }
+
+    /// Visits the rows after the current one that are in its leaf.
+    #[inline]
+    pub(crate) fn visit_leaf(
+        &mut self,
+        visitor: &mut dyn FnMut(ScanItem<'_>) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        let (Some(cursor), None) = (&mut self.cursor, &self.lost) else {
+            return ControlFlow::Continue(());
+        };
+        let start = if self.table.is_some() { TABLE_BYTES } else { 0 };
+        cursor.visit_leaf(|key, value| {
+            visitor(ScanItem::of_row(
+                key,
+                key.get(start..).unwrap_or_default(),
+                value,
+            ))
         })
     }
 

@@ -123,8 +123,9 @@ impl<'a> Merge<'a> {
             self.is_peeked = false;
             match self.stored.row().map(&mut visitor) {
                 None => return Ok(ControlFlow::Continue(())),
-                Some(ControlFlow::Break(())) => return Ok(ControlFlow::Break(())),
-                Some(ControlFlow::Continue(())) => {}
+                Some(ControlFlow::Continue(()))
+                    if self.stored.visit_leaf(visitor).is_continue() => {}
+                Some(_) => return Ok(ControlFlow::Break(())),
             }
         }
     }
