@@ -74,28 +74,27 @@ pub enum ReductionKind {
 impl IndexDefinition {
     /// Returns the half-open range of the index keys whose first columns have the field keys `leading`, and whose next
     /// column, if there is one, lies within `next`. The bounds need not be valid keys. Returns `None` for an empty range.
+    /// If all columns are leading, the range starts exactly at their key.
     #[must_use]
     pub fn key_range(
         &self,
         leading: &[&[u8]],
         next: (Bound<&[u8]>, Bound<&[u8]>),
     ) -> Option<Range<Vec<u8>>> {
-        let (leading, next) = match leading {
-            [before @ .., last] if leading.len() == self.columns.len() => {
-                (before, (Bound::Included(*last), Bound::Included(*last)))
-            }
-            _ => (leading, next),
-        };
-        let column = self.columns.get(leading.len())?;
-        let range = column.stored_range(ByteRange::new(next));
-        if self.columns.len() == 1 {
-            return range.finish();
-        }
-        let mut prefix = Vec::new();
+        let (mut prefix, is_composite) = (Vec::new(), self.columns.len() > 1);
         for (column, field) in self.columns.iter().zip(leading) {
-            append_field(&mut prefix, &column.stored(field)?, column.length);
+            match column.stored(field)? {
+                stored if is_composite => append_field(&mut prefix, &stored, column.length),
+                stored => prefix = stored,
+            }
         }
-        range.after_prefix(&prefix, column.length).finish()
+        let Some(column) = self.columns.get(leading.len()) else {
+            return ByteRange::new((Bound::Included(&prefix), Bound::Included(&prefix))).finish();
+        };
+        match column.stored_range(ByteRange::new(next)) {
+            range if is_composite => range.after_prefix(&prefix, column.length).finish(),
+            range => range.finish(),
+        }
     }
 
     /// Returns the field keys in an index key. Returns `None` if it is malformed.

@@ -104,11 +104,19 @@ pub(super) fn nested<'de, D: Deserializer<'de>>(from: D) -> Result<Box<Filter>, 
     Box::deserialize(from)
 }
 
-pub(super) fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+pub(crate) fn list<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     from: D,
 ) -> Result<Vec<T>, D::Error> {
     let _level = Level::enter().map_err(D::Error::custom)?;
     from.deserialize_seq(List(PhantomData))
+}
+
+pub(crate) fn paths<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<super::Path>, D::Error> {
+    #[derive(serde::Deserialize)]
+    #[serde(transparent)]
+    struct Bounded(#[serde(deserialize_with = "list")] super::Path);
+
+    Ok(list(from)?.into_iter().map(|Bounded(path)| path).collect())
 }
 
 struct List<T>(PhantomData<T>);

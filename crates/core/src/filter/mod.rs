@@ -31,7 +31,7 @@ mod display;
 mod evaluate;
 #[cfg(feature = "json")]
 mod lexer;
-mod limits;
+pub(crate) mod limits;
 mod literal;
 mod number;
 #[cfg(feature = "json")]

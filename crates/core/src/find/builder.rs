@@ -143,7 +143,8 @@ impl<'a, Cn: AsyncLowLevelConnection, C: SerializedCollection + 'static> AsyncFi
         self.whole().first().await
     }
 
-    /// Returns up to `size` documents after a token, and the token of the next page. The query must have no limit.
+    /// Returns up to `size` documents after a token, and the token of the next page. The query must have no limit, and
+    /// [`skip`](Self::skip) applies only to the first page.
     ///
     /// Each page has its own snapshot. A document that does not change meanwhile appears exactly once.
     pub async fn page(

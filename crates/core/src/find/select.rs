@@ -126,6 +126,9 @@ impl Pager {
         if !after.is_empty() {
             query.after = after;
         }
+        if !query.after.is_empty() {
+            query.skip = 0;
+        }
         query.limit = Some(u64::from(size) + 1);
         Ok(Self {
             size: size as usize,

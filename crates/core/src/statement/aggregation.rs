@@ -4,14 +4,16 @@ use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
 
-use crate::filter::{DisplayPath, Path};
+use crate::filter::{DisplayPath, Path, limits};
 
 /// The aggregates of the documents that a query selects.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Aggregation {
     /// The fields whose values form the groups. Without any, there is exactly one group.
+    #[serde(deserialize_with = "limits::paths")]
     pub group_by: Vec<Path>,
     /// The results of each group.
+    #[serde(deserialize_with = "limits::list")]
     pub aggregates: Vec<Aggregate>,
 }
 
@@ -30,13 +32,13 @@ pub enum Aggregate {
     /// The number of documents.
     Count,
     /// The sum: exact for integers and decimals, and compensated for floats.
-    Sum(Path),
+    Sum(#[serde(deserialize_with = "limits::list")] Path),
     /// The smallest value that is not NaN.
-    Min(Path),
+    Min(#[serde(deserialize_with = "limits::list")] Path),
     /// The greatest value that is not NaN.
-    Max(Path),
+    Max(#[serde(deserialize_with = "limits::list")] Path),
     /// The mean, as a float.
-    Average(Path),
+    Average(#[serde(deserialize_with = "limits::list")] Path),
 }
 
 impl Aggregate {

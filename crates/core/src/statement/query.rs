@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::filter::{Filter, Order, Path};
+use crate::filter::{Filter, Order, Path, limits};
 use crate::names::CollectionName;
 use crate::serialization::Value;
 use crate::{Error, Result};
@@ -16,6 +16,7 @@ pub struct Query {
     /// The condition on its documents.
     pub filter: Filter,
     /// The sort keys. The id breaks ties, in the direction of the last key, and ascending without one.
+    #[serde(deserialize_with = "limits::list")]
     pub order: Vec<Order>,
     /// The page token after which the result begins; empty for the beginning.
     pub after: String,
@@ -79,7 +80,7 @@ pub enum Projection {
     /// No contents.
     Headers,
     /// The [`values`] at these paths.
-    Fields(Vec<Path>),
+    Fields(#[serde(deserialize_with = "limits::paths")] Vec<Path>),
 }
 
 /// Decodes the contents of a [`Projection::Fields`]: a list with one value for each path.

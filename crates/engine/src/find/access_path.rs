@@ -15,6 +15,10 @@ use crate::views::EntryRange;
 
 /// The most key ranges that the lists of several columns may multiply to.
 const RANGES_MAX: usize = 1_024;
+/// The limit on the bytes of constants that a plan repeats in its ranges and branches.
+pub(super) const REPEATED_BYTES_MAX: usize = 8 << 20;
+/// The memory of a range apart from its keys.
+const RANGE_BYTES: usize = 64;
 
 /// A set of the first 64 conjuncts. Later ones always stay in the residual filter.
 pub(super) type Conjuncts = u64;
@@ -76,6 +80,8 @@ pub(super) struct AccessPath {
     /// These, and the conjuncts of the tests.
     pub covered: Conjuncts,
     pub order: RunOrder,
+    /// The approximate memory of all ranges.
+    pub bytes: usize,
 }
 
 /// The relation between the order of a run and that of the result.
@@ -104,6 +110,7 @@ impl AccessPath {
             tests: Vec::new(),
             bounded: 0,
             covered: 0,
+            bytes: 0,
             order: RunOrder::default(),
         };
         if let Some(condition) = &index.condition {
@@ -149,7 +156,12 @@ impl AccessPath {
     /// Adds the condition on a column, to the key ranges if possible.
     fn restrict(&mut self, slot: usize, conjunct: Conjuncts, ranges: &[KeyRange]) {
         let (runs, count) = (self.runs(), ranges.len());
+        let bytes = self
+            .bytes
+            .saturating_mul(count)
+            .saturating_add(bytes_of(ranges).saturating_mul(runs));
         if slot != self.leading.len()
+            || (slot > 0 && bytes > REPEATED_BYTES_MAX)
             || (runs > 1 && count > 1 && runs.saturating_mul(count) > RANGES_MAX)
         {
             self.tests.push((slot, ranges.to_vec()));
@@ -157,6 +169,7 @@ impl AccessPath {
             return;
         }
         self.bounded |= conjunct;
+        self.bytes = bytes;
         if self.index.is_some() && are_points(ranges) {
             self.leading
                 .push(ranges.iter().filter_map(point).cloned().collect());
@@ -328,4 +341,15 @@ fn point(range: &KeyRange) -> Option<&Vec<u8>> {
 
 pub(super) fn are_points(ranges: &[KeyRange]) -> bool {
     ranges.iter().all(|range| point(range).is_some())
+}
+
+pub(super) fn bytes_of(ranges: &[KeyRange]) -> usize {
+    let length = |bound: &Bound<Vec<u8>>| match bound {
+        Included(key) | Bound::Excluded(key) => key.len(),
+        Unbounded => 0,
+    };
+    ranges
+        .iter()
+        .map(|(start, end)| RANGE_BYTES + length(start) + length(end))
+        .sum()
 }

@@ -20,6 +20,8 @@ use crate::{Error, Result};
 
 /// The most entries that the runs of a query read ahead, together.
 const BATCH_MAX: u64 = 1_024;
+/// The longest page token that every run copies in order to seek.
+const SOUGHT_BYTES_MAX: usize = 16 << 10;
 
 /// The unread entries of a plan.
 pub(super) struct IndexScan {
@@ -102,7 +104,7 @@ impl Run {
     /// Returns a run of the plan's path `number`, from about the page token on.
     pub fn new(execution: &Execution<'_>, number: usize, run: usize) -> Self {
         let path = &execution.plan.paths[number];
-        let prefix = path.prefix(run);
+        let (prefix, is_first) = (path.prefix(run), number == 0 && run == 0);
         let mut ranges = path.ranges(&prefix);
         if path.order.is_backward {
             ranges.reverse();
@@ -112,7 +114,9 @@ impl Run {
             ranges: ranges.into(),
             is_in_ties: false,
         };
-        if let Some(after) = &execution.bound.after {
+        if let Some(after) = &execution.bound.after
+            && (after.key.len() <= SOUGHT_BYTES_MAX || is_first)
+        {
             run.seek(path, prefix, &execution.bound.order, after);
         }
         run

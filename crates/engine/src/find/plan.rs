@@ -2,7 +2,7 @@
 
 use bonsaidb_core::evaluate::Predicate;
 
-use super::access_path::{AccessPath, Conjuncts, IndexInfo, bit};
+use super::access_path::{AccessPath, Conjuncts, IndexInfo, REPEATED_BYTES_MAX, bit, bytes_of};
 use super::bind::{BoundQuery, conjuncts};
 use super::reduce::ReducePlan;
 
@@ -10,8 +10,6 @@ use super::reduce::ReducePlan;
 const MERGED_RUNS_MAX: usize = 256;
 /// The most branches of disjunctions that the planner examines for one query.
 const BRANCHES_MAX: usize = 1_024;
-/// The most constants that these branches may repeat from the conditions around them.
-const REPEATED_MAX: usize = 100_000;
 
 /// The costs of one row in each step, in arbitrary units.
 const SCAN_COST: u64 = 10;
@@ -57,7 +55,7 @@ pub(super) fn candidates(bound: &BoundQuery, indexes: &[IndexInfo<'_>]) -> Vec<P
         bound,
         indexes,
         branches_left: BRANCHES_MAX,
-        repeated_left: REPEATED_MAX,
+        repeated_left: REPEATED_BYTES_MAX,
     };
     planner.plans(&bound.conjuncts().iter().collect::<Vec<_>>(), 0)
 }
@@ -107,12 +105,12 @@ impl Planner<'_> {
     ) -> Option<Plan> {
         self.branches_left = self.branches_left.checked_sub(branches.len())?;
         let constants = outer.iter().map(|one| match one {
-            Predicate::Ranges(test) => test.ranges().len(),
-            _ => 1,
+            Predicate::Ranges(test) => bytes_of(test.ranges()),
+            _ => size_of::<Predicate>(),
         });
         self.repeated_left = self
             .repeated_left
-            .checked_sub(constants.sum::<usize>() * branches.len())?;
+            .checked_sub(constants.sum::<usize>().saturating_mul(branches.len()))?;
         let of_outer = bit(outer.len()).wrapping_sub(1);
         let (mut paths, mut bounded, mut covered) = (Vec::new(), of_outer, of_outer);
         for branch in branches {
@@ -129,6 +127,9 @@ impl Planner<'_> {
                 (outer.len()..all.len()).all(|position| best.covered & bit(position) != 0);
             bounded &= best.bounded | conjunct;
             covered &= best.covered | if is_exact { conjunct } else { 0 };
+            self.repeated_left = self
+                .repeated_left
+                .checked_sub(best.paths.iter().map(|path| path.bytes).sum())?;
             paths.extend(best.paths);
         }
         Some(Plan::new(self.bound, bounded, covered, paths))

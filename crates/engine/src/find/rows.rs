@@ -21,6 +21,8 @@ use crate::{Error, Result, user_code};
 /// The evaluation steps that each row of a scan budget allows, and the fewest rows that count.
 const STEPS_PER_ROW: u64 = 256;
 const STEP_ROWS_MIN: u64 = 100_000;
+/// The size of the fields of one document beyond which no further one is extracted.
+const EXTRACTED_BYTES_MAX: usize = 64 << 20;
 /// The most skipped documents that a page lists.
 const LISTED_MAX: usize = 1_000;
 
@@ -129,10 +131,12 @@ impl Extracted {
         row: &mut Row<'_>,
         wanted: &Wanted<'_>,
     ) -> core::Result<bool> {
+        let mut bytes = 0;
         if wanted.sort_key {
             let (order, key) = (&execution.bound.order, &mut self.sort_key);
             key.clear();
             for field in &order.fields {
+                check_size(key.len())?;
                 field.append_row(row, key)?;
             }
             if self.cutoff.as_ref().is_some_and(|cutoff| *key >= *cutoff) {
@@ -148,10 +152,14 @@ impl Extracted {
         }
         for (column, key) in wanted.keys.iter().zip(&mut self.keys) {
             key.clear();
+            check_size(bytes)?;
             row.key(column, key)?;
+            bytes += key.len();
         }
         self.values.clear();
         for column in wanted.values {
+            bytes += self.values.last().map_or(0, bytes_of);
+            check_size(bytes)?;
             self.values.push(row.value(column)?);
         }
         Ok(true)
@@ -329,7 +337,11 @@ impl RowReader {
             }
             error => describe_damage(&execution.collection.name, &id, error)?,
         };
-        if !execution.bound.query.skip_unreadable {
+        let is_unreadable = match &error {
+            core::Error::Storage { kind, .. } => *kind == core::StorageErrorKind::Damaged,
+            other => !matches!(other, core::Error::LimitExceeded(_)),
+        };
+        if !(is_unreadable && execution.bound.query.skip_unreadable) {
             return Err(error.into());
         }
         if self.skipped.len() < LISTED_MAX {
@@ -341,6 +353,30 @@ impl RowReader {
         }
         Ok(false)
     }
+}
+
+#[inline]
+fn check_size(bytes: usize) -> core::Result<()> {
+    if bytes > EXTRACTED_BYTES_MAX {
+        return Err(core::Error::limit_exceeded(
+            "its fields take more than 64 MiB: name fewer, or read the whole document",
+        ));
+    }
+    Ok(())
+}
+
+fn bytes_of(value: &Value) -> usize {
+    size_of::<Value>()
+        + match value {
+            Value::Text(text) => text.len(),
+            Value::Bytes(bytes) => bytes.len(),
+            Value::List(values) => values.iter().map(bytes_of).sum(),
+            Value::Map(entries) => entries
+                .iter()
+                .map(|(key, value)| bytes_of(key) + bytes_of(value))
+                .sum(),
+            _ => 0,
+        }
 }
 
 fn document(

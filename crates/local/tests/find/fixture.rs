@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 #[index(status, priority, owner, name = by_status)]
 #[index(created, reduce = (sum(votes), sum(hours), min(owner), max(hours), average(votes)))]
 #[index(each(labels), name = by_label)]
-#[index(lower(title), name = by_title)]
+#[index(desc(lower(title)), name = by_title)]
 #[index(each(alias), name = by_alias)]
 #[index(votes, eager, name = urgent, where = |b| b.priority.le(1))]
 pub struct Bug {

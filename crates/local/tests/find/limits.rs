@@ -3,13 +3,17 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Page;
 use bonsaidb_core::document::CollectionHeader;
+use bonsaidb_core::field::Condition;
 use bonsaidb_core::filter::Order;
-use bonsaidb_core::find::{Findable, Projection};
+use bonsaidb_core::find::{Aggregation, Findable, Projection};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, DocumentAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::request::{Request, Service};
-use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_core::serialization::{from_slice, to_vec};
+use bonsaidb_local::Database;
 use bonsaidb_local::config::Builder;
+use serde::{Deserialize, Serialize};
 
 use super::fixture::{Bug, bug, bugs, create, fails_with, in_memory};
 
@@ -162,4 +166,62 @@ fn every_query_needs_the_permission_to_list() {
             }
         }
     }
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "texts")]
+#[index(name, number)]
+struct Text {
+    name: String,
+    number: u32,
+    body: String,
+}
+
+#[test]
+fn a_long_constant_is_not_copied_into_many_ranges() {
+    let db = Database::open::<Text>(in_memory()).unwrap();
+    let query =
+        Text::find(&db).filter(|t| t.name.eq("n".repeat(10_000)) & t.number.is_in(0..1_000));
+    assert!(query.explain().unwrap().steps[0].ends_with("testing number on each entry"));
+}
+
+#[test]
+fn the_limits_of_one_document_are_errors_that_cannot_be_skipped() {
+    let db = Database::open::<Text>(in_memory()).unwrap();
+    Text {
+        name: String::new(),
+        number: 0,
+        body: "b".repeat(2 << 20),
+    }
+    .push_into(&db)
+    .unwrap();
+    let find = Text::find(&db).skip_unreadable();
+    let query = find.clone().into_query().unwrap();
+    fails_with(
+        db.call(Request::Select(query.select(Projection::Fields(vec![
+            vec![
+                "body".into()
+            ];
+            40
+        ]))))
+        .map(drop),
+        "more than 64 MiB",
+    );
+    fails_with(
+        find.filter(|t| Condition::all((0..200).map(|_| t.body.contains("b"))))
+            .count(),
+        "too many steps",
+    );
+}
+
+#[test]
+fn lists_of_fields_are_deserialized_within_bounds() {
+    let round_trip = |count| {
+        let sent = Aggregation {
+            group_by: vec![vec!["a".into(); 50]; count],
+            aggregates: Vec::new(),
+        };
+        from_slice::<Aggregation>(&to_vec(&sent).unwrap()).is_ok_and(|received| received == sent)
+    };
+    assert!(round_trip(64) && !round_trip(5_000));
 }

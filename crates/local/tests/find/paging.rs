@@ -46,7 +46,7 @@ const FILTERS: [(&str, Model); 10] = [
     }),
 ];
 
-const ORDERS: [&str; 13] = [
+const ORDERS: [&str; 15] = [
     "$id",
     "-$id",
     "created",
@@ -59,6 +59,8 @@ const ORDERS: [&str; 13] = [
     "priority,owner,-$id",
     "-created,votes",
     "-lower(title)",
+    "lower(title)",
+    "lower(title),-$id",
     "-alias",
 ];
 
@@ -124,6 +126,11 @@ fn check_against_the_model(db: &Database) {
         assert_eq!(
             query.clone().skip(2).count().unwrap(),
             expected.len() as u64 - 2,
+            "{case}"
+        );
+        assert_eq!(
+            all_pages(&query.clone().skip(2), 40, || {}),
+            expected[2..],
             "{case}"
         );
         let part = query.skip(3).limit(7);
