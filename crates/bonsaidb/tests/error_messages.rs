@@ -612,6 +612,14 @@ fn rare_errors(page: &mut Page) {
                 reason: "missing field `height`".to_owned(),
             },
         ),
+        (
+            "A write refers to a missing document.",
+            Error::ReferenceNotFound(broken_reference()),
+        ),
+        (
+            "A foreign key restricts a deletion.",
+            Error::DocumentReferenced(broken_reference()),
+        ),
         ("The disk is full.", Error::DiskFull(full.to_owned())),
         (
             "A node of a cluster cannot serve a request now.",
@@ -719,4 +727,14 @@ fn clusters(page: &mut Page) {
     page.text.push_str(
         "\nSee also [the errors of an unavailable cluster](../operations/cluster.md#clients), and [what shards refuse](../operations/shards.md#unsupported-operations).\n",
     );
+}
+
+fn broken_reference() -> Box<bonsaidb::core::BrokenReference> {
+    Box::new(bonsaidb::core::BrokenReference {
+        collection: Plant::collection_name(),
+        id: Some(DocumentId::from_u64(7)),
+        field: "parent".to_owned(),
+        target: Plant::collection_name(),
+        target_id: Some(DocumentId::from_u64(3)),
+    })
 }

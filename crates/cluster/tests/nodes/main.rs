@@ -1,5 +1,6 @@
 //! Integration tests of cluster nodes, over real connections.
 
+mod expiry;
 mod failover;
 mod faults;
 mod lease;

@@ -113,6 +113,7 @@ macro_rules! conformance {
         $crate::failing_views! { $how, $fixture }
         $crate::eager_views! { $how, $fixture }
         $crate::unique_views! { $how, $fixture }
+        $crate::constraints! { $how, $fixture }
         $crate::streaming! { $how, $fixture }
         $crate::query_options! { $how, $fixture }
         $crate::find! { $how, $fixture }

@@ -22,6 +22,7 @@ mod macros;
 pub mod access_policies;
 pub mod admin;
 pub mod change_feed;
+pub mod constraints;
 pub mod documents;
 pub mod eager_views;
 pub mod failing_views;

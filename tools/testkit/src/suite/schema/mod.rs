@@ -4,6 +4,7 @@ mod accounts;
 mod album;
 mod evolving;
 mod failing;
+mod folders;
 mod keyed;
 mod lines;
 pub mod memos;
@@ -19,6 +20,7 @@ pub use evolving::{
     BySize, ByTitle, Entry, Evolved, EvolvedEntry, Evolving, Titles, UniqueTitles, later,
 };
 pub use failing::{EagerlyTroubled, Failing, FailingEagerly, Healthy, Panicking, Troubled};
+pub use folders::Folder;
 pub use keyed::{ByKey, Color, CompositeKey, Keyed, Keys, SampleKey, Shape, Version};
 pub use lines::{ByWord, Line};
 pub use memos::{ByTitle as MemosByTitle, Memo};
