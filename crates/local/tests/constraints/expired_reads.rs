@@ -13,6 +13,7 @@ use super::*;
 #[index(shop, name = prices, reduce = (count, sum(price), min(price), max(price)))]
 #[index(shop, name = eager_prices, eager, reduce = sum(price))]
 #[index(price)]
+#[index(shop, price)]
 struct Offer {
     shop: u64,
     price: u64,
@@ -78,6 +79,12 @@ fn read_view<V: SerializedView<Key = u64, Value: Debug, Collection = Offer>>(
 fn read_all(db: &Database) -> Vec<String> {
     let some = [0, 39, 40, 41, 500, 501, 2_999];
     let mut answers = vec![
+        format!(
+            "{:?}",
+            Offer::by_shop_and_price(db)
+                .reduce_grouped_by::<(u64,)>()
+                .unwrap()
+        ),
         format!("{:?}", some.map(|id| Offer::get(&id, db).unwrap())),
         format!("{:?}", Offer::get_multiple(&some, db).unwrap()),
         format!("{:?}", Offer::all(db).limit(5).query().unwrap()),

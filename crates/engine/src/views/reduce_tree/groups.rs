@@ -35,7 +35,7 @@ impl Reader<'_> {
             && let Some(next) = unread.last()
         {
             let first = intersection(next, &rest)
-                .map(|next| self.rows.first_key_in(&next, direction(query.order)));
+                .map(|next| self.first_key_in(&next, direction(query.order)));
             let Some(first) = first.transpose()?.flatten() else {
                 unread.pop();
                 continue;

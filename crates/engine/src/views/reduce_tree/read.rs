@@ -9,7 +9,7 @@ use std::ops::ControlFlow;
 use bonsaidb_core::connection::SerializedQueryKey;
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
-use bonsaidb_store::Read;
+use bonsaidb_store::{Direction, Read};
 
 use crate::documents::direction;
 use crate::limits::Budget;
@@ -134,7 +134,7 @@ impl Reader<'_> {
         let mut keys = Vec::new();
         for mut rest in ranges {
             while keys.len() < limit
-                && let Some(key) = self.rows.first_key_in(&rest, direction(order))?
+                && let Some(key) = self.first_key_in(&rest, direction(order))?
             {
                 let end = after(&key);
                 if is_descending {
@@ -142,12 +142,10 @@ impl Reader<'_> {
                 } else {
                     rest.start.clone_from(&end);
                 }
-                if self.has_unmasked_entry(&key, &end)? {
-                    keys.push(EntryRange {
-                        start: key,
-                        end: Some(end),
-                    });
-                }
+                keys.push(EntryRange {
+                    start: key,
+                    end: Some(end),
+                });
             }
         }
         if is_descending {
@@ -156,18 +154,30 @@ impl Reader<'_> {
         Ok(keys)
     }
 
-    /// Whether a range that is not empty has an entry that counts.
-    fn has_unmasked_entry(&self, from: &[u8], to: &[u8]) -> Result<bool> {
-        let Some(mask) = &self.mask else {
-            return Ok(true);
+    /// Returns the terminated key of the first entry in `range` that is not masked.
+    pub(super) fn first_key_in(
+        &self,
+        range: &EntryRange,
+        direction: Direction,
+    ) -> Result<Option<Vec<u8>>> {
+        let (
+            Some(mask),
+            Rows {
+                reader,
+                tables,
+                layout,
+            },
+        ) = (&self.mask, self.rows)
+        else {
+            return self.rows.first_key_in(range, direction);
         };
-        for row in self.rows.entries(from, Some(to))? {
+        for row in reader.range(tables.entries, range.bounds(), direction)? {
             let (entry, stored) = row?;
-            if !mask.contains(self.rows.layout, &entry, &stored)? {
-                return Ok(true);
+            if !mask.contains(layout, &entry, &stored)? {
+                return Ok(Some(key_part(&entry)?.to_vec()));
             }
         }
-        Ok(false)
+        Ok(None)
     }
 
     /// Whether the stored value of a node over the entries `from..to` is invalid.
