@@ -106,6 +106,13 @@ impl<'a> Access<'a> {
                 .prepare(*query, Some(aggregation))?
                 .current_groups(engine)?
                 .into(),
+            Request::Include(query, includes) => Box::new(crate::include::read(
+                engine,
+                *query,
+                includes,
+                self.policy.response_budget(),
+            )?)
+            .into(),
             Request::Explain(query, aggregation) => {
                 engine.prepare(*query, aggregation)?.explain(engine)?.into()
             }

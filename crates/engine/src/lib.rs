@@ -25,6 +25,7 @@ pub mod find;
 mod fold;
 mod housekeeping;
 pub mod idempotency;
+mod include;
 pub mod index;
 pub mod jobs;
 pub mod json;

@@ -7,10 +7,12 @@ use std::hash::{BuildHasher, RandomState};
 use async_trait::async_trait;
 use bonsaidb_core::connection::{AsyncPages, Selection};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::find::{BoundIncludes, Include, Projection, Query};
 use bonsaidb_core::request::{AsyncService, CompactionTarget, Request, Response};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Transaction};
 use bonsaidb_core::{Error, Result};
+use bonsaidb_engine::user_code;
 
 use crate::merge::Merge;
 use crate::reduce::Reduction;
@@ -57,6 +59,7 @@ impl AsyncService for Sharded<'_> {
                 .groups(Some(level))
                 .await?
                 .into()),
+            Request::Include(query, includes) => self.include(*query, includes).await,
             Request::CountShards => Ok(shards.count().into()),
             Request::TransactionWithKeys(..) if !request.operations().is_empty() => {
                 Err(Error::unsupported(format!(
@@ -136,6 +139,28 @@ impl Sharded<'_> {
         };
         let (slot, number) = (token.slot.to_be_bytes(), token.number.to_be_bytes());
         DocumentId::try_from(&[&token.client[..], &slot, &number].concat()[..])
+    }
+
+    /// Reads the rows, and then their targets, which may be on any shard.
+    async fn include(&self, query: Query, includes: Vec<Include>) -> Result<Response> {
+        let bound = user_code::call("the query", || {
+            BoundIncludes::new(self.0.schematic(), &query, includes)
+        })?;
+        let page = self
+            .call(Request::Select(query.select(Projection::Documents)))
+            .await?
+            .try_into()?;
+        let mut included = self
+            .0
+            .compute(move || Ok(user_code::call("the query", || bound.collect_ids(page))?))
+            .await?;
+        for field in &mut included.fields {
+            field.documents = self
+                .get_multiple(field.target.clone(), field.distinct_ids())
+                .await?
+                .try_into()?;
+        }
+        Ok(Box::new(included).into())
     }
 
     async fn get_multiple(

@@ -36,7 +36,7 @@ impl dyn Shards + '_ {
         self.open(number).await?.call(request).await
     }
 
-    /// Offloads work that calls the program's `reduce` function.
+    /// Offloads work that calls the program's code, such as `reduce`.
     pub(crate) async fn compute<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T> + Send + 'static,

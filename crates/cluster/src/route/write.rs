@@ -54,6 +54,7 @@ impl Writer<'_> {
             | Request::Select(_)
             | Request::Count(..)
             | Request::Aggregate(..)
+            | Request::Include(..)
             | Request::Explain(..)
             | Request::Reduce(_)
             | Request::ReduceGrouped(_)

@@ -128,6 +128,7 @@ impl Schematic {
             version: version ^ u64::try_from(after.as_nanos()).unwrap_or(u64::MAX),
             key: KeyDescription::for_key::<Timestamp>(),
             layout: Timestamp::layout(),
+            definition: None,
             keys: Box::new(move |contents| Ok(Vec::from_iter(read(contents)?.map(key)))),
         }))
     }

@@ -1,6 +1,7 @@
 //! The eager secondary index that `#[expires]` or `#[references]` adds to a collection. It has no Rust type, so that a
 //! program compiles only the function that reads the field.
 
+use crate::catalog::index::IndexDefinition;
 use crate::catalog::reductions::{Count, Reduction};
 use crate::catalog::{Error, Serialized, ViewKind, ViewUpdatePolicy};
 use crate::key::{KeyDescription, KeyLayout};
@@ -18,6 +19,8 @@ pub(crate) struct ImplicitIndex {
     pub key: KeyDescription,
     pub layout: KeyLayout,
     pub keys: Keys,
+    /// Set if queries by filter can use the index.
+    pub definition: Option<IndexDefinition>,
 }
 
 impl Serialized for ImplicitIndex {
@@ -47,6 +50,10 @@ impl Serialized for ImplicitIndex {
 
     fn kind(&self) -> ViewKind {
         ViewKind::CountingIndex
+    }
+
+    fn index_definition(&self) -> Option<&IndexDefinition> {
+        self.definition.as_ref()
     }
 
     fn view_name(&self) -> ViewName {

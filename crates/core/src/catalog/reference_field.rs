@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashSet, VecDeque};
 
 pub use crate::catalog::foreign_key::{Clear, ForeignKey, OnDelete};
 use crate::catalog::implicit_index::ImplicitIndex;
+use crate::catalog::index::{Entries, IndexColumn, IndexDefinition, IndexReduction, ReductionKind};
 use crate::catalog::{Collection, Ref, Schematic};
 use crate::key::{Key, KeyDescription, KeyEncoding};
 use crate::names::{CollectionName, Name, ViewName};
@@ -19,6 +20,12 @@ use crate::{Error, Result};
 pub trait Reference: Ids<Ref<Self::Target>> {
     /// The collection that the field refers to.
     type Target: Collection;
+
+    /// The targets of one value: an `Option<T>`, or a `Vec<T>` for a list.
+    type Targets<T>;
+
+    #[doc(hidden)]
+    fn targets<T>(found: Vec<T>) -> Self::Targets<T>;
 }
 
 /// The number of ids in a field.
@@ -56,6 +63,11 @@ pub trait Clearable {
 
 impl<C: Collection> Reference for Ref<C> {
     type Target = C;
+    type Targets<T> = Option<T>;
+
+    fn targets<T>(mut found: Vec<T>) -> Option<T> {
+        found.pop()
+    }
 }
 
 impl<K: for<'k> Key<'k>> Ids<K> for K {
@@ -70,6 +82,11 @@ impl<K: for<'k> Key<'k>> Ids<K> for K {
 
 impl<C: Collection> Reference for Option<Ref<C>> {
     type Target = C;
+    type Targets<T> = Option<T>;
+
+    fn targets<T>(mut found: Vec<T>) -> Option<T> {
+        found.pop()
+    }
 }
 
 impl<K: for<'k> Key<'k>> Ids<K> for Option<K> {
@@ -94,6 +111,11 @@ macro_rules! lists {
     ($($list:ident $(with $hasher:ident)?),*) => {$(
         impl<C: Collection, $($hasher)?> Reference for $list<Ref<C>, $($hasher)?> {
             type Target = C;
+            type Targets<T> = Vec<T>;
+
+            fn targets<T>(found: Vec<T>) -> Vec<T> {
+                found
+            }
         }
 
         impl<K: for<'k> Key<'k>, $($hasher)?> Ids<K> for $list<K, $($hasher)?> {
@@ -161,6 +183,7 @@ impl Declaration {
         target: CollectionName,
         read: ReadField<F>,
     ) -> Result<()> {
+        let definition = self.index_definition(schema, F::CARDINALITY, F::Key::LENGTH);
         let name = index_name(self.collection, self.field);
         schema.add_foreign_key(ForeignKey {
             index: name.clone(),
@@ -175,8 +198,40 @@ impl Declaration {
             version: self.version,
             key: KeyDescription::for_key::<F::Key>(),
             layout: F::Key::layout(),
+            definition,
             keys: Box::new(move |contents| read(contents, F::index_keys)),
         }))
+    }
+
+    /// Describes the index to the query planner, if the field is reflected.
+    fn index_definition(
+        &self,
+        schema: &Schematic,
+        cardinality: Cardinality,
+        length: Option<usize>,
+    ) -> Option<IndexDefinition> {
+        let column = IndexColumn {
+            path: schema
+                .evaluator(&self.collection)
+                .ok()?
+                .path_of(&[self.field])?,
+            entries: if cardinality == Cardinality::Many {
+                Entries::EachElement
+            } else {
+                Entries::One
+            },
+            lower: false,
+            descending: false,
+            length,
+        };
+        Some(IndexDefinition {
+            columns: vec![column],
+            condition: None,
+            reductions: vec![IndexReduction {
+                kind: ReductionKind::Count,
+                path: Vec::new(),
+            }],
+        })
     }
 }
 

@@ -89,6 +89,16 @@ impl Column {
             .or_else(|| Some((self.leaf.key()?.layout)()))
     }
 
+    /// Returns the key type of the value inside of options, or that of the elements of a list or set.
+    pub(crate) fn element_key(&self) -> Option<&'static crate::reflect::KeyCodec> {
+        match self.leaf.shape() {
+            Shape::List(_) | Shape::Set(_) if self.leaf.key().is_none() => {
+                self.leaf.element().key()
+            }
+            _ => self.leaf.key(),
+        }
+    }
+
     /// Returns the Rust names of the path, without a final `lower`, if it consists of fields of structs.
     pub fn rust_names(&self) -> Option<Vec<&'static str>> {
         if self.location.tail.is_some()

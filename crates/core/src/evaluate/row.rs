@@ -127,6 +127,32 @@ impl<'a> Row<'a> {
         Ok(value)
     }
 
+    /// Calls `each` with the [key](Column::element_key) of each element of a column. A single value is one element, and `None` has none.
+    pub(crate) fn element_keys(
+        &mut self,
+        column: &Column,
+        each: &mut dyn FnMut(&[u8]) -> Result<()>,
+    ) -> Result<()> {
+        let visited = self.visit(column, &mut |_, found| {
+            let (Lookup::Some(value), Some(codec)) = (found, column.element_key()) else {
+                return Ok(true);
+            };
+            let mut result = Ok(());
+            let mut fails = |element: &dyn Any| {
+                result = (codec.encode)(element).and_then(|key| each(&key));
+                result.is_err()
+            };
+            match column.leaf.shape() {
+                Shape::List(list) | Shape::Set(list) if column.leaf.key().is_none() => {
+                    _ = (list.visit)(value, &mut fails)
+                }
+                _ => _ = fails(value),
+            }
+            result.map(|()| true)
+        });
+        visited.map(drop)
+    }
+
     /// Returns the value of a column if it is a number.
     pub fn number(&mut self, column: &Column) -> Result<Option<Number>> {
         Ok(Number::of(&self.value(column)?))

@@ -6,10 +6,12 @@ use std::borrow::Cow;
 use serde::Serialize;
 
 use super::Field;
+use crate::document::CollectionDocument;
 use crate::filter::{Comparison, Literal, Segment, Test};
+use crate::schema::{Ref, SerializedCollection};
 use crate::serialization::to_vec;
 
-/// A value for a field of the type `T`: a `T` or a reference to one, `&str` for text, and a plain value for an option.
+/// A value for a field of the type `T`: a `T` or a reference to one, `&str` for text, a document for a [`Ref`], and a plain value for an option.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is no value for a field of the type `{T}`",
     label = "expected `{T}`",
@@ -64,6 +66,8 @@ constants! {
     [T: Serialize + 'static] &T => T, |this| literal(*this);
     [T: Serialize + 'static] T => Option<T>, |this| some(this);
     [T: Serialize + 'static] &T => Option<T>, |this| some(*this);
+    [D: SerializedCollection<PrimaryKey: Serialize> + 'static] &CollectionDocument<D> => Ref<D>, |this| literal(&this.header.id);
+    [D: SerializedCollection<PrimaryKey: Serialize> + 'static] &CollectionDocument<D> => Option<Ref<D>>, |this| some(&this.header.id);
     [] &str => String, |this| Literal::Text((*this).to_owned());
     [] &&str => String, |this| Literal::Text((**this).to_owned());
     [] &str => Option<String>, |this| Literal::Text((*this).to_owned());

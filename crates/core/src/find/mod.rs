@@ -38,6 +38,7 @@ mod aggregate;
 mod builder;
 mod filter_watch;
 mod functions;
+mod include;
 mod live;
 mod modify;
 mod non_atomic;
@@ -47,6 +48,9 @@ pub use self::aggregate::Grouped;
 pub use self::builder::{Find, Findable};
 pub use self::filter_watch::FilterWatch;
 pub use self::functions::{Aggregates, Function, average, count, max, min, sum};
+#[cfg(feature = "async")]
+pub use self::include::AsyncIncluding;
+pub use self::include::{Includes, Including};
 pub use self::live::LiveQuery;
 pub use self::modify::UpdateFields;
 #[cfg(feature = "async")]
@@ -57,6 +61,8 @@ pub use self::select::{PageToken, ResultPage, Select};
 pub use self::{
     aggregate::AsyncGrouped, builder::AsyncFind, live::AsyncLiveQuery, select::AsyncSelect,
 };
+
+pub use crate::query::include::{BoundIncludes, Include, Included, IncludedField};
 pub use crate::statement::{
     Aggregate, Aggregation, Explanation, Group, Partial, Projection, Query, SortKeys, SortMethod,
     values,

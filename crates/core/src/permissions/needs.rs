@@ -12,6 +12,7 @@ use crate::permissions::bonsai::{
     pubsub_topic_resource_name, user_resource_name, view_resource_name,
 };
 use crate::permissions::{Identifier, ResourceName};
+use crate::query::include::Include;
 use crate::record::{DocumentId, NamedReference};
 use crate::transaction::reads::Read;
 use crate::transaction::{Command, Mutation, Operation, Target, Transaction};
@@ -25,6 +26,8 @@ pub enum Needs<'a> {
     Action(BonsaiAction, Resource<'a>),
     /// Both querying and reducing a view: a reduction with a limit or a position reveals single mappings.
     QueryAndReduce(&'a ViewName),
+    /// Listing a collection, and getting any document of the included collections.
+    Include(&'a CollectionName, &'a [Include]),
     /// One action on each of several documents.
     Documents(DocumentAction, &'a CollectionName, &'a [DocumentId]),
     /// The permissions of each operation of a transaction.
@@ -116,6 +119,7 @@ impl<'a> Needs<'a> {
     pub fn count(self) -> usize {
         match self {
             Self::Documents(_, _, ids) => ids.len(),
+            Self::Include(_, includes) => 1 + includes.len(),
             Self::Topics(_, topics) => topics.len(),
             Self::Transaction(transaction) => transaction
                 .operations
@@ -155,6 +159,18 @@ impl<'a> Needs<'a> {
                 .map(|action| BonsaiAction::Database(DatabaseAction::View(action)))
                 .into_iter()
                 .try_for_each(|action| check(action, Resource::View(view))),
+            Self::Include(collection, includes) => {
+                check(
+                    document(DocumentAction::List),
+                    Resource::Collection(collection),
+                )?;
+                includes.iter().try_for_each(|include| {
+                    check(
+                        document(DocumentAction::Get),
+                        Resource::Collection(&include.target),
+                    )
+                })
+            }
             Self::User(action, _) => check(BonsaiAction::Server(action), Resource::User(0)),
             Self::Documents(action, collection, ids) => ids
                 .iter()

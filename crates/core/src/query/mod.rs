@@ -2,6 +2,7 @@
 //! batches (pages) and streaming cursors.
 
 mod change_batch;
+pub(crate) mod include;
 mod options;
 mod query_key;
 mod read_level;

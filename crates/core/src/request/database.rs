@@ -15,6 +15,7 @@ use crate::permissions::bonsai::DatabaseAction::{self, Document, KeyValue, View}
 use crate::permissions::bonsai::{
     DocumentAction, KeyValueAction, PubSubAction, TransactionAction, ViewAction,
 };
+use crate::query::include::Include;
 use crate::query::{Selection, ViewQuery};
 use crate::record::DocumentId;
 use crate::statement::{Aggregation, Query};
@@ -78,6 +79,8 @@ pub enum Request {
     ReduceByFirstFields(ViewQuery, u8),
     /// Waits for a change of the documents that match a filter: `Number`, their version.
     Watch(Box<WatchRequest>),
+    /// Reads the documents of a query, and those that they refer to: `Included`.
+    Include(Box<Query>, Vec<Include>),
 }
 
 /// The part of a database that [`Request::Compact`] names.
@@ -151,6 +154,7 @@ impl Request {
                 Document(DocumentAction::List),
                 Resource::Collection(&watch.collection),
             ),
+            Self::Include(query, includes) => Needs::Include(&query.collection, includes),
             Self::CountShards => Needs::Anything,
             Self::Compact(target) => Needs::action(
                 DatabaseAction::Compact,
@@ -198,6 +202,7 @@ impl Request {
             Self::Select(Selection::Mappings { .. }) => ("query", Read, Replica),
             Self::Select(Selection::Find { .. }) => ("find", Read, Replica),
             Self::Aggregate(..) => ("aggregate", Read, Replica),
+            Self::Include(..) => ("include", Read, Replica),
             Self::Explain(..) => ("explain", Read, Replica),
             Self::Count(..) => ("count", Read, Replica),
             Self::Reduce(_) => ("reduce", Read, Replica),
@@ -220,6 +225,7 @@ impl Request {
     pub fn queries_mut(&mut self) -> Vec<&mut Query> {
         if let Self::Select(Selection::Find { query, .. })
         | Self::Aggregate(query, _)
+        | Self::Include(query, _)
         | Self::Explain(query, _) = self
         {
             return vec![query];

@@ -8,6 +8,7 @@ use crate::catalog::{Database, SchemaSummary};
 use crate::key::timestamp::Timestamp;
 use crate::keyvalue::{AppliedWithKeys, Output};
 use crate::mapping::MappedSerializedValue;
+use crate::query::include::Included;
 use crate::query::{Page, TransactionsAfter};
 use crate::record::OwnedDocument;
 use crate::statement::{Explanation, Group};
@@ -88,6 +89,8 @@ responses! {
     Aggregated(Vec<Group>),
     /// The plan and the counters of a query.
     Explanation(Explanation),
+    /// Documents with the targets of their references.
+    Included(Box<Included>),
 }
 
 #[cold]

@@ -10,7 +10,7 @@ use super::Tx;
 use super::workspace::Workspace;
 use crate::connection::unpaged::SinglePage;
 use crate::connection::{HasSchema, Page, Pages, Selection};
-use crate::find::{Group, Projection, Query};
+use crate::find::{BoundIncludes, Group, Include, Projection, Query};
 use crate::request::{Request, Response, Service};
 use crate::transaction::reads::{Output, QueryRead, Read};
 use crate::transaction::{
@@ -46,6 +46,7 @@ impl AsyncService for AsyncTx<'_> {
             Request::Select(Selection::Find { query, projection }) => {
                 Ok(self.rows(*query, projection).await?.0.into())
             }
+            Request::Include(query, includes) => self.include(*query, includes).await,
             Request::Aggregate(query, aggregation) => {
                 let output = self.execute(*query, Output::Groups(aggregation)).await?.0;
                 Ok(serialization::from_slice::<Vec<Group>>(&output)?.into())
@@ -98,6 +99,23 @@ impl AsyncTx<'_> {
             }
         }
         Ok((page, workspace))
+    }
+
+    /// Reads rows, and then their targets. Both join the read set, so they are consistent.
+    async fn include(&self, query: Query, includes: Vec<Include>) -> Result<Response> {
+        let bound = BoundIncludes::new(self.schematic(), &query, includes)?;
+        let page = self.rows(query, Projection::Documents).await?.0;
+        let mut included = bound.collect_ids(page)?;
+        for field in &mut included.fields {
+            let ids = field.distinct_ids();
+            self.load(&field.target, &ids).await?;
+            let mut workspace = self.workspace()?;
+            let part = workspace.collection(&field.target);
+            field
+                .documents
+                .extend(ids.iter().filter_map(|id| part.get(id)).cloned());
+        }
+        Ok(Box::new(included).into())
     }
 
     async fn modify(&self, query: Query, mutation: &Mutation) -> Result<Modified> {

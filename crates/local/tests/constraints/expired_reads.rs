@@ -76,6 +76,40 @@ fn read_view<V: SerializedView<Key = u64, Value: Debug, Collection = Offer>>(
     ]
 }
 
+fn read_by_filter(db: &Database) -> Vec<String> {
+    let all = || Offer::find(db);
+    let mut answers = Vec::new();
+    for query in [
+        all(),
+        all().filter(|o| o.shop.eq(1)),
+        all().filter(|o| o.shop.le(2)),
+        all().filter(|o| o.price.gt(2_900)),
+        all().filter(|o| o.id().eq(500)),
+    ] {
+        let query = || query.clone();
+        answers.extend([
+            format!("{:?}", query().count().unwrap()),
+            format!("{:?}", query().exists().unwrap()),
+            format!("{:?}", query().sum(|o| o.price).unwrap()),
+            format!("{:?}", query().min(|o| o.price).unwrap()),
+            format!("{:?}", query().max(|o| o.price).unwrap()),
+            format!("{:?}", query().max(|o| o.shop).unwrap()),
+            format!("{:?}", query().group_by(|o| o.shop).count().unwrap()),
+            format!("{:?}", query().group_by(|o| o.shop).keys().unwrap()),
+            format!(
+                "{:?}",
+                query()
+                    .order_by(|o| o.price.desc())
+                    .skip(2)
+                    .page(3, None)
+                    .unwrap()
+                    .items
+            ),
+        ]);
+    }
+    answers
+}
+
 fn read_all(db: &Database) -> Vec<String> {
     let some = [0, 39, 40, 41, 500, 501, 2_999];
     let mut answers = vec![
@@ -102,6 +136,7 @@ fn read_all(db: &Database) -> Vec<String> {
                 .collect::<Vec<_>>()
         ),
     ];
+    answers.extend(read_by_filter(db));
     for read in [
         read_view::<OfferByShop>,
         read_view::<OfferPrices>,

@@ -4,6 +4,7 @@ mod expired_reads;
 mod expiring_targets;
 mod expiry;
 mod foreign_keys;
+mod queries;
 
 use std::fmt::{Debug, Display};
 use std::path::Path;
@@ -12,6 +13,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime};
 
 use bonsaidb_core::Error;
+use bonsaidb_core::find::Findable;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_engine::tables::count_rows;
