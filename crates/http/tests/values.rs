@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::keyvalue::AsyncKeyValue;
-use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+use bonsaidb_core::schema::{Collection, Ref, Schema, SerializedCollection};
 use bonsaidb_http::gateway::{Access, Body, Method, NDJSON, ROUTES, Request, respond};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
@@ -48,8 +48,15 @@ struct Reading {
     celsius: f64,
 }
 
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "parts")]
+struct Part {
+    #[references]
+    within: Ref<Part>,
+}
+
 #[derive(Debug, Schema)]
-#[schema(name = "shop", collections = [Sale, Odd, User, Thing, Reading])]
+#[schema(name = "shop", collections = [Sale, Odd, User, Thing, Reading, Part])]
 struct Shop;
 
 struct Fixture(AsyncStorage, AsyncDatabase);
@@ -337,6 +344,31 @@ async fn generated_ids_and_modified_keys_are_text() {
             get("views/readings/by-station?from=bern,-5&to=bern,5"),
             400,
             "descending",
+        )
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_checks_references_unless_it_is_told_not_to() {
+    let fixture = Fixture::new().await;
+    let early = r#"{"id": 1, "within": 2}"#;
+    fixture
+        .refuses(import("docs/parts", early), 409, "reference-not-found")
+        .await;
+    assert_eq!(
+        fixture
+            .json(import("docs/parts?skip_reference_checks", early))
+            .await["stored"],
+        1
+    );
+    fixture
+        .text(import("docs/parts", r#"{"id": 2, "within": 1}"#))
+        .await;
+    fixture
+        .refuses(
+            request(Method::Delete, "docs/parts/2", ""),
+            409,
+            "document-referenced",
         )
         .await;
 }

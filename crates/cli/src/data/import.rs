@@ -36,6 +36,9 @@ pub(super) struct Import {
     /// Assign new ids. This breaks references to the old ones
     #[arg(long)]
     renumber: bool,
+    /// Store documents whose references have no target yet. Run `verify` after the last import
+    #[arg(long)]
+    skip_reference_checks: bool,
     /// Begin with this line
     #[arg(long, default_value_t = 1, value_name = "LINE")]
     from_line: usize,
@@ -66,6 +69,10 @@ impl Import {
         let request = Request::new(Method::Post, ["db", database, "docs", &self.collection]);
 
         let request = request.with_query("renumber", &self.renumber.to_string());
+        let request = request.with_query(
+            "skip_reference_checks",
+            &self.skip_reference_checks.to_string(),
+        );
         let request = request.with_header("content-type", NDJSON);
         let mut progress = Progress::new(&self.collection, length);
         let (mut stored, mut skipped, mut ignored) = (0, 0, BTreeSet::new());

@@ -167,7 +167,7 @@ impl<'a> Needs<'a> {
                 includes.iter().try_for_each(|include| {
                     check(
                         document(DocumentAction::Get),
-                        Resource::Collection(&include.target),
+                        Resource::AllDocuments(&include.target),
                     )
                 })
             }
@@ -201,7 +201,7 @@ impl<'a> Needs<'a> {
             Self::Transaction(transaction) => {
                 transaction.operations.iter().try_for_each(|operation| {
                     check_operation(operation, &|action, resource| {
-                        check(document(action), resource)
+                        check(BonsaiAction::Database(action), resource)
                     })
                 })
             }
@@ -209,15 +209,17 @@ impl<'a> Needs<'a> {
     }
 }
 
-/// Passes each permission that an operation needs to `check`.
+/// Passes each permission that an operation needs to `check_any`.
 fn check_operation(
     Operation {
         collection,
         command,
     }: &Operation,
-    check: &dyn Fn(DocumentAction, Resource<'_>) -> Result<()>,
+    check_any: &dyn Fn(DatabaseAction, Resource<'_>) -> Result<()>,
 ) -> Result<()> {
     use DocumentAction::{Delete, Get, Insert, List, Overwrite, Update};
+    let check =
+        |action, resource: Resource<'_>| check_any(DatabaseAction::Document(action), resource);
     let on_document = |action, id| check(action, Resource::Document(collection, id));
     let on_collection = |action| check(action, Resource::Collection(collection));
     match command {
@@ -230,6 +232,7 @@ fn check_operation(
             ids.iter().try_for_each(|id| on_document(Get, id))
         }
         Command::Read(_) => on_collection(List),
+        Command::SkipReferenceChecks => check_any(DatabaseAction::Compact, Resource::Database),
         Command::Validate(reads) => {
             if !reads.queries.is_empty() || reads.documents.is_empty() {
                 on_collection(List)?;

@@ -67,6 +67,8 @@ pub enum Command {
     /// Reads for a closure.
     #[doc(hidden)]
     Read(Read),
+    /// See [`Operation::skip_reference_checks`].
+    SkipReferenceChecks,
 }
 
 /// The result of one operation.
@@ -127,6 +129,13 @@ impl Operation {
     ) -> Self {
         let contents = contents.into();
         Self::new(collection, Command::Overwrite { id, contents })
+    }
+
+    /// Lets the transaction store documents of `collection` whose `#[references]` have no target yet, for an import in any order.
+    /// Deletions still cascade, clear and restrict. It needs the permission to compact the database, as `verify` does, which lists
+    /// the references that remain dangling.
+    pub const fn skip_reference_checks(collection: CollectionName) -> Self {
+        Self::new(collection, Command::SkipReferenceChecks)
     }
 
     /// Deletes the document of `header`, if it still has that revision.

@@ -34,6 +34,7 @@ fn add_operation(hasher: &mut Hasher, operation: &Operation) {
         // Filters and updates have no encoding that is stable across builds.
         Command::Modify(modification) => (12, modification.target.ids().first(), None, None),
         Command::Validate(_) | Command::Read(_) => (13, None, None, None),
+        Command::SkipReferenceChecks => (14, None, None, None),
     };
     hasher.update(&[kind, u8::from(id.is_some()), u8::from(revision.is_some())]);
     if let Some(revision) = revision {

@@ -280,7 +280,10 @@ fn decode(operations: &[Operation], outcome: &mut &[u8]) -> Option<Vec<Operation
             Command::Modify(_) => {
                 return serialization::from_slice(varint::split_bytes(outcome)?).ok();
             }
-            Command::Check { .. } | Command::Validate(_) | Command::Read(_) => {
+            Command::Check { .. }
+            | Command::Validate(_)
+            | Command::SkipReferenceChecks
+            | Command::Read(_) => {
                 return Some(OperationResult::Success);
             }
         };

@@ -146,6 +146,12 @@ impl<'a> CollectionPlanner<'a> {
                 }
                 Ok(OperationResult::Success)
             }
+            Command::SkipReferenceChecks => {
+                if let Some(deferred) = &mut self.deferred {
+                    deferred.checks_references = false;
+                }
+                Ok(OperationResult::Success)
+            }
             // The transaction plans these.
             Command::Modify(_) | Command::Validate(_) | Command::Read(_) => {
                 Err(Error::InternalCommunication)

@@ -105,6 +105,7 @@ pub(super) struct Deferred<'a> {
     /// The deleted documents whose referential actions have not run.
     pub deleted: Vec<DocumentId>,
     pub new_references: Vec<NewReference<'a>>,
+    pub checks_references: bool,
     /// The earliest expiry time of a stored document.
     pub next_expiry: Option<Duration>,
 }
@@ -116,6 +117,7 @@ impl<'a> Deferred<'a> {
             expired: OnceCell::new(),
             deleted: Vec::new(),
             new_references: Vec::new(),
+            checks_references: true,
             next_expiry: None,
         }
     }

@@ -80,7 +80,8 @@ impl<'a> TransactionPlanner<'a> {
         {
             for new in take(&mut deferred.new_references) {
                 let Link { key, index } = new.link;
-                if self.restored.is_none()
+                if deferred.checks_references
+                    && self.restored.is_none()
                     && index.has_entry(plan, &key.index_key(&new.target), &new.id)?
                 {
                     remaining.push(new);

@@ -47,6 +47,7 @@ pub async fn add(
             return Err(Problem::invalid(detail));
         }
     };
+    let skips_checks = query.take_flag("skip_reference_checks")?;
     let renumber = query.take_flag("renumber")?;
     let (name, body) = (collection.name.clone(), request.body.clone());
     let mut documents =
@@ -75,9 +76,13 @@ pub async fn add(
                 id => Operation::insert(name.clone(), id.clone(), contents.clone()),
             });
         }
-        for part in transaction.split_by_shard(shards) {
+        for mut part in transaction.split_by_shard(shards) {
+            let lines = part.operations.len();
+            if skips_checks {
+                part.push(Operation::skip_reference_checks(name.clone()));
+            }
             match database.apply_transaction(part).await {
-                Ok(results) => stored += results.len(),
+                Ok(_) => stored += lines,
                 // Another writer has just stored it.
                 Err(Error::DocumentConflict(..)) if existing == Existing::Skip => continue 'tries,
                 Err(error) => {
@@ -140,6 +145,7 @@ async fn find_existing(
 fn with_line_number(documents: &[Document], error: Error) -> Problem {
     let id = match &error {
         Error::DocumentConflict(_, header) => Some(header.id.clone()),
+        Error::ReferenceNotFound(broken) => broken.id.clone(),
         Error::UniqueKeyViolation {
             conflicting_document,
             ..

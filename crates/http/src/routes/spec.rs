@@ -132,6 +132,7 @@ pub const VIEW_OPTIONS: &[Parameter] = &parameters! {
 /// The options of an NDJSON import.
 pub const IMPORT: &[Parameter] = &parameters! {
     Optional "existing" = r#"{"|": ["fail", "skip", "replace"]}"#, "The policy for existing ids in an NDJSON import";
+    Optional "skip_reference_checks" = "true", "Store lines whose references have no target yet. It needs the permission to compact the database";
     Optional "renumber" = "true", "Give the documents in the lines new ids, whatever their `id` or `_id` is";
 };
 

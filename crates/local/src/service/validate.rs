@@ -19,6 +19,7 @@ pub(super) fn validate(
         // The engine checks the result of a field update.
         Command::Modify(_)
         | Command::Validate(_)
+        | Command::SkipReferenceChecks
         | Command::Read(_)
         | Command::Delete { .. }
         | Command::Check { .. } => return Ok(()),

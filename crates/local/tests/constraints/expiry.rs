@@ -4,6 +4,7 @@ use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::key::time::{TimestampAsSeconds, TimestampAsWeeks};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::schema::ExpiryTime;
+use bonsaidb_core::transact::Transact;
 use bonsaidb_local::{RestoreOptions, Storage};
 use serde::{Deserialize, Serialize};
 
@@ -234,4 +235,28 @@ fn extreme_times_neither_wrap_nor_panic() {
     .unwrap();
     assert_eq!(ids::<Any>(&db), [1, 2, 3, 4]);
     wait_until(|| stored::<Any>(&db) == 4);
+}
+
+#[test]
+fn closures_and_writes_by_filter_omit_expired_documents() {
+    let db = open::<Invite>(in_memory());
+    let _paused = pause_deletions(&db);
+    invite(1, past()).push_into(&db).unwrap();
+    assert_eq!(
+        Invite::find(&db).update(|i| i.time.set(future())).unwrap(),
+        0
+    );
+    assert_eq!(
+        Invite::find(&db).filter(|i| i.id().eq(1)).delete().unwrap(),
+        0
+    );
+    db.transact(|tx| {
+        assert_eq!(
+            (tx.get::<Invite>(&1)?, Invite::find(tx).count()?),
+            (None, 0)
+        );
+        tx.insert(&1, invite(1, future()))
+    })
+    .unwrap();
+    assert_eq!(ids::<Invite>(&db), [1]);
 }

@@ -352,3 +352,23 @@ fn a_missing_target_and_shards_are_refused() {
         "cannot enforce the references in field `team`",
     );
 }
+
+#[test]
+fn only_an_operator_may_skip_the_checks() {
+    let db = tracker([]);
+    let import = || {
+        [
+            bug(1, 1),
+            Operation::skip_reference_checks(Bug::collection_name()),
+        ]
+    };
+    let writer = db
+        .with_effective_permissions(allow::<Bug>("Overwrite").into())
+        .unwrap();
+    refused(apply(&writer, import()), "Compact");
+    apply(&db, import()).unwrap();
+    assert_eq!(db.verify().unwrap().len(), 1);
+    refused(apply(&db, [bug(2, 1)]), "does not exist");
+    apply(&db, [team(1)]).unwrap();
+    assert_eq!(db.verify().unwrap(), []);
+}

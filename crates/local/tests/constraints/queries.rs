@@ -7,6 +7,7 @@ use bonsaidb_core::field::root;
 use bonsaidb_core::find::{Include, Query};
 use bonsaidb_core::request::Request;
 use bonsaidb_core::schema::Ref;
+use bonsaidb_core::transact::Transact;
 use bonsaidb_local::Storage;
 use serde::{Deserialize, Serialize};
 
@@ -179,4 +180,26 @@ fn expired_targets_are_omitted_with_and_without_shards() {
             1
         );
     }
+}
+
+#[test]
+fn closures_and_writes_by_filter_obey_foreign_keys() {
+    let db = filled();
+    refused(
+        Bug::find(&db).update(|b| b.team.set(Ref::new(9))),
+        "does not exist",
+    );
+    refused(Bug::find(&db).limit(1).delete(), "cannot be deleted");
+    refused(db.transact(|tx| tx.delete::<Bug>(&1)), "cannot be deleted");
+    let moved = db.transact(|tx| {
+        let new = tx.push(Team {
+            name: "new".to_owned(),
+            charter: None,
+        })?;
+        tx.get_mut::<Bug>(&3)?.team = Ref::new(new);
+        Bug::find(tx).skip(2).include(|b| b.team).first()
+    });
+    assert_eq!(moved.unwrap().unwrap().1.unwrap().contents.name, "new");
+    assert_eq!(Team::find(&db).limit(2).delete().unwrap(), 2);
+    assert_eq!(ids::<Bug>(&db), [3]);
 }

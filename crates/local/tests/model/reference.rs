@@ -96,7 +96,10 @@ impl Model {
             }
         };
         let (id, contents, stored) = match command {
-            Command::Modify(_) | Command::Validate(_) | Command::Read(_) => {
+            Command::Modify(_)
+            | Command::Validate(_)
+            | Command::SkipReferenceChecks
+            | Command::Read(_) => {
                 unreachable!("the model generates none")
             }
             Command::Check { id, revision } => {
