@@ -23,14 +23,14 @@ pub fn read(
     let mut prepared = engine.prepare(query, None)?;
     let page = prepared.rows(engine, &Projection::Documents, &Overlay::new(), budget)?;
     budget.spend(bytes(&page.documents))?;
-    let mut included = user_code::call("the query", || bound.collect_ids(page))?;
-    for field in &mut included.fields {
+    let mut result = user_code::call("the query", || bound.collect_ids(page))?;
+    for field in &mut result.fields {
         let targets = documents(engine, prepared.snapshot(), &field.target)?;
         let ids = Expired::remove_from(field.distinct_ids(), targets.collection, targets.reader)?;
         field.documents = targets.get_multiple(&ids, budget)?;
         budget.spend(bytes(&field.documents))?;
     }
-    Ok(included)
+    Ok(result)
 }
 
 fn bytes(documents: &[OwnedDocument]) -> usize {

@@ -150,17 +150,17 @@ impl Sharded<'_> {
             .call(Request::Select(query.select(Projection::Documents)))
             .await?
             .try_into()?;
-        let mut included = self
+        let mut result = self
             .0
             .compute(move || Ok(user_code::call("the query", || bound.collect_ids(page))?))
             .await?;
-        for field in &mut included.fields {
+        for field in &mut result.fields {
             field.documents = self
                 .get_multiple(field.target.clone(), field.distinct_ids())
                 .await?
                 .try_into()?;
         }
-        Ok(Box::new(included).into())
+        Ok(Box::new(result).into())
     }
 
     async fn get_multiple(

@@ -144,7 +144,7 @@ impl<'a> Row<'a> {
             };
             match column.leaf.shape() {
                 Shape::List(list) | Shape::Set(list) if column.leaf.key().is_none() => {
-                    _ = (list.visit)(value, &mut fails)
+                    _ = (list.visit)(value, &mut fails);
                 }
                 _ => _ = fails(value),
             }

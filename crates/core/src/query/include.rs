@@ -70,6 +70,7 @@ pub struct BoundIncludes {
     budget: u64,
 }
 
+#[doc(hidden)]
 impl BoundIncludes {
     /// Fails unless each field holds ids of its target.
     pub fn new(schematic: &Schematic, query: &Query, includes: Vec<Include>) -> Result<Self> {

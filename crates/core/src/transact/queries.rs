@@ -105,8 +105,8 @@ impl AsyncTx<'_> {
     async fn include(&self, query: Query, includes: Vec<Include>) -> Result<Response> {
         let bound = BoundIncludes::new(self.schematic(), &query, includes)?;
         let page = self.rows(query, Projection::Documents).await?.0;
-        let mut included = bound.collect_ids(page)?;
-        for field in &mut included.fields {
+        let mut result = bound.collect_ids(page)?;
+        for field in &mut result.fields {
             let ids = field.distinct_ids();
             self.load(&field.target, &ids).await?;
             let mut workspace = self.workspace()?;
@@ -115,7 +115,7 @@ impl AsyncTx<'_> {
                 .documents
                 .extend(ids.iter().filter_map(|id| part.get(id)).cloned());
         }
-        Ok(Box::new(included).into())
+        Ok(Box::new(result).into())
     }
 
     async fn modify(&self, query: Query, mutation: &Mutation) -> Result<Modified> {

@@ -101,7 +101,10 @@ impl TransactionPlanner<'_> {
 
     /// Searches the cascade of `root` depth first, and removes its leaves. That leaves no dangling reference.
     fn prune(&mut self, plan: &mut Plan<'_>, position: u32, root: &DocumentId) -> Result<bool> {
-        let (writer, writes) = (self.writer, &self.collections[position as usize]);
+        let (constraints, writes) = (
+            &self.writer.constraints,
+            &self.collections[position as usize],
+        );
         let collection = writes.collection;
         plan.guard(collection.documents, root);
         if !writes.is_expired(plan, root)? {
@@ -119,8 +122,7 @@ impl TransactionPlanner<'_> {
                 continue;
             }
             let depth = stack.len();
-            for link in writer
-                .constraints
+            for link in constraints
                 .get(name)
                 .iter()
                 .flat_map(|constraints| &constraints.incoming)

@@ -140,8 +140,8 @@ fn find_ref(ty: &Type) -> Option<&Type> {
     };
     match &last.arguments {
         PathArguments::AngleBracketed(_) if last.ident == "Ref" => Some(ty),
-        PathArguments::AngleBracketed(list) => {
-            list.args.iter().find_map(|argument| match argument {
+        PathArguments::AngleBracketed(generics) => {
+            generics.args.iter().find_map(|argument| match argument {
                 GenericArgument::Type(inner) => find_ref(inner),
                 _ => None,
             })
