@@ -8,6 +8,7 @@ use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;
 use clap::{ArgGroup, Subcommand};
 
+use super::resource::{resolve, resolve_async};
 use super::{find, find_async, name_taken};
 use crate::Result;
 
@@ -75,7 +76,7 @@ impl GroupCommand {
             } => {
                 let mut typed = Vec::new();
                 for resource in resources {
-                    typed.push(resource.with_typed_id_async(storage).await);
+                    typed.push(resolve_async(resource, storage).await);
                 }
                 let mut statement = allowing(&actions, typed);
                 if allow_all {
@@ -93,9 +94,8 @@ impl GroupCommand {
                 resource,
             } => {
                 let mut group = find_async::<PermissionGroup>("group", &name, &admin).await?;
-                let statement =
-                    Statement::for_resource(resource.with_typed_id_async(storage).await)
-                        .allowing(&action);
+                let statement = Statement::for_resource(resolve_async(resource, storage).await)
+                    .allowing(&action);
                 let allowed = statement.to_string();
                 group.contents.statements.push(statement);
                 group.update_async(&admin).await?;

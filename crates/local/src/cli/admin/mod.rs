@@ -2,6 +2,7 @@
 
 mod can;
 mod group;
+mod resource;
 mod role;
 #[cfg(feature = "token-authentication")]
 mod token;
