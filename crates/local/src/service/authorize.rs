@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use bonsaidb_core::connection::{HasSession, Page, Pages, Selection, Session};
 use bonsaidb_core::document::{DocumentId, Revision};
-use bonsaidb_core::permissions::bonsai::DocumentAction;
+use bonsaidb_core::permissions::bonsai::{DocumentAction, SCAN_BUDGET, database_resource_name};
 use bonsaidb_core::request::{Needs, Request, Response, Service};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::{Error, Result};
@@ -18,7 +18,7 @@ use bonsaidb_core::{connection::AsyncPages, request::AsyncService, request::Effe
 use bonsaidb_macros::twin;
 
 use super::validate::validate;
-use crate::Database;
+use crate::{Database, DatabaseNonBlocking};
 
 /// The time that a session has to read all pages of a scan, whose snapshot keeps space from being reused.
 const SCAN_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -41,7 +41,7 @@ impl AsyncService for AsyncAuthorize<'_> {
     async fn call(&self, mut request: Request) -> Result<Response> {
         let Self(database, inner) = *self;
         for query in request.queries_mut() {
-            query.restrict_budget(database.state.options.scan_budget);
+            query.restrict_budget(scan_budget(database));
         }
         #[only(blocking)]
         check(database, &request)?;
@@ -75,7 +75,7 @@ impl AsyncService for AsyncAuthorize<'_> {
         let Self(database, inner) = *self;
         database.check(selection.needs())?;
         if let Selection::Find { query, .. } = &mut selection {
-            query.restrict_budget(database.state.options.scan_budget);
+            query.restrict_budget(scan_budget(database));
         }
         let pages = inner.scan(selection.clone(), page_bytes).await;
         Ok(Box::new(AuthorizedPages {
@@ -139,6 +139,17 @@ fn with_owner(database: &Database, mut request: Request) -> Request {
         watch.owner = Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(identity));
     }
     request
+}
+
+/// Returns the scan budget of a session: the one that its permissions configure for the database, or else that of the storage.
+fn scan_budget(database: &Database) -> u64 {
+    let configured = database.session().and_then(|session| {
+        session
+            .permissions
+            .get(database_resource_name(database.name()), SCAN_BUDGET)?
+            .to_unsigned()
+    });
+    configured.unwrap_or(database.state.options.scan_budget)
 }
 
 /// Returns the collection of a view query. Each document that it returns needs the permission to get it.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bonsaidb_core::boxed;
 #[cfg(unix)]
-use bonsaidb_core::permissions::Permissions;
+use bonsaidb_core::permissions::{Statement, bonsai::SCAN_BUDGET};
 #[cfg(unix)]
 use bonsaidb_local::StorageNonBlocking;
 use clap::Args;
@@ -338,8 +338,9 @@ fn open_control_socket(server: &Server) {
     if server.as_blocking().is_memory_only() {
         return;
     }
+    let unlimited = Statement::allow_all_for_any_resource().with(SCAN_BUDGET, u64::MAX);
     if !state.has_external_vault_key
-        && let Some(owner) = server.with_effective_permissions(Permissions::allow_all())
+        && let Some(owner) = server.with_effective_permissions(unlimited.into())
     {
         let mut clients = state.control.admit_clients();
         tokio::spawn(async move {

@@ -20,3 +20,7 @@ pub use self::resources::{
     keyvalue_key_resource_name, kv_resource_name, pubsub_topic_resource_name, role_resource_name,
     user_resource_name, view_resource_name,
 };
+
+/// The key of a statement's [configuration](crate::permissions::Statement::with) that replaces the storage's scan budget for a
+/// database: the most documents that one query may read.
+pub const SCAN_BUDGET: &str = "scan-budget";
