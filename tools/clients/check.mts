@@ -30,7 +30,7 @@ const note = (id: unknown) => ({ path: { ...path, id: String(id) } });
 
 async function list(query: operations["get-db-database-docs-collection"]["parameters"]["query"]) {
   const page = body(200, await client.GET(NOTES, { params: { path, query } }));
-  if (typeof page !== "object") throw new Error(`expected a page, found ${page}`);
+  if (typeof page !== "object" || !("items" in page)) throw new Error(`expected a page, found ${page}`);
   return page;
 }
 
@@ -65,6 +65,14 @@ const entries = body(200, await client.GET(VIEW, { params: { path: view, query: 
 expect((entries as { items: { doc: unknown }[] }).items.map((item) => item.doc), [red]);
 const groups = body(200, await client.GET(VIEW, { params: { path: view, query: { group: true } } }));
 expect(groups, [{ key: "green", value: 4 }, { key: "red", value: 1 }]);
+
+const where = 'color == "green"';
+expect((await list({ where, order: "-text", fields: "text", limit: 1 })).items.map((item) => item.fields), [{ text: "Note 4" }]);
+const plan = body(200, await client.GET(NOTES, { params: { path, query: { where, explain: true } } }));
+expect(typeof plan === "object" && "steps" in plan && plan.indexes, ["by-color"]);
+expect(body(200, await client.PATCH(NOTES, { params: { path, query: { where, limit: 1 } }, body: { color: "red" } })).matched, 1);
+expect(body(200, await client.DELETE(NOTES, { params: { path, query: { where } } })).matched, 3);
+expect(body(200, await client.GET(NOTES, { params: { path, query: { group: "color" } } })), [{ key: { color: "red" }, value: { count: 2 } }]);
 
 const task = body(202, await client.POST("/tasks", { body: { name: "verify" } }));
 const tasks = body(200, await client.GET("/tasks"));

@@ -58,6 +58,16 @@ expect([item.doc for item in body(200, query(**notes, view="by-color", key="red"
 groups = body(200, query(**notes, view="by-color", group=True))
 expect([(group.key, group.value) for group in groups], [("green", 4), ("red", 1)])
 
+page = body(200, list_notes(**notes, where='color == "green"', order="-text", fields="text", limit=1))
+expect([item.fields for item in page.items], [{"text": "Note 4"}])
+expect([(group.key["color"], group.value["count"]) for group in body(200, list_notes(**notes, group="color"))], [("green", 4), ("red", 1)])
+expect(body(200, list_notes(**notes, where='text == "a"', explain=True)).suggestion, "#[index(text)]")
+expect(body(400, list_notes(**notes, order="txt")).parameter, "order")
+expect(body(200, call["patch_db_database_docs_collection"](**notes, where='color == "green"', limit=2, body={"color": "red"})).matched, 2)
+for dry_run, left in [(True, 5), (False, 2)]:
+    expect(body(200, call["delete_db_database_docs_collection"](**notes, where='color == "red"', dry_run=dry_run)).matched, 3)
+    expect(body(200, list_notes(**notes, count=True)), left)
+
 # `verify` is not the first of the names that a task can have.
 task = client.get_httpx_client().post("/tasks", json={"name": "verify"}).raise_for_status().json()
 expect([found.name for found in body(200, call["get_tasks"](client=client)) if found.id == task["id"]], ["verify"])

@@ -3,7 +3,7 @@
 
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::document::{DocumentId, Revision};
-use bonsaidb_core::filter::Filter;
+
 use bonsaidb_core::json::Json;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
@@ -112,25 +112,19 @@ impl Collection {
 })
     }
 
-    /// Returns stored contents after a merge patch.
-    pub fn patch(&self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>> {
-        let codec = self.codec()?;
-        Ok(run_cpu_bound(contents.len() + patch.len(), || {
-            codec.patch(contents, patch)
-        })?)
-    }
-
-    /// Fails if the type is known, and lacks a field of the filter.
-    pub fn check_filter(&self, filter: &Filter) -> Result<(), Error> {
-        self.json.map_or(Ok(()), |codec| codec.check_filter(filter))
-    }
-
-    fn codec(&self) -> Result<JsonDocuments> {
+    /// Fails unless this program has the type of the documents.
+    pub fn codec(&self) -> Result<JsonDocuments> {
         self.json.ok_or_else(|| {
 let name = short_name(&self.name);
 let detail = format!("documents of `{name}` can be written only by a program that has their type, with serde's traits");
 Problem::new(405, "type-unknown", detail)
 })
+    }
+
+    /// Returns the item of an unreadable document.
+    pub fn error_item(&self, id: &DocumentId, error: &Error) -> Vec<u8> {
+        let item = serde_json::json!({ "id": self.id_json(id), "error": error.to_string() });
+        item.to_string().into_bytes()
     }
 
     /// Appends a document with its id and revision.

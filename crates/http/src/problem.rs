@@ -1,6 +1,7 @@
 //! HTTP error responses: the mapping of database errors to status codes and JSON problem details (RFC 9457).
 
 use bonsaidb_core::Error;
+use bonsaidb_core::filter::ParseError;
 use bonsaidb_local as local;
 use serde::{Deserialize, Serialize};
 
@@ -25,6 +26,12 @@ pub struct Problem {
     /// The 1-based number of the offending line in an NDJSON body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<usize>,
+    /// The query parameter at fault, such as `where`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parameter: Option<Box<str>>,
+    /// The 1-based position of a syntax error in that parameter, in characters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub column: Option<u16>,
     /// The error value of a custom API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<Box<serde_json::Value>>,
@@ -39,6 +46,8 @@ impl Problem {
             detail: truncate(detail.into()),
             revision: None,
             line: None,
+            parameter: None,
+            column: None,
             error: None,
         }
     }
@@ -70,6 +79,17 @@ impl Problem {
         Self::new(400, "invalid-request", detail)
     }
 
+    /// Returns the problem of an invalid query parameter.
+    pub(crate) fn of_parameter(name: &str, error: impl Into<Self>) -> Self {
+        let problem = error.into();
+        let detail = problem.detail.trim_start_matches("invalid request: ");
+        Self {
+            detail: format!("{name}: {detail}"),
+            parameter: Some(name.into()),
+            ..problem
+        }
+    }
+
     pub(crate) fn at_line(self, line: usize) -> Self {
         let line = Some(line);
         Self { line, ..self }
@@ -91,6 +111,17 @@ impl From<Error> for Problem {
         Self {
             revision,
             ..Self::new(status, kind, detail)
+        }
+    }
+}
+
+impl From<ParseError> for Problem {
+    fn from(error: ParseError) -> Self {
+        // The same parser reads filters and lists of fields.
+        let detail = error.to_string().replacen(" of the filter", "", 1);
+        Self {
+            column: error.column.try_into().ok(),
+            ..Self::invalid(detail)
         }
     }
 }

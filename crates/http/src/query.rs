@@ -59,6 +59,21 @@ impl Query {
         self.take(name).map(parse).transpose()
     }
 
+    /// Takes and parses a parameter. An error names it.
+    pub fn take_with<T>(
+        &mut self,
+        name: &str,
+        parse: impl FnOnce(&str) -> Result<T>,
+    ) -> Result<Option<T>> {
+        let parsed = self.take(name).map(|text| parse(&text)).transpose();
+        parsed.map_err(|problem| Problem::of_parameter(name, problem))
+    }
+
+    /// Returns whether any of these parameters is left.
+    pub fn has_any(&self, names: &[&str]) -> bool {
+        self.0.iter().any(|(name, _)| names.contains(&&**name))
+    }
+
     /// Returns all values of a parameter.
     pub fn take_all(&mut self, name: &str) -> Vec<String> {
         std::iter::from_fn(|| self.take(name)).collect()

@@ -75,7 +75,7 @@ impl Fixture {
     }
 }
 
-async fn send(storage: &AsyncStorage, request: Request) -> (u16, Value) {
+pub async fn send(storage: &AsyncStorage, request: Request) -> (u16, Value) {
     let response = respond(storage, ACCESS, request).await;
     let body = match response.body {
         Body::Whole(body) if body.is_empty() => Value::Null,

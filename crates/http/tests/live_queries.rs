@@ -240,3 +240,37 @@ async fn routes_without_live_queries_are_rejected() {
     let without = respond(&fixture.storage, Access::default(), stream(TOTAL)).await;
     assert_eq!(without.status, 406);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_filtered_query_runs_again_only_after_a_write_that_matches() {
+    let fixture = Fixture::new().await;
+    let mut large = fixture
+        .stream(&format!("{ORDERS}?where=total>10&count"))
+        .await;
+    let mut total = fixture.stream(TOTAL).await;
+    assert_eq!(
+        (large.data().await, total.data().await),
+        (json!(0), json!(0))
+    );
+    // Each event of the other query proves that the write has been announced.
+    for expected in 1..=3 {
+        fixture.add_order(1).await;
+        assert_eq!(total.data().await, expected);
+    }
+    assert_eq!(fixture.live.evaluations(), 2 + 3);
+    for (total, expected) in [(11, 1), (2, 0)] {
+        fixture
+            .write(
+                Method::Patch,
+                &format!("{ORDERS}/1"),
+                &json!({ "total": total }),
+            )
+            .await;
+        assert_eq!(large.data().await, expected);
+    }
+    let misspelt = stream(&format!("{ORDERS}?where=totl>10"));
+    assert_eq!(
+        fixture.send_as(&fixture.storage, misspelt).await.status,
+        400
+    );
+}

@@ -7,6 +7,7 @@ mod live_queries;
 mod metrics;
 mod monitoring;
 mod permissions;
+mod queries;
 mod service;
 mod stream_fixture;
 mod tasks;

@@ -261,9 +261,9 @@ async fn every_route_rejects_unsupported_parameters_before_it_runs() {
     for route in ROUTES {
         fixture
             .refuses(
-                route.example().with_query("dry_run", "true"),
+                route.example().with_query("simulate", "true"),
                 400,
-                "`dry_run` is not a parameter",
+                "`simulate` is not a parameter",
             )
             .await;
         let checks_revisions =

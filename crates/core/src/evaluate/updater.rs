@@ -24,7 +24,6 @@ use crate::{Error, Result, display};
 #[derive(Clone, Debug)]
 pub struct Updater {
     source: Arc<Source>,
-    format: Format,
     changes: Vec<BoundChange>,
 }
 
@@ -71,11 +70,9 @@ impl Updater {
                 "an update has more than {CHANGES_MAX} changes"
             )));
         }
-        let format = source.format().ok_or_else(|| {
-            Error::unsupported(
-                "updating fields requires the application's types, with `#[derive(Collection)]`",
-            )
-        })?;
+        if !matches!(&*update.changes, [Change::MergePatch(_)]) {
+            format(source)?;
+        }
         let binder = Binder::new(source);
         let changes = update.changes.iter().map(|change| match change {
             Change::Field(path, edit) => Ok(BoundChange::Field(Box::new(FieldEdit::bind(
@@ -91,7 +88,6 @@ impl Updater {
         Ok(Self {
             changes: changes.collect::<Result<_>>()?,
             source: source.clone(),
-            format,
         })
     }
 
@@ -120,10 +116,15 @@ impl Updater {
     /// [`Error::InvalidRequest`] if a number overflows, or the parent of a field is absent. [`Error::InvalidJson`] for a patch,
     /// [`Error::LimitExceeded`], and the errors of decoding the contents. They do not name the document.
     pub fn apply(&self, contents: &[u8]) -> Result<Vec<u8>> {
+        // A patch alone needs no reflection, which a generic collection lacks.
+        if let ([BoundChange::MergePatch(json)], Some(patch)) = (&*self.changes, &self.source.patch)
+        {
+            return patch(contents, json.as_bytes());
+        }
         let Format {
             serialize,
             deserialize,
-        } = self.format;
+        } = format(&self.source)?;
         let (mut document, mut budget) = (deserialize(contents)?, Budget::default());
         budget.begin_row(contents.len());
         for change in &self.changes {
@@ -139,6 +140,14 @@ impl Updater {
         }
         serialize(&*document)
     }
+}
+
+fn format(source: &Source) -> Result<Format> {
+    source.format().ok_or_else(|| {
+        Error::unsupported(
+            "updating fields requires the application's types, with `#[derive(Collection)]`",
+        )
+    })
 }
 
 impl FieldEdit {

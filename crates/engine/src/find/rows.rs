@@ -323,7 +323,7 @@ impl RowReader {
     #[cold]
     pub fn skip(&mut self, execution: &Execution<'_>, key: &[u8], error: Error) -> Result<bool> {
         let id = DocumentId::try_from(key)?;
-        let error = match error {
+        let mut error = match error {
             Error::Core(mut error) => {
                 use core::Error::{InvalidRequest, LimitExceeded, Storage, Unsupported};
                 if let InvalidRequest(message)
@@ -342,6 +342,12 @@ impl RowReader {
             other => !matches!(other, core::Error::LimitExceeded(_)),
         };
         if !(is_unreadable && execution.bound.query.skip_unreadable) {
+            if is_unreadable
+                && let core::Error::Other { error: message, .. }
+                | core::Error::Storage { message, .. } = &mut error
+            {
+                message.push_str("; `skip_unreadable` leaves it out");
+            }
             return Err(error.into());
         }
         if self.skipped.len() < LISTED_MAX {

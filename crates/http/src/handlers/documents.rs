@@ -3,15 +3,15 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
-use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
+use bonsaidb_core::transaction::{
+    Command, Modification, Mutation, Operation, OperationResult, Target, Transaction,
+};
 use bonsaidb_local::AsyncDatabase;
 use serde_json::{Value, json};
 
 use super::{Problem, Query, Request, RequestContext, Response, Result, import};
 use crate::lookup::{Collection, matches_revision};
 
-/// The maximum number of attempts of an unconditional change that conflicts with other writers.
-const ATTEMPTS_MAX: usize = 64;
 /// The maximum number of ignored fields that a response lists.
 pub const IGNORED_MAX: usize = 20;
 
@@ -81,29 +81,22 @@ pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response>
     apply(database, collection, operation, 200, &document.ignored).await
 }
 
-/// Applies a JSON merge patch (RFC 7396).
+/// Applies a [patch](super::patch).
 pub async fn patch(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let target = DocumentRef::of(&context).await?;
-
-    let revision = expected_revision(context.request);
+    let mutation =
+        super::patch::parse(&target.database, &target.collection, &context.request.body)?;
     target
-        .change(revision, |document| {
-            let contents = target
-                .collection
-                .patch(&document.contents, &context.request.body)?;
-            let (name, header) = (target.collection.name.clone(), document.header);
-            Ok(Operation::update(name, header, contents))
-        })
+        .change(expected_revision(context.request), mutation)
         .await
 }
 
 /// Deletes a document.
 pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response> {
     let target = DocumentRef::of(&context).await?;
-    let revision = expected_revision(context.request);
-    let name = &target.collection.name;
-    let delete = |document: OwnedDocument| Ok(Operation::delete(name.clone(), document.header));
-    target.change(revision, delete).await
+    target
+        .change(expected_revision(context.request), Mutation::Delete)
+        .await
 }
 
 /// Reports a conflict between the check and the write as a failed precondition.
@@ -147,30 +140,33 @@ impl DocumentRef {
         Ok(document.await?.ok_or_else(missing)?)
     }
 
-    /// Reads, modifies and writes the document. Retries after a conflict, unless a revision is expected.
-    async fn change(
-        &self,
-        revision: Option<&str>,
-        change: impl Fn(OwnedDocument) -> Result<Operation>,
-    ) -> Result<Response> {
-        let mut attempts = 0;
-        loop {
-            attempts += 1;
-            let if_expected = |problem| match revision {
-                Some(_) => precondition_failed(problem),
-                None => problem,
-            };
-            let document = self.stored().await.map_err(if_expected)?;
-            self.check(revision, &document.header)?;
-            let operation = change(document)?;
-            let outcome = apply(&self.database, &self.collection, operation, 200, &[]).await;
-            let is_conflict =
-                |problem: &Problem| problem.status == 409 && problem.revision.is_some();
-            let may_retry = revision.is_none() && attempts < ATTEMPTS_MAX;
-            if !(may_retry && outcome.as_ref().is_err_and(is_conflict)) {
-                return outcome.map_err(if_expected);
-            }
+    /// Changes the document where it is stored, so that only an expected revision can conflict.
+    async fn change(&self, expected: Option<&str>, mutation: Mutation) -> Result<Response> {
+        let Self {
+            database,
+            collection,
+            id,
+        } = self;
+        let modify = Operation::modify(
+            collection.name.clone(),
+            Modification::new(Target::Id(id.clone()), mutation),
+        );
+        if expected.is_none() {
+            return apply(database, collection, modify, 200, &[]).await;
         }
+        let header = self.stored().await.map_err(precondition_failed)?.header;
+        self.check(expected, &header)?;
+        let check = Operation {
+            collection: collection.name.clone(),
+            command: Command::Check {
+                id: header.id,
+                revision: Some(header.revision),
+            },
+        };
+        let transaction = Transaction::from(check).with(modify);
+        apply(database, collection, transaction, 200, &[])
+            .await
+            .map_err(precondition_failed)
     }
 
     /// Fails with 412 unless the document has the expected revision.
@@ -192,15 +188,15 @@ impl DocumentRef {
     }
 }
 
-/// Applies one operation, and builds its response.
+/// Applies a transaction, and builds the response of its last operation.
 async fn apply(
     database: &AsyncDatabase,
     collection: &Collection,
-    operation: Operation,
+    transaction: impl Into<Transaction>,
     status: u16,
     ignored: &[String],
 ) -> Result<Response> {
-    let results = database.apply_transaction(Transaction::from(operation));
+    let results = database.apply_transaction(transaction.into());
     let Some(OperationResult::DocumentUpdated { header, .. }) = results.await?.pop() else {
         return Ok(Response::no_content());
     };

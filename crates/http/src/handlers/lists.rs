@@ -1,4 +1,4 @@
-//! Cursor pagination and NDJSON streaming of lists, and the route that lists documents.
+//! Cursor pagination and NDJSON streaming of lists, and the list of a range of ids.
 
 use std::cmp::Ordering;
 
@@ -12,15 +12,14 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_local::AsyncDatabase;
 use data_encoding::HEXLOWER;
 
-use super::filter::{FilteredItems, take_filter};
-use super::{BodyStream, Problem, Query, Request, RequestContext, Response, Result};
+use super::{BodyStream, Problem, Query, Request, Response, Result};
 use crate::lookup::Collection;
 
 /// The default and maximum number of items per page.
 const PAGE_DEFAULT: u32 = 100;
 const PAGE_MAX: u32 = 1_000;
 /// A page ends early at this size.
-const PAGE_BYTES: usize = 16 << 20;
+pub const PAGE_BYTES: usize = 16 << 20;
 
 /// An item of a list.
 pub struct Item {
@@ -33,11 +32,6 @@ pub struct Item {
 #[async_trait]
 pub trait Items: Send {
     async fn next(&mut self) -> Result<Option<Vec<Item>>, Error>;
-
-    /// Returns the cursor at which a scan stopped early, if it did.
-    fn stopped_at(&self) -> Option<&[u8]> {
-        None
-    }
 }
 
 /// The pagination parameters of a request.
@@ -60,17 +54,7 @@ impl Pagination {
             .map(parse_cursor)
             .transpose()?
             .unzip();
-        let limit = query.take_number("limit")?;
-        let limit = match request.accepts_ndjson() {
-            true => limit,
-            false if limit > Some(PAGE_MAX) => {
-                let detail = format!(
-                    "a page is limited to {PAGE_MAX} items; NDJSON responses have no limit"
-                );
-                return Err(Problem::invalid(detail));
-            }
-            false => Some(limit.unwrap_or(PAGE_DEFAULT)),
-        };
+        let limit = take_limit(request, query)?;
         Ok(Self {
             order,
             after,
@@ -90,9 +74,8 @@ impl Pagination {
 
     /// Starts reading a selection. Fails if the cursor is from another epoch of the database.
     pub async fn read(&mut self, database: &AsyncDatabase, selection: Selection) -> Result<Pages> {
-        let mut rest = database.read_in_pages(selection).await?;
-        let first = rest.next_page().await?;
-        if let Some(Page { epoch, .. }) = first
+        let pages = Pages::start(database, selection).await?;
+        if let Some(Page { epoch, .. }) = pages.first
             && self
                 .epoch
                 .replace(epoch)
@@ -101,7 +84,7 @@ impl Pagination {
             let detail = "`after` belongs to another database, or to this one before it was restored or recreated: begin with the first page";
             return Err(Problem::new(410, "other-history", detail));
         }
-        Ok(Pages { first, rest })
+        Ok(pages)
     }
 
     /// Builds the response from `items`.
@@ -124,39 +107,60 @@ impl Pagination {
         }
         let has_more = read.len() > limit || bytes >= PAGE_BYTES;
         read.truncate(limit);
-        let next = match read.last() {
-            Some(last) if has_more => Some(&*last.cursor),
-            _ => items.stopped_at(),
-        };
-        let mut body = br#"{"items":["#.to_vec();
-        for item in &read {
-            body.extend_from_slice(&item.json);
-            body.push(b',');
-        }
-        body.pop_if(|last| *last == b',');
-        body.push(b']');
-        if let Some(cursor) = next {
-            let after = format!(
-                "{}.{:x}",
-                HEXLOWER.encode(cursor),
-                self.epoch.unwrap_or_default()
-            );
-            let next = next_link(&request.target, &after);
-            body.extend_from_slice(format!(r#","next":"{next}","after":"{after}""#).as_bytes());
-        }
-        body.push(b'}');
-        Ok(Response::new(200, body))
+        let epoch = self.epoch.unwrap_or_default();
+        let after = read
+            .last()
+            .filter(|_| has_more)
+            .map(|last| format!("{}.{epoch:x}", HEXLOWER.encode(&last.cursor)));
+        Ok(page_response(
+            request,
+            read.iter().map(|item| &*item.json),
+            after.as_deref(),
+        ))
     }
 }
 
-/// Returns the query string of the next page. It needs no escaping in JSON.
+/// Takes the maximum number of items. Only NDJSON may have none.
+pub fn take_limit(request: &Request, query: &mut Query) -> Result<Option<u32>> {
+    let limit = query.take_number("limit")?;
+    match request.accepts_ndjson() {
+        true => Ok(limit),
+        false if limit > Some(PAGE_MAX) => Err(Problem::invalid(format!(
+            "a page is limited to {PAGE_MAX} items; NDJSON responses have no limit"
+        ))),
+        false => Ok(Some(limit.unwrap_or(PAGE_DEFAULT))),
+    }
+}
+
+/// Builds a page from the JSON of its items, and the token of the next page.
+pub fn page_response<'a>(
+    request: &Request,
+    items: impl Iterator<Item = &'a [u8]>,
+    after: Option<&str>,
+) -> Response {
+    let mut body = br#"{"items":["#.to_vec();
+    for item in items {
+        body.extend_from_slice(item);
+        body.push(b',');
+    }
+    body.pop_if(|last| *last == b',');
+    body.push(b']');
+    if let Some(after) = after {
+        let next = serde_json::Value::from(next_link(&request.target, after));
+        body.extend_from_slice(format!(r#","next":{next},"after":"{after}""#).as_bytes());
+    }
+    body.push(b'}');
+    Response::new(200, body)
+}
+
+/// Returns the query string of the next page.
 fn next_link(target: &str, after: &str) -> String {
     let query = target.split_once('?').map_or("", |(_, query)| query);
-    let others = query.split('&');
-    let others = others.filter(|pair| !pair.is_empty() && !pair.starts_with("after="));
+    let others = query
+        .split('&')
+        .filter(|pair| !matches!(pair.split('=').next(), Some("" | "after" | "skip")));
     let after = format!("after={after}");
-    let pairs = others.chain([&*after]).collect::<Vec<_>>();
-    format!("?{}", pairs.join("&")).replace(['"', '\\'], "")
+    format!("?{}", others.chain([&*after]).collect::<Vec<_>>().join("&"))
 }
 
 /// Parses `after`: a hexadecimal cursor, a dot and the epoch.
@@ -179,6 +183,13 @@ pub struct Pages {
 }
 
 impl Pages {
+    /// Reads the first page, so that its error can still set the status.
+    pub async fn start(database: &AsyncDatabase, selection: Selection) -> Result<Self, Error> {
+        let mut rest = database.read_in_pages(selection).await?;
+        let first = rest.next_page().await?;
+        Ok(Self { first, rest })
+    }
+
     pub async fn next_page(&mut self) -> Result<Option<Page>, Error> {
         match self.first.take() {
             Some(first) => Ok(Some(first)),
@@ -240,10 +251,14 @@ pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>
     }
 }
 
-/// Lists documents.
-pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {
-    let database = context.database().await?;
-    let collection = Collection::find(&database, context.param(1))?;
+/// Lists or counts a range of ids. It evaluates no document, so an unreadable one keeps its position, and a count needs no
+/// permission to list.
+pub async fn list_range(
+    request: &Request,
+    database: &AsyncDatabase,
+    collection: Collection,
+    query: &mut Query,
+) -> Result<Response> {
     let range = take_range(query, &collection.layout)?;
     let mut ids = range.map_result(|id| DocumentId::try_from(&*id))?;
     if query.take_flag("count")? {
@@ -253,7 +268,7 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
             .await?;
         return Ok(Response::new(200, count.to_string()));
     }
-    let mut pagination = Pagination::take(context.request, query)?;
+    let mut pagination = Pagination::take(request, query)?;
     if let Some(after) = &pagination.after {
         let after = DocumentId::try_from(&**after)?;
         let (bound, beyond) = match pagination.order {
@@ -266,18 +281,12 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
             *bound = Bound::Excluded(after);
         }
     }
-    let filter = take_filter(query, &collection)?;
-    let limit = pagination.read_limit(context.request);
-    let scanned = limit.filter(|_| filter.is_none());
-    let selection = Selection::documents(&collection.name, ids, pagination.order, scanned, true);
-    let pages = pagination.read(&database, selection).await?;
-    let documents = Documents { collection, pages };
-    let Some(filter) = filter else {
-        return pagination.respond(context.request, documents).await;
-    };
-    let is_page = !context.request.accepts_ndjson();
-    let matching = FilteredItems::new(documents, filter, limit, is_page);
-    pagination.respond(context.request, matching).await
+    let limit = pagination.read_limit(request);
+    let selection = Selection::documents(&collection.name, ids, pagination.order, limit, true);
+    let pages = pagination.read(database, selection).await?;
+    pagination
+        .respond(request, Documents { collection, pages })
+        .await
 }
 
 struct Documents {
@@ -324,12 +333,8 @@ impl Documents {
     }
 
     fn unreadable(&self, id: &DocumentId, error: &Error) -> Item {
-        let json = serde_json::json!({
-            "id": self.collection.id_json(id),
-            "error": error.to_string(),
-        });
         Item {
-            json: json.to_string().into_bytes(),
+            json: self.collection.error_item(id, error),
             cursor: id.to_vec(),
         }
     }

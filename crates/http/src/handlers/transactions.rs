@@ -4,25 +4,28 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
 use bonsaidb_core::document::Header;
 use bonsaidb_core::json::Json;
-use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction};
+use bonsaidb_core::transaction::{
+    Command, Modification, Operation, OperationResult, Target, Transaction,
+};
 use bonsaidb_local::AsyncDatabase;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::documents::written;
-use super::{Problem, Query, RequestContext, Response, Result};
+use super::{Problem, Query, RequestContext, Response, Result, patch};
 use crate::lookup::{Collection, matches_revision};
 
 const OPERATIONS_MAX: usize = 100_000;
 
-/// An operation. Exactly one of the first five fields names its collection. `id` and `doc` are read from the
+/// An operation. Exactly one of the first six fields names its collection. `id` and `doc` are read from the
 /// JSON text, by the types of that collection.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct OperationJson {
     insert: Option<String>,
     update: Option<String>,
+    patch: Option<String>,
     overwrite: Option<String>,
     delete: Option<String>,
     check: Option<String>,
@@ -80,6 +83,7 @@ async fn operation(
     let commands = [
         ("insert", &step.insert),
         ("update", &step.update),
+        ("patch", &step.patch),
         ("overwrite", &step.overwrite),
         ("delete", &step.delete),
         ("check", &step.check),
@@ -89,13 +93,13 @@ async fn operation(
         .filter_map(|(command, name)| Some((*command, name.as_ref()?)));
     let (Some((command, name)), None) = (named.next(), named.next()) else {
         return Err(Problem::invalid(
-            "a change is `insert`, `update`, `overwrite`, `delete` or `check`, with the name of a collection",
+            "a change is `insert`, `update`, `patch`, `overwrite`, `delete` or `check`, with the name of a collection",
         ));
     };
     match command {
-        "insert" | "overwrite" if step.rev.is_some() => {
+        "insert" | "overwrite" | "patch" if step.rev.is_some() => {
             return Err(Problem::invalid(format!(
-                "`{command}` does not check `rev`: `update` does"
+                "`{command}` does not check `rev`: `update` and `check` do"
             )));
         }
         "delete" | "check" if step.doc.is_some() => {
@@ -109,6 +113,18 @@ async fn operation(
     let (id, doc) = (step.id.and(field("id")), step.doc.and(field("doc")));
     let id = id.map(|id| collection.id_from_json(id)).transpose()?;
     let needed = |what: &str| Problem::invalid(format!("`{command}` needs `{what}`"));
+    if command == "patch" {
+        let mutation = patch::parse(
+            database,
+            &collection,
+            doc.ok_or_else(|| needed("doc"))?.as_str().as_bytes(),
+        )?;
+        let target = Target::Id(id.ok_or_else(|| needed("id"))?);
+        return Ok(Operation::modify(
+            collection.name,
+            Modification::new(target, mutation),
+        ));
+    }
     let document = doc.map(|doc| collection.read(doc.as_str().as_bytes()));
     let document = document.transpose()?.ok_or_else(|| needed("doc"));
     if let Ok(document) = &document {

@@ -17,7 +17,7 @@ use crate::lookup::{Collection, View};
 
 /// The number of groups that are written between yields, and the size limit of the response.
 const GROUPS_PER_YIELD: usize = 1_000;
-const GROUPS_BYTES_MAX: usize = 64 << 20;
+pub(super) const GROUPS_BYTES_MAX: usize = 64 << 20;
 
 /// Queries a view.
 pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Response> {

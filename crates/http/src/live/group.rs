@@ -70,7 +70,11 @@ impl Group {
     pub async fn run(self) {
         let live = &self.live.0;
         // Subscribe before evaluating, so that no change is missed.
-        while let Ok(watch) = self.source.watch_changes(&live.storage, &live.feeds).await {
+        while let Ok(watch) = self
+            .source
+            .watch_changes(&live.storage, self.key.permissions.as_ref(), &live.feeds)
+            .await
+        {
             let mut changed = pin!(async { tokio::join!(self.refresh(), watch.changed()) });
             loop {
                 tokio::select! {

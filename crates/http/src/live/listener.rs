@@ -36,7 +36,7 @@ pub async fn listen(
     let mut listener = Listener {
         live: live.clone(),
         storage: storage.clone(),
-        source,
+        source: source.with_parameters(&request.target),
         key: QueryKey {
             target: request.target.as_str().into(),
             permissions: permissions(storage),

@@ -8,6 +8,8 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::circulate::flume;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::find::FilterWatch;
+use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::Executed;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
@@ -16,6 +18,7 @@ use tokio::time::sleep;
 
 use super::feeds::{Feeds, Page};
 use crate::lookup::Collection;
+use crate::query::Query;
 
 /// The polling interval for sources without change notifications.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -28,6 +31,8 @@ pub enum Source {
         database: String,
         collection: Option<String>,
         id: Option<String>,
+        /// The parameter `where`.
+        filter: Option<String>,
     },
     /// The key-value store of a database.
     KeyValue { database: String },
@@ -43,6 +48,7 @@ impl Source {
             database,
             collection: name(1),
             id: name(2).filter(|_| pattern.ends_with("{id}")),
+            filter: None,
         };
         match pattern {
             "/db" | "/users" | "/groups" | "/roles" | "/tokens" | "/can" => {
@@ -60,6 +66,17 @@ impl Source {
         }
     }
 
+    /// Narrows the source to the documents that the parameters of `target` select.
+    pub fn with_parameters(mut self, target: &str) -> Self {
+        let (_, parameters) = target.split_once('?').unwrap_or_default();
+        if let (Self::Documents { filter, .. }, Ok(mut parameters)) =
+            (&mut self, Query::parse(parameters))
+        {
+            *filter = parameters.take("where");
+        }
+        self
+    }
+
     /// Starts watching for changes after the current state.
     ///
     /// # Errors
@@ -68,6 +85,7 @@ impl Source {
     pub async fn watch_changes(
         &self,
         storage: &AsyncStorage,
+        permissions: Option<&Permissions>,
         feeds: &Feeds,
     ) -> Result<ChangeWatch> {
         let name = match self {
@@ -81,15 +99,33 @@ impl Source {
             let exists = storage.database_by_name(name).await.is_ok();
             return Ok(if exists { ChangeWatch::Changed } else { list });
         };
-        let Self::Documents { collection, id, .. } = self else {
+        let Self::Documents {
+            collection,
+            id,
+            filter,
+            ..
+        } = self
+        else {
             return Ok(ChangeWatch::KeyValue(database.next_key_change()));
         };
+        // The evaluation reports an unknown collection, or an invalid filter.
+        let collection = collection.as_deref();
+        let collection = collection.and_then(|name| Collection::find(&database, name).ok());
+        if let (Some(collection), Some(Ok(filter))) =
+            (&collection, filter.as_deref().map(str::parse))
+        {
+            let mut watch = FilterWatch::new(collection.name.clone(), filter);
+            // With the client's permissions, the subscription is authorized and has a quota. If it is refused, every write counts.
+            let limited = permissions
+                .and_then(|permissions| database.with_effective_permissions(permissions.clone()));
+            let database = limited.unwrap_or_else(|| database.clone());
+            if watch.changed_async(&database, Duration::MAX).await.is_ok() {
+                return Ok(ChangeWatch::Matching(Box::new((database, watch))));
+            }
+        }
         if database.count_shards().await? > 1 {
             return Ok(ChangeWatch::Polled); // Shards have no common transaction log.
         }
-        // The evaluation reports an unknown collection.
-        let collection = collection.as_deref();
-        let collection = collection.and_then(|name| Collection::find(&database, name).ok());
         let id = collection.as_ref().zip(id.as_ref());
         let id = id.and_then(|(collection, id)| collection.id(id).ok());
         let collection = collection.map(|found| found.name);
@@ -113,6 +149,8 @@ pub enum ChangeWatch {
         collection: Option<CollectionName>,
         id: Option<DocumentId>,
     },
+    /// Documents that match a filter, before or after their change.
+    Matching(Box<(AsyncDatabase, FilterWatch)>),
     KeyValue(flume::Receiver<()>),
     Polled,
     /// The source has already changed.
@@ -141,6 +179,10 @@ impl ChangeWatch {
     pub async fn changed(self) {
         match self {
             Self::Changed => {}
+            Self::Matching(matching) => {
+                let (database, mut watch) = *matching;
+                while let Ok(false) = watch.changed_async(&database, Duration::MAX).await {}
+            }
             Self::Polled => sleep(POLL_INTERVAL).await,
             Self::KeyValue(change) => drop(change.recv_async().await),
             Self::Documents {

@@ -15,7 +15,7 @@ use self::needs::Needs;
 #[allow(clippy::wildcard_imports)] // the routing table uses them
 use self::spec::*;
 use crate::handlers::{
-    calls, databases, documents, events, groups, kv, lists, login, maintenance, permissions,
+    calls, databases, documents, events, find, groups, kv, login, maintenance, modify, permissions,
     status, tasks, tokens, transactions, users, views,
 };
 use crate::message::{Method, Request, Response};
@@ -187,20 +187,23 @@ GET "/db/{database}" DESCRIBE "Describe a database: its collections and views" =
 DELETE "/db/{database}" DELETE_DATABASE "Delete a database" => databases::delete {
         query: &[CONFIRM]
     };
-GET "/db/{database}/docs/{collection}" LIST "List documents" => lists::list {
-        query: &[RANGE, PAGE, FILTER], response: DOCUMENTS, returns_ndjson: true
-    };
+GET "/db/{database}/docs/{collection}" LIST "List, count, group or explain the documents that match a filter" => find::find
+        { query: &[FILTER, PLAN, RANGE, PAGE, RESULT], response: DOCUMENTS, returns_ndjson: true, errors: &[410] };
 POST "/db/{database}/docs/{collection}" ADD "Add a document, or one for each line" => documents::add {
         query: &[IMPORT], body: DOCUMENT, accepts_ndjson: true, status: 201, response: WRITTEN, returns_etag: true, errors: &[405, 409]
     };
-GET "/db/{database}/docs/{collection}/{id}" GET "Get a document" => documents::get {
+PATCH "/db/{database}/docs/{collection}" UPDATE "Change fields of the documents that match a filter" => modify::patch
+        { query: &[FILTER, MODIFY, PLAN], body: FIELDS, response: MODIFIED, errors: &[405, 409] };
+    DELETE "/db/{database}/docs/{collection}" DELETE "Delete the documents that match a filter" => modify::delete
+        { query: &[FILTER, MODIFY, PLAN], response: MODIFIED, errors: &[409] };
+    GET "/db/{database}/docs/{collection}/{id}" GET "Get a document" => documents::get {
         headers: &[IF_CHANGED], response: DOCUMENT, returns_etag: true
     };
 PUT "/db/{database}/docs/{collection}/{id}" PUT "Store a document" => documents::put {
         headers: &[IF_MATCH, IF_NONE_MATCH], body: DOCUMENT, response: WRITTEN, returns_etag: true, errors: &[405, 409, 412]
     };
 PATCH "/db/{database}/docs/{collection}/{id}" UPDATE "Change fields of a document" => documents::patch {
-        headers: &[IF_MATCH], body: r#"{"..": {"color": "red"}}"#, response: WRITTEN, returns_etag: true, errors: &[405, 409, 412]
+        headers: &[IF_MATCH], body: FIELDS, response: WRITTEN, returns_etag: true, errors: &[405, 409, 412]
     };
 DELETE "/db/{database}/docs/{collection}/{id}" DELETE "Delete a document" => documents::delete {
         headers: &[IF_MATCH], errors: &[409, 412]

@@ -13,7 +13,7 @@ use crate::query::Query;
 use crate::request_context::RequestContext;
 
 /// The shape of a problem.
-const PROBLEM: &str = r#"{"type": "urn:bonsaidb:document-not-found", "status": 404, "detail": "there is no such document", "revision?": "3-9f0c", "line?": 7, "error?": {"..": {}}}"#;
+const PROBLEM: &str = r#"{"type": "urn:bonsaidb:document-not-found", "status": 404, "detail": "there is no such document", "revision?": "3-9f0c", "line?": 7, "parameter?": "where", "column?": 9, "error?": {"..": {}}}"#;
 
 /// The description of each error status.
 const PROBLEMS: &[(u16, &str)] = &[

@@ -118,7 +118,32 @@ pub const PAGE: &[Parameter] = &parameters! {
 
 pub const FILTER: &[Parameter] = &parameters! {
     Optional "where" = r#""color == 'green'""#, "A filter that documents have to match";
+    Optional "order" = r#""-color,text""#, "The fields to sort by; `-` is descending. The id breaks ties";
+};
+
+/// The limits on the plan of a query.
+pub const PLAN: &[Parameter] = &parameters! {
+    Optional "require_index" = "true", "Fail instead of scanning the collection";
+    Optional "scan_budget" = "10000", "The most documents to read, if that is less than the server's budget";
+    Optional "skip_unreadable" = "true", "Succeed although some documents cannot be read";
+};
+
+/// The form of the result of a query.
+pub const RESULT: &[Parameter] = &parameters! {
+    Optional "skip" = "20", "The number of documents to omit before the first page";
+    Optional "fields" = r#""text,color""#, "Return these fields instead of the documents";
     Optional "count" = "true", "Return only the count";
+    Optional "reduce" = r#""count,max(text)""#, "Return these reductions: `count`, and `sum`, `min`, `max` or `average` of a field";
+    Optional "group" = r#""color""#, "Count or reduce for each value of these fields";
+    Optional "explain" = "true", "Run the query, and return its plan";
+};
+
+/// The options of a write by filter.
+pub const MODIFY: &[Parameter] = &parameters! {
+    Optional "all" = "true", "Change all documents. A request needs either this or `where`";
+    Optional "limit" = "1000", "The maximum number of documents";
+    Optional "dry_run" = "true", "Count the documents, and change nothing";
+    Optional "non_atomic" = "true", "Use a transaction for every 1,000 documents, as shards and large changes need";
 };
 
 pub const VIEW_OPTIONS: &[Parameter] = &parameters! {
@@ -199,6 +224,7 @@ pub const DATABASE: &str = r#"{
 pub const CHANGES: &str = r#"[{"|": [
     {"insert": "notes", "id?": {"..": 42}, "doc": {"..": {"text": "Water the tree", "color": "green"}}},
     {"update": "notes", "id": {"..": 42}, "rev?": "3-9f0c", "doc": {"..": {}}},
+    {"patch": "notes", "id": {"..": 42}, "doc": {"..": {"$increment": {"votes": 1}}}},
     {"overwrite": "notes", "id": {"..": 42}, "doc": {"..": {}}},
     {"delete": "notes", "id": {"..": 42}, "rev?": "3-9f0c"},
     {"check": "notes", "id": {"..": 42}, "rev?": "3-9f0c"}
@@ -228,11 +254,20 @@ pub const STATUS: &str = r#"{
     }]
 }"#;
 pub const LOGGED_IN: &str = r#"{"user": "ada", "token?": "secret"}"#;
-/// A page of documents, or their count.
-pub const DOCUMENTS: &str = r#"{"|": [
-    {"items": [{"id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {"text": "Water the tree", "color": "green"}}, "error?": "it is damaged"}], "next?": "/db/notes/docs/notes?after=2a", "after?": "2a"},
-    1204000
-]}"#;
+/// A page of documents, their count, their groups, or a plan.
+pub const DOCUMENTS: &str = r##"{"|": [
+    {"items": [{"id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {"text": "Water the tree", "color": "green"}},
+        "fields?": {"..": {"color": "green"}}, "error?": "it is damaged"}],
+     "next?": "?after=2a", "after?": "2a"},
+    1204000,
+    [{"key?": {"..": {"color": "green"}}, "value": {"..": {"count": 1530}}}],
+    {"steps": ["scan all documents"], "indexes": ["by-color"], "scan": true, "sort": {"|": ["none", "top-k", "memory", "external"]},
+     "entries_read": 0, "documents_read": 1204, "rows": 25, "text": "1. scan all documents", "suggestion?": "#[index(text)]"}
+]}"##;
+
+/// A patch, and the result of a write by filter.
+pub const FIELDS: &str = r#"{"..": {"color": "red"}}"#;
+pub const MODIFIED: &str = r#"{"matched": 12, "dry_run": false}"#;
 /// A page of mappings, groups, or the value of all.
 pub const MAPPINGS: &str = r#"{"|": [
     {"items": [{"key": {"..": "green"}, "value": {"..": 1}, "id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {}}, "error?": {"..": "it is damaged"}}], "next?": "/db/notes/views/notes/by-color?after=2a", "after?": "2a"},

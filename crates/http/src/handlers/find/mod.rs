@@ -1,0 +1,84 @@
+//! The route that queries a collection: it translates parameters to a query of the planner, and the result to JSON.
+
+mod aggregate;
+mod documents;
+mod field;
+mod parameters;
+mod untyped;
+
+use bonsaidb_core::connection::AsyncLowLevelConnection;
+use bonsaidb_core::find::{Aggregation, SortMethod};
+use bonsaidb_core::{Error, request};
+use serde_json::json;
+
+pub(super) use self::documents::first;
+pub(super) use self::parameters::CollectionQuery;
+use super::{Query, RequestContext, Response, Result, lists};
+use crate::lookup::Collection;
+
+/// The parameters that need the planner. The others select a range of ids.
+const PLANNED: &[&str] = &[
+    "where",
+    "order",
+    "fields",
+    "include",
+    "skip",
+    "reduce",
+    "group",
+    "scan_budget",
+    "explain",
+    "require_index",
+    "skip_unreadable",
+];
+
+/// Lists, aggregates or explains.
+pub async fn find(context: RequestContext<'_>, parameters: &mut Query) -> Result<Response> {
+    let database = context.database().await?;
+    let collection = Collection::find(&database, context.param(1))?;
+    let is_limited_count = parameters.has_any(&["count"]) && parameters.has_any(&["limit"]);
+    if !(is_limited_count || parameters.has_any(PLANNED)) {
+        return lists::list_range(context.request, &database, collection, parameters).await;
+    }
+    let is_explained = parameters.take_flag("explain")?;
+    let query = CollectionQuery::take(database, collection, parameters)?;
+    match aggregate::Aggregates::take(&query, parameters)? {
+        Some(aggregates) => {
+            aggregates
+                .respond(context.request, query, parameters, is_explained)
+                .await
+        }
+        None => documents::respond(context.request, query, parameters, is_explained).await,
+    }
+}
+
+impl CollectionQuery {
+    /// Runs the query, and responds with its plan.
+    async fn explain(self, aggregation: Option<Aggregation>) -> Result<Response> {
+        let request = request::Request::Explain(Box::new(self.query), aggregation);
+        let request::Response::Explanation(plan) = self.database.execute_request(request).await?
+        else {
+            return Err(Error::protocol("the response is no explanation").into());
+        };
+        let sort = match plan.sort {
+            SortMethod::None => "none",
+            SortMethod::TopK => "top-k",
+            SortMethod::Memory => "memory",
+            SortMethod::External => "external",
+        };
+        let indexes = plan.indexes.iter().map(|view| view.name.to_string());
+        let mut body = json!({
+            "steps": plan.steps,
+            "indexes": indexes.collect::<Vec<_>>(),
+            "scan": plan.is_scan,
+            "sort": sort,
+            "entries_read": plan.entries_read,
+            "documents_read": plan.documents_read,
+            "rows": plan.rows,
+            "text": plan.to_string(),
+        });
+        if let Some(line) = plan.suggestion {
+            body["suggestion"] = line.into();
+        }
+        Ok(Response::json(200, &body)?)
+    }
+}

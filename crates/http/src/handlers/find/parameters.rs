@@ -1,0 +1,78 @@
+//! The parameters that reads and writes by filter share: `where`, a range of ids, `order`, and the limits on the plan.
+
+use bonsaidb_core::connection::{Bound, HasSchema};
+use bonsaidb_core::evaluate::Evaluator;
+use bonsaidb_core::filter::{Comparison, Filter, Literal, Order, Segment, Test};
+use bonsaidb_core::find;
+use bonsaidb_local::AsyncDatabase;
+
+use super::field::limited;
+use crate::block_in_place::run_cpu_bound;
+use crate::handlers::lists::take_range;
+use crate::handlers::{Problem, Query, Result};
+use crate::lookup::Collection;
+
+/// A query, with the collection that it reads.
+pub struct CollectionQuery {
+    pub database: AsyncDatabase,
+    pub collection: Collection,
+    pub query: find::Query,
+    pub(super) evaluator: Evaluator,
+}
+
+impl CollectionQuery {
+    /// Binds each parameter by itself, so that an error can name it.
+    pub fn take(
+        database: AsyncDatabase,
+        collection: Collection,
+        parameters: &mut Query,
+    ) -> Result<Self> {
+        let evaluator = database.schematic().evaluator(&collection.name)?;
+        let filter = parameters.take_with("where", |text| {
+            let filter = text.parse::<Filter>()?;
+            run_cpu_bound(text.len() * 64, || evaluator.predicate(&filter))?;
+            Ok(filter)
+        })?;
+        let mut query = find::Query::new(collection.name.clone()).and(filter.unwrap_or_default());
+        let ids = take_range(parameters, &collection.layout)?;
+        for (bound, inclusive, exclusive) in [
+            (ids.start, Comparison::GreaterOrEqual, Comparison::Greater),
+            (ids.end, Comparison::LessOrEqual, Comparison::Less),
+        ] {
+            let test = match bound {
+                Bound::Included(id) => Test::Compare(inclusive, Literal::Key(id.into())),
+                Bound::Excluded(id) => Test::Compare(exclusive, Literal::Key(id.into())),
+                Bound::Unbounded => continue,
+            };
+            query = query.and(Filter::Field(vec![Segment::Id], test));
+        }
+        let order = parameters.take_with("order", |text| {
+            let order = limited(Order::parse_list(text)?)?;
+            for key in &order {
+                evaluator.ordered_column(&key.path)?;
+            }
+            Ok(order)
+        })?;
+        query.order = match (order, parameters.take_flag("desc")?) {
+            (order, false) => order.unwrap_or_default(),
+            (None, true) => vec![Order {
+                path: vec![Segment::Id],
+                descending: true,
+            }],
+            (Some(_), true) => {
+                return Err(Problem::invalid(
+                    "`desc` is for the order of ids: write `order=-field` instead",
+                ));
+            }
+        };
+        query.require_index = parameters.take_flag("require_index")?;
+        query.skip_unreadable = parameters.take_flag("skip_unreadable")?;
+        query.scan_budget = parameters.take_number("scan_budget")?;
+        Ok(Self {
+            database,
+            collection,
+            query,
+            evaluator,
+        })
+    }
+}

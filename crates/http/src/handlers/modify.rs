@@ -1,0 +1,75 @@
+//! The routes that patch and delete the documents that match a filter.
+
+use bonsaidb_core::filter::Filter;
+use bonsaidb_core::find::modify_in_batches_async;
+use bonsaidb_core::transaction::{Modification, Mutation, Target};
+use serde_json::json;
+
+use super::find::{CollectionQuery, first};
+use super::{Problem, Query, RequestContext, Response, Result};
+use crate::lookup::Collection;
+
+/// Patches documents.
+pub async fn patch(context: RequestContext<'_>, parameters: &mut Query) -> Result<Response> {
+    let query = take_query(&context, parameters).await?;
+    let mutation = super::patch::parse(&query.database, &query.collection, &context.request.body)?;
+    apply(query, mutation, parameters).await
+}
+
+/// Deletes documents.
+pub async fn delete(context: RequestContext<'_>, parameters: &mut Query) -> Result<Response> {
+    let query = take_query(&context, parameters).await?;
+    apply(query, Mutation::Delete, parameters).await
+}
+
+async fn take_query(
+    context: &RequestContext<'_>,
+    parameters: &mut Query,
+) -> Result<CollectionQuery> {
+    let database = context.database().await?;
+    let collection = Collection::find(&database, context.param(1))?;
+    // A client that has lost its id or its filter must not change everything.
+    if parameters.take_flag("all")? == parameters.has_any(&["where"]) {
+        return Err(Problem::invalid(
+            "choose the documents in one way: by an id in the path, by `where`, or by `all` for the whole collection",
+        ));
+    }
+    let mut query = CollectionQuery::take(database, collection, parameters)?;
+    query.query.limit = parameters.take_number("limit")?;
+    query.check_untyped(Vec::new()).await?;
+    Ok(query)
+}
+
+async fn apply(
+    query: CollectionQuery,
+    mutation: Mutation,
+    parameters: &mut Query,
+) -> Result<Response> {
+    let (dry_run, is_atomic) = (
+        parameters.take_flag("dry_run")?,
+        !parameters.take_flag("non_atomic")?,
+    );
+    parameters.finish()?;
+    let (database, name) = (&query.database, query.collection.name.clone());
+    let matched = if is_atomic {
+        let mut modification = Modification::new(Target::Query(query.query), mutation);
+        modification.dry_run = dry_run;
+        modification.apply_async(name, database).await?.count
+    } else if dry_run {
+        // The constraints of a batch depend on those before it, so only the first document is tried.
+        let ids = first(database, query.query.clone())
+            .await?
+            .map(|document| document.header.id);
+        let mut modification =
+            Modification::new(Target::Ids(Vec::from_iter(ids), Filter::TRUE), mutation);
+        modification.dry_run = true;
+        modification.apply_async(name, database).await?;
+        query.count().await?
+    } else {
+        modify_in_batches_async(database, query.query, mutation).await?
+    };
+    Ok(Response::json(
+        200,
+        &json!({ "matched": matched, "dry_run": dry_run }),
+    )?)
+}

@@ -1,0 +1,78 @@
+//! The body of a patch: a JSON merge patch (RFC 7396) with optional operators, such as `{"$increment": {"votes": 1}}`.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::HasSchema;
+use bonsaidb_core::filter::{CHANGES_MAX, Change, Edit, Literal, Path, Update, parse_paths};
+use bonsaidb_core::json::Json;
+use bonsaidb_core::transaction::Mutation;
+use bonsaidb_local::AsyncDatabase;
+use serde_json::Value;
+
+use super::Result;
+use crate::block_in_place::run_cpu_bound;
+use crate::lookup::Collection;
+
+/// Parses a patch. Its plain fields apply first, and then its operators in their order.
+pub fn parse(database: &AsyncDatabase, collection: &Collection, body: &[u8]) -> Result<Mutation> {
+    collection.codec()?;
+    run_cpu_bound(body.len(), || {
+        let update = Update {
+            changes: changes(Json::parse(body)?)?,
+        };
+        // An operator that does not fit the type gets the same status as a plain field.
+        match database
+            .schematic()
+            .evaluator(&collection.name)?
+            .update(&update)
+        {
+            Ok(_) => Ok(Mutation::Update(update)),
+            Err(Error::InvalidRequest(message)) => Err(Error::InvalidJson(message).into()),
+            Err(error) => Err(error.into()),
+        }
+    })
+}
+
+fn operator(name: &str) -> Option<fn(Literal) -> Edit> {
+    Some(match name {
+        "$set" => Edit::Set,
+        "$increment" => Edit::Increment,
+        "$push" => Edit::Push,
+        "$remove" => Edit::Remove,
+        _ => return None,
+    })
+}
+
+fn changes(patch: Json<'_>) -> Result<Vec<Change>, Error> {
+    let fields = patch.fields().unwrap_or_default();
+    if fields.iter().all(|(name, _)| operator(name).is_none()) {
+        return Ok(vec![Change::MergePatch(patch.as_str().to_owned())]);
+    }
+    let (mut plain, mut changes) = (Vec::new(), Vec::new());
+    for (name, value) in fields {
+        let Some(edit) = operator(&name) else {
+            plain.push(format!("{}:{}", Value::from(name), value.as_str()));
+            continue;
+        };
+        let invalid = |what: &str| Error::invalid_json(format_args!("{name}: {what}"));
+        for (text, operand) in value
+            .fields()
+            .ok_or_else(|| invalid(r#"expected fields with their values, as in {"votes": 1}"#))?
+        {
+            let Ok([path]) = <[Path; 1]>::try_from(parse_paths(&text).unwrap_or_default()) else {
+                return Err(invalid(&format!(
+                    "`{text}` is not a path such as `address.city` or `@['odd name']`"
+                )));
+            };
+            if changes.len() == CHANGES_MAX {
+                return Err(invalid(&format!(
+                    "a patch is limited to {CHANGES_MAX} operations"
+                )));
+            }
+            changes.push(Change::Field(path, edit(Literal::of(&operand))));
+        }
+    }
+    if !plain.is_empty() {
+        changes.insert(0, Change::MergePatch(format!("{{{}}}", plain.join(","))));
+    }
+    Ok(changes)
+}
