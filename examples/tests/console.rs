@@ -143,6 +143,7 @@ async fn the_console_works_end_to_end() -> anyhow::Result<()> {
         .await?;
 
     change_one_document(&mut browser, &one, &two).await?;
+    query_the_notes(&mut browser, &two).await?;
     follow_a_view(&mut browser, &one, &two).await?;
     name_a_key(&mut browser, &one, &two).await?;
     check_accessibility(&mut browser, &one).await
@@ -175,6 +176,35 @@ async fn change_one_document(browser: &mut Browser, one: &Tab, two: &Tab) -> any
         .expect(two, TEXTS, &format!("{SCRIPT}, Water both trees"))
         .await?;
     Ok(())
+}
+
+/// Sorts by a column, mends a filter, and reads its plan.
+async fn query_the_notes(browser: &mut Browser, tab: &Tab) -> anyhow::Result<()> {
+    browser.go(tab, "#/data/notes/notes").await?;
+    browser.click(tab, "text").await?;
+    browser
+        .expect(
+            tab,
+            "document.querySelector('[aria-sort=ascending]')?.textContent",
+            "text",
+        )
+        .await?;
+    browser.click(tab, "text").await?;
+    browser
+        .expect(tab, TEXTS, &format!("Water both trees, {SCRIPT}"))
+        .await?;
+    for (filter, expected) in [
+        ("text = 1", "column 6"),
+        ("txt > 'A'", "did you mean `text`"),
+        ("text > 'A'", "1 document"),
+    ] {
+        browser.enter(tab, "[name=where]", filter).await?;
+        browser.click(tab, "Find").await?;
+        browser.see(tab, expected).await?;
+    }
+    browser.expect(tab, TEXTS, "Water both trees").await?;
+    browser.click(tab, "Query plan").await?;
+    browser.see(tab, "#[index(text)]").await
 }
 
 /// A view changes in one tab when the other one deletes a document.
@@ -227,6 +257,8 @@ async fn check_accessibility(browser: &mut Browser, tab: &Tab) -> anyhow::Result
     for address in [
         "#/data",
         "#/data/notes/notes/1",
+        "#/data/notes/notes?order=text",
+        "#/data/notes/notes?where=text=1",
         "#/views",
         "#/views/notes/notes/by-color?group",
         "#/keys",

@@ -57,7 +57,7 @@ const before = new Map();
 /** Extracts the cursor from the `next` link of a response. */
 export const cursorOf = (next) => next && new URLSearchParams(next.split("?")[1]).get("after");
 
-/** Renders the position and page links. `total` is known only for unfiltered lists. */
+/** Renders the position and page links. `total` is optional. */
 export function paging({ names, query, length, after, total, what }) {
   const here = address(names, query);
   const rest = [...new URLSearchParams(query)].filter(([name]) => name !== "after");

@@ -3,20 +3,24 @@ import { fill, h, table } from "./dom.js";
 import { keyText, line, revision } from "./format.js";
 
 const COLUMNS = 12;
+const UUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
+
+/** Shortens a UUID to its end, since those of version 7 begin alike. */
+const brief = (text) => (UUID.test(text) ? `…${text.slice(-8)}` : text);
 
 /**
  * Shows `items` in `element`. Unchanged rows keep their DOM nodes, and so their focus and hover state.
- * `viewOf` returns the URL of the view that indexes a field, if there is one.
+ * `sortOf` returns the sort state and link of a field, if the list can be sorted.
  */
-export function documentTable(element, items, { hrefOf, viewOf }) {
-  const columns = columnsOf(items.map((item) => item.doc));
+export function documentTable(element, items, { hrefOf, sortOf }) {
+  // A natural id is also a field of its document.
+  const repeatsId = items.every(({ id, doc }) => !doc || line(doc.id) === line(id));
+  const columns = columnsOf(items.map((item) => item.doc)).filter((name) => name !== "id" || !repeatsId);
   const isNumber = (name) => items.some(({ doc }) => typeof doc?.[name] === "number");
-  const head = (name) => {
-    const href = name !== undefined && viewOf?.(name);
-    const text = name ?? "document";
-    return h("th", { scope: "col", class: isNumber(name) && "number" }, href ? h("a", { href, title: "Sort by this field" }, text) : text);
-  };
-  const heads = ["id", "rev", ...columns.map(head)];
+  const head = (text, sort, kind) =>
+    h("th", { scope: "col", class: kind, "aria-sort": sort?.state }, sort ? h("a", { href: sort.href, title: `Sort by ${text}` }, text) : text);
+  const fieldHead = (name) => head(name ?? "document", name !== undefined && sortOf?.(name), isNumber(name) && "number");
+  const heads = [head("id", sortOf?.()), "rev", ...columns.map(fieldHead)];
   const layout = JSON.stringify(columns);
   const isNew = element.firstElementChild?.layout !== layout;
   if (isNew) {
@@ -39,7 +43,7 @@ function documentRow(item, columns, hrefOf, isChanged) {
   const id = keyText(item.id);
   const cells = item.error ? h("td", { colspan: columns.length || 1, class: "problem" }, item.error) : columns.map((name) => cell(name === undefined ? item.doc : item.doc?.[name]));
   return h("tr", { class: isChanged && "changed" },
-    h("th", { scope: "row" }, h("a", { href: hrefOf(item.id), title: id }, id)),
+    h("th", { scope: "row" }, h("a", { href: hrefOf(item.id), title: id }, brief(id))),
     h("td", { class: "faint", title: item.rev }, revision(item.rev)),
     cells);
 }
@@ -62,7 +66,7 @@ export function cell(value) {
   if (value === undefined) return h("td");
   const kind = value === null ? "null" : typeof value;
   const text = line(value);
-  return h("td", { class: kind, title: text.length > 30 && text }, text);
+  return h("td", { class: kind, title: text.length > 30 && text }, brief(text));
 }
 
 /** A click anywhere in a row opens its document, unless text is being selected. */

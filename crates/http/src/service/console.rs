@@ -39,7 +39,7 @@ files! {
     "main.js"
     "named.js"
     "operations.js"
-    "permissions.js"
+    "permissions.js" "plan.js"
     "reference.js"
     "router.js"
     "rows.js"
