@@ -91,7 +91,7 @@ impl Server {
         };
         let (quic, http) = (port(), port());
         let process = folder
-            .command(&["serve", "-l", &quic, "--http", &http])
+            .command(&["serve", "-l", &quic, "--http", &http, "--scan-budget", "2"])
             .spawn();
         let process = process.unwrap();
         let mut server = Self { process, quic };
@@ -274,6 +274,143 @@ fn use_documents(folder: &Folder) {
 #[test]
 fn documents_are_changed_on_a_folder() {
     use_documents(&Folder::new());
+}
+
+/// Reads and writes by filter.
+fn use_filters(folder: &Folder) {
+    let words = |line: &'static str| line.split(' ').collect::<Vec<_>>();
+    let text = |line| folder.text(&words(line));
+    let notes = r#"[{"text": "b", "color": "red"}, {"text": "盆栽\n", "color": "red"}, {"text": "a", "color": "green"}]"#;
+    folder.text_of(&["import", "notes"], notes);
+    assert_eq!(
+        text("find notes --where color=='red' --order -text --fields text --table"),
+        "id  text\n--  ------\n 2  盆栽\\n\n 1  b\n"
+    );
+    assert_eq!(
+        text("list notes --group color --table"),
+        "color  count\n-----  -----\ngreen      1\nred        2\n"
+    );
+    assert_eq!(
+        text("list notes --reduce min(text)"),
+        "{\"value\":{\"min(text)\":\"a\"}}\n"
+    );
+    assert_eq!(
+        folder.json(&words("list notes --where color=='red' --explain"))[0]["indexes"],
+        json!(["by-color"])
+    );
+    for (line, expected) in [
+        (
+            "list notes --where text=='a' --require-index",
+            "#[index(text)]",
+        ),
+        ("list notes --order colour", "`color`"),
+        ("delete notes", "`--all`"),
+        ("delete notes --where=", "column 1"),
+        ("delete notes 1 --where color=='red'", "one way"),
+        ("delete notes 1 --dry-run", "--where"),
+        ("delete notes 1 --rev 0 --dry-run", "--where"),
+        ("delete notes --all --rev 0", "`--rev`"),
+        ("patch notes 1 {} --all", "one way"),
+    ] {
+        folder.fails(&words(line), 2, expected);
+    }
+    assert_eq!(
+        text("delete notes --all --dry-run"),
+        "{\"matched\":3,\"dry_run\":true}\n"
+    );
+    folder.text_of(
+        &["shell"],
+        r#"patch notes --where 'text < "c"' {"color": "dark blue"}"#,
+    );
+    assert_eq!(
+        text("list notes --where color.contains('blue') --count"),
+        "2\n"
+    );
+    text("delete notes --where color!='red' --order text --limit 1");
+    assert_eq!(
+        text("list notes --fields color --table"),
+        "id  color\n--  ---------\n 1  dark blue\n 2  red\n"
+    );
+}
+
+#[test]
+fn filters_work_on_a_folder_and_through_its_server() {
+    use_filters(&Folder::new());
+    if cfg!(unix) {
+        let folder = Folder::new();
+        let server = Server::start(&folder);
+        use_filters(&folder);
+        // The scan budget of 2 binds clients, and not the owner of the folder.
+        folder.text(&["add", "notes", WATER]);
+        folder.text_of(&["shell"], "admin user create ada\nadmin group create all --allow-all\nadmin user add-group ada all");
+        let token = folder.text(&["admin", "token", "create", "ada"]);
+        let list = format!(
+            "--url bonsaidb://{} -c notes.bonsaidb/pinned-certificate.der list notes --order text",
+            server.quic
+        );
+        let output = folder
+            .command(&list.split(' ').collect::<Vec<_>>())
+            .env("BONSAIDB_TOKEN", token)
+            .output()
+            .unwrap();
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains("scan budget of 2"),
+            "{output:?}"
+        );
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn a_flag_accepts_the_loss_of_the_wal() {
+    let folder = Folder::new();
+    folder.text(&["add", "notes", WATER]);
+    let server = Server::start(&folder);
+    folder.text(&["add", "notes", WATER]);
+    drop(server);
+    fs::remove_dir_all(folder.path().join("notes.bonsaidb/_log")).unwrap();
+    folder.fails(&["list", "notes"], 1, "`--accept-missing-log`");
+    folder.fails(
+        &["ws://localhost:1", "--accept-missing-log", "verify"],
+        2,
+        "for a folder",
+    );
+    folder.text(&["--accept-missing-log", "verify"]);
+    assert_eq!(folder.text(&["get", "notes", "1"]).trim_end(), WATER);
+}
+
+#[test]
+fn a_permission_on_a_misspelt_name_warns() {
+    let folder = Folder::new();
+    folder.text(&["add", "notes", WATER]);
+    for (resource, expected) in [
+        ("bonsaidb.notes.ntoes", "no collection `private.ntoes`"),
+        ("bonsaidb.ntoes.notes", "no database `ntoes`"),
+        ("bonsaidb.notes.notes.view.by-colour", "`by-color`"),
+        ("bonsaidb.*.notes.document.1", ""),
+        ("bonsaidb.notes.keyvalue", ""),
+        ("bonsaidb.vault.key", ""),
+    ] {
+        let output = folder.run(
+            &[
+                "admin",
+                "group",
+                "create",
+                resource,
+                "--allow-all",
+                "--on",
+                resource,
+            ],
+            "",
+        );
+        let warning = String::from_utf8(output.stderr).unwrap();
+        assert!(
+            output.status.success()
+                && warning.contains(expected)
+                && warning.is_empty() == expected.is_empty(),
+            "{resource}: {warning}"
+        );
+    }
 }
 
 #[cfg(unix)]

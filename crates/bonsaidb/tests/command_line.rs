@@ -114,6 +114,42 @@ fn a_storage_of_another_program_is_backed_up() {
 }
 
 #[test]
+fn the_binary_queries_documents_without_their_types() {
+    use bonsaidb::core::key::time::TimestampAsMilliseconds;
+    use bonsaidb::core::schema::{Collection, SerializedCollection};
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "people")]
+    #[index(name)]
+    struct Person {
+        name: String,
+        joined: TimestampAsMilliseconds,
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = StorageConfiguration::new(folder.path().join("db.bonsaidb"));
+    let storage = Storage::open(configuration.with_schema::<Person>().unwrap()).unwrap();
+    let database = storage.create_database::<Person>("theirs", false).unwrap();
+    let people = ["Ana", "Ben"].map(|name| Person {
+        name: name.to_owned(),
+        joined: TimestampAsMilliseconds::now(),
+    });
+    Person::push_all(people, &database).unwrap();
+    storage.close().unwrap();
+    let count = |filter| ["list", "people", "--count", "--where", filter];
+    assert_eq!(lines(folder.path(), &count("name == 'Ana'"), ""), ["1"]);
+    assert_eq!(lines(folder.path(), &count("name == 'Eve'"), ""), ["0"]);
+    for filter in ["nmae == 'Ana'", "joined > '2020-01-01'"] {
+        let output = run(folder.path(), &count(filter), "");
+        assert!(
+            output.status.code() == Some(2)
+                && String::from_utf8_lossy(&output.stderr).contains("no document has"),
+            "{output:?}"
+        );
+    }
+}
+
+#[test]
 fn schemas_are_listed() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -361,6 +397,31 @@ async fn commands_and_clients_create_and_use_sharded_databases() {
     command("import notes -d three", &exported.join("\n"));
     assert_eq!(command("export notes -d three", ""), exported);
     assert_eq!(Note::all_async(&three).await.unwrap().len(), 12);
+    assert_eq!(
+        command(
+            "list notes -d three --where number>8 --reduce sum(number) --table",
+            ""
+        )[2]
+        .trim(),
+        "30"
+    );
+    let atomic = run(
+        folder.path(),
+        &[&url, "delete", "notes", "-d", "two", "--all"],
+        "",
+    );
+    assert!(
+        String::from_utf8_lossy(&atomic.stderr).contains("`--non-atomic`"),
+        "{atomic:?}"
+    );
+    command(
+        "patch notes -d two --all --non-atomic",
+        r#"{"$increment": {"number": 5}}"#,
+    );
+    assert_eq!(
+        command("list notes -d two --where number>8 --count", ""),
+        ["8"]
+    );
     let reindexed = command("reindex -d three", "").concat();
     assert!(
         reindexed.contains("by-number") || reindexed.contains("by_number"),

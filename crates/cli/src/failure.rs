@@ -51,6 +51,11 @@ const EQUIVALENTS: &[(&str, &str)] = &[
     ("`create_database`", "`create-database`"),
     ("`delete_database`", "`delete-database`"),
     ("`skip_unreadable`", "`--skip-unreadable`"),
+    ("`non_atomic()`", "`--non-atomic`"),
+    (
+        "`accept_missing_log`",
+        "`--accept-missing-log`, before the command",
+    ),
     ("`with_certificate`", "`--pinned-certificate`"),
     (
         "`install_self_signed_certificate`",

@@ -18,6 +18,7 @@ mod output;
 mod program;
 mod serve;
 mod shell;
+mod table;
 mod target;
 
 pub use backups::BackupsCommand;

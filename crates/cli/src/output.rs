@@ -21,6 +21,15 @@ impl Output {
         }
     }
 
+    /// Returns the width of the terminal in cells. In a pipe it is `COLUMNS`, or else unlimited.
+    pub fn width() -> usize {
+        let terminal = console::Term::stdout()
+            .size_checked()
+            .map(|(_, columns)| columns.into());
+        let width = terminal.or_else(|| std::env::var("COLUMNS").ok()?.parse().ok());
+        width.filter(|width| *width > 0).unwrap_or(usize::MAX)
+    }
+
     /// Whether nothing more can be printed.
     pub fn is_closed(&self) -> bool {
         self.failure.get().is_some()

@@ -11,6 +11,7 @@ use rustyline::hint::Hinter;
 use rustyline::history::DefaultHistory;
 use rustyline::validate::Validator;
 use rustyline::{Context, Editor, Helper};
+use serde::de::IgnoredAny;
 
 use crate::command::Command;
 use crate::data::{Settings, database};
@@ -83,7 +84,7 @@ pub(crate) async fn run(target: &Target, settings: Settings) -> Result<()> {
             Err(ReadlineError::Interrupted) => continue,
             Err(error) => return Err(error.into()),
         };
-        let Some(words) = shlex::split(&line) else {
+        let Some(words) = split(&line) else {
             eprintln!("error: a quotation mark is missing");
             continue;
         };
@@ -105,6 +106,27 @@ pub(crate) async fn run(target: &Target, settings: Settings) -> Result<()> {
             }
         }
     }
+}
+
+/// Splits a line as a POSIX shell does, but takes an unquoted JSON object or array as one word.
+fn split(line: &str) -> Option<Vec<String>> {
+    let (mut words, mut done) = (Vec::new(), 0);
+    for (start, _) in line.match_indices(['{', '[']) {
+        let mut values =
+            serde_json::Deserializer::from_str(&line[start..]).into_iter::<IgnoredAny>();
+        // A placeholder tells whether a word begins here, outside of quotes and comments.
+        if let Some(before) = line.get(done..start).filter(|before| before.ends_with(' '))
+            && let Some(mut before) = shlex::split(&format!("{before}json"))
+            && before.pop().is_some_and(|last| last == "json")
+            && let Some(Ok(_)) = values.next()
+        {
+            done = start + values.byte_offset();
+            words.extend(before);
+            words.push(line[start..done].to_owned());
+        }
+    }
+    words.extend(shlex::split(&line[done..])?);
+    Some(words)
 }
 
 async fn execute(target: &Target, database: &str, words: Vec<String>) -> Result<()> {
@@ -143,4 +165,23 @@ async fn words(target: &Target, database: &str) -> Result<Completions> {
         }
     }
     Ok(Completions { commands, names })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::split;
+
+    #[test]
+    fn json_needs_no_quotes() {
+        let json = r#"{"name": "Ana's", "tags": ["a b"]}"#;
+        assert_eq!(
+            split(&format!("patch people 1 {json} --rev 3")).unwrap(),
+            ["patch", "people", "1", json, "--rev", "3"]
+        );
+        assert_eq!(
+            split("list a --where 'b in [1, 2]' # [3]").unwrap(),
+            ["list", "a", "--where", "b in [1, 2]"]
+        );
+        assert_eq!(split("add a '{}"), None);
+    }
 }

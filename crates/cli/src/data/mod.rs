@@ -1,5 +1,6 @@
 //! The data commands: documents, views, the key-value store and pub/sub. Each sends requests to the JSON API.
 
+mod change;
 mod export;
 mod import;
 mod import_input;
@@ -18,6 +19,7 @@ use bonsaidb_core::boxed;
 use bonsaidb_http::gateway::{Method, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 
+use self::change::Change;
 use self::export::Export;
 use self::import::Import;
 use self::input::{json_or_text, text};
@@ -78,7 +80,8 @@ enum Action {
         #[arg(required = true)]
         ids: Vec<String>,
     },
-    /// List the documents of a collection
+    /// List, filter, sort, count and group the documents of a collection
+    #[command(visible_alias = "find")]
     List(List),
     /// Query a view
     Query(Query),
@@ -96,18 +99,15 @@ enum Action {
         /// The document in JSON; defaults to standard input
         document: Option<String>,
     },
-    /// Change fields of a document
+    /// Change fields of a document, or of all that match a filter
     Patch {
         #[command(flatten)]
-        id: DocumentRef,
-        /// The fields in JSON, with null to remove one; defaults to standard input
+        change: Change,
+        /// The fields in JSON, with null to remove one, or {"$increment": {"votes": 1}}; defaults to standard input
         fields: Option<String>,
     },
-    /// Delete a document
-    Delete {
-        #[command(flatten)]
-        id: DocumentRef,
-    },
+    /// Delete a document, or all that match a filter
+    Delete(Change),
     /// Read and write the key-value store
     #[command(subcommand)]
     Kv(KvCommand),
@@ -286,10 +286,10 @@ impl DataCommand {
             Action::Put { id, document } => {
                 write(id.request(Method::Put, &database), document).await
             }
-            Action::Patch { id, fields } => {
-                write(id.request(Method::Patch, &database), fields).await
+            Action::Patch { change, fields } => {
+                change.patch(fields, target, &database, output).await
             }
-            Action::Delete { id } => send(id.request(Method::Delete, &database)).await,
+            Action::Delete(change) => change.delete(target, &database, output).await,
             Action::Kv(keys) => keys.execute(target, &database, output).await,
             Action::Publish { topic, message } => {
                 send(post("topics", &topic).with_body(json_or_text(&text(message)?))).await
@@ -323,7 +323,8 @@ impl Subcommand for DataCommand {
     }
 
     fn has_subcommand(name: &str) -> bool {
-        Action::has_subcommand(name)
+        // The derive does not know aliases.
+        name == "find" || Action::has_subcommand(name)
     }
 }
 

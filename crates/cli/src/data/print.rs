@@ -1,11 +1,89 @@
-//! The printing of JSON API responses: once, or again on each change with `--watch`.
+//! The printing of JSON API responses, as JSON or as tables: once, or again on each change with `--watch`.
 
 use anyhow::Result;
-use bonsaidb_http::gateway::{Body, Request};
+use bonsaidb_core::json::Json;
+use bonsaidb_http::gateway::{Body, NDJSON, Request};
+use clap::Args;
+use indicatif::HumanCount;
 
 use crate::failure::failure;
 use crate::output::Output;
+use crate::table::Table;
 use crate::target::{Target, collect_body, get};
+
+/// The number of rows that a terminal shows without `--limit` or `--table`.
+const PREVIEW_ROWS: u64 = 100;
+/// The number of rows that are aligned together. A longer result is several tables.
+const TABLE_ROWS: usize = 1_000;
+
+// The output options of `list` and `query`. A doc comment here would replace their help.
+#[derive(Args, Clone, Copy, Debug)]
+pub(super) struct Presentation {
+    /// Print all results as a table, even in a pipe
+    #[arg(long, conflicts_with = "json")]
+    table: bool,
+    /// Print them again when they change
+    #[arg(long)]
+    watch: bool,
+}
+
+/// The form of a result.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Shape {
+    Value,
+    /// Rows whose number the request limits.
+    LimitedRows,
+    Rows,
+}
+
+impl Presentation {
+    /// Prints the result of a query of `collection`.
+    pub async fn show(
+        self,
+        target: &Target,
+        (database, collection): (&str, &str),
+        request: Request,
+        shape: Shape,
+        output: &Output,
+    ) -> Result<()> {
+        let mut request = request.with_header("accept", NDJSON);
+        let is_table = shape != Shape::Value && (self.table || !output.is_machine_readable);
+        let is_preview = is_table && !self.table && shape == Shape::Rows;
+        if is_preview {
+            request = request.with_query("limit", &(PREVIEW_ROWS + 1).to_string());
+        }
+        let printer = || Printer {
+            table: is_table.then(Table::default),
+            is_preview,
+            ..Printer::json(output)
+        };
+        if !self.watch {
+            return printer().print(target.request(request).await?.body).await;
+        }
+        if target.is_local() {
+            return Err(cannot_watch());
+        }
+        // Subscribe first, so that no change is missed.
+        let follow = get(["db", database, "events"]).with_query("changes", collection);
+        let Body::Stream(mut changes) = target.request(follow).await?.body else {
+            return Ok(());
+        };
+        let mut last = None;
+        while !output.is_closed() {
+            let response = collect_body(target.request(request.clone()).await?.body).await?;
+            if last.as_ref() != Some(&response) {
+                if last.replace(response.clone()).is_some() {
+                    output.line("");
+                }
+                printer().print(Body::Whole(response)).await?;
+            }
+            if changes.next().await?.is_none() {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
 
 /// The error for watching a storage that this process has locked.
 pub(super) fn cannot_watch() -> anyhow::Error {
@@ -13,74 +91,120 @@ pub(super) fn cannot_watch() -> anyhow::Error {
     failure(1, text)
 }
 
-/// Prints a response, and again whenever the collection `watched` changes.
-pub(super) async fn show(
-    target: &Target,
-    database: &str,
-    watched: Option<&str>,
-    request: Request,
-    output: &Output,
-) -> Result<()> {
-    match watched {
-        Some(_) if target.is_local() => Err(cannot_watch()),
-        Some(collection) => watch(target, database, collection, &request, output).await,
-        None => lines(target, request, output).await,
-    }
-}
-
-/// Streams a response to the output.
+/// Streams a response to the output, as JSON.
 pub(super) async fn lines(target: &Target, request: Request, output: &Output) -> Result<()> {
-    let response = target.request(request).await?;
-    let mut chunks = match response.body {
-        Body::Whole(body) => {
-            output.print_lines(&body);
-            return Ok(());
-        }
-        Body::Stream(chunks) => chunks,
-    };
-    // A chunk may end within a line.
-    let mut rest = Vec::new();
-    while let Some(chunk) = chunks.next().await? {
-        rest.extend_from_slice(&chunk);
-        if let Some(end) = rest.iter().rposition(|byte| *byte == b'\n') {
-            let next = rest.split_off(end + 1);
-            output.print_lines(&rest);
-            rest = next;
-        }
-        if output.is_closed() {
-            return Ok(());
-        }
-    }
-    output.print_lines(&rest);
-    Ok(())
+    Printer::json(output)
+        .print(target.request(request).await?.body)
+        .await
 }
 
-/// Repeats `request` after each change of the collection, and prints the responses that differ.
-async fn watch(
-    target: &Target,
-    database: &str,
-    collection: &str,
-    request: &Request,
-    output: &Output,
-) -> Result<()> {
-    // Subscribe first, so that no change is missed.
-    let follow = get(["db", database, "events"]).with_query("changes", collection);
-    let Body::Stream(mut changes) = target.request(follow).await?.body else {
-        return Ok(());
-    };
-    let mut last = None;
-    while !output.is_closed() {
-        let response = collect_body(target.request(request.clone()).await?.body).await?;
-        if last.as_ref() != Some(&response) {
-            if last.is_some() {
-                output.line("");
-            }
-            output.print_lines(&response);
-            last = Some(response);
-        }
-        if changes.next().await?.is_none() {
-            break;
+/// The writer of one response.
+struct Printer<'a> {
+    output: &'a Output,
+    /// The rows that are not printed yet, or `None` for JSON.
+    table: Option<Table>,
+    rows: u64,
+    is_preview: bool,
+}
+
+impl<'a> Printer<'a> {
+    const fn json(output: &'a Output) -> Self {
+        Self {
+            output,
+            table: None,
+            rows: 0,
+            is_preview: false,
         }
     }
-    Ok(())
+
+    async fn print(mut self, body: Body) -> Result<()> {
+        let read = self.read(body).await;
+        self.flush();
+        read?;
+        match self.rows {
+            _ if self.table.is_none() || self.output.is_closed() => {}
+            _ if self.is_cut() => eprintln!(
+                "(the first {PREVIEW_ROWS} rows: `--limit` shows more, and `--table` all)"
+            ),
+            1 => eprintln!("(1 row)"),
+            rows => eprintln!("({} rows)", HumanCount(rows)),
+        }
+        Ok(())
+    }
+
+    const fn is_cut(&self) -> bool {
+        self.is_preview && self.rows > PREVIEW_ROWS
+    }
+
+    async fn read(&mut self, body: Body) -> Result<()> {
+        let mut chunks = match body {
+            Body::Whole(body) => return self.push(&body),
+            Body::Stream(chunks) => chunks,
+        };
+        // A chunk may end within a line.
+        let mut rest = Vec::new();
+        while let Some(chunk) = chunks.next().await? {
+            rest.extend_from_slice(&chunk);
+            if let Some(end) = rest.iter().rposition(|byte| *byte == b'\n') {
+                let next = rest.split_off(end + 1);
+                self.push(&rest)?;
+                rest = next;
+            }
+            if self.output.is_closed() {
+                return Ok(());
+            }
+            // The shell cancels a command only where it yields.
+            tokio::task::yield_now().await;
+        }
+        self.push(&rest)
+    }
+
+    /// Takes JSON lines, each of which is a row or an array of rows.
+    fn push(&mut self, lines: &[u8]) -> Result<()> {
+        if self.table.is_none() {
+            self.output.print_lines(lines);
+            return Ok(());
+        }
+        for line in lines.split(|byte| *byte == b'\n') {
+            match line.first() {
+                None => {}
+                Some(b'[') => Json::parse(line)?
+                    .children()
+                    .for_each(|row| self.push_row(row)),
+                Some(_) => self.push_row(Json::parse(line)?),
+            }
+        }
+        Ok(())
+    }
+
+    fn push_row(&mut self, row: Json<'_>) {
+        if self
+            .table
+            .as_ref()
+            .is_some_and(|table| table.rows() == TABLE_ROWS)
+        {
+            self.flush();
+            self.output.line("");
+        }
+        self.rows += 1;
+        if !self.is_cut()
+            && let Some(table) = &mut self.table
+        {
+            table.push(row);
+        }
+    }
+
+    fn flush(&mut self) {
+        let Some(table) = self.table.as_mut().filter(|table| table.rows() > 0) else {
+            return;
+        };
+        let rendered = std::mem::take(table).render(Output::width());
+        self.output.line(&rendered.lines.join("\n"));
+        if !rendered.omitted.is_empty() {
+            eprintln!(
+                "(no room for {}: see `list --fields` and `--json`)",
+                rendered.omitted.join(", ")
+            );
+        }
+    }
 }

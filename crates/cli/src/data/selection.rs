@@ -3,16 +3,39 @@
 use bonsaidb_http::gateway::{Method, Request};
 use clap::Args;
 
+use super::print::Shape;
+
+/// Adds the parameters that have a value.
+pub(super) fn with_values<const N: usize>(
+    request: Request,
+    values: [(&str, Option<String>); N],
+) -> Request {
+    values
+        .into_iter()
+        .fold(request, |request, (name, value)| match value {
+            Some(value) => request.with_query(name, &value),
+            None => request,
+        })
+}
+
+/// Adds the flags that are set.
+pub(super) fn with_flags<const N: usize>(request: Request, flags: [(&str, bool); N]) -> Request {
+    with_values(
+        request,
+        flags.map(|(name, is_set)| (name, is_set.then(|| "true".to_owned()))),
+    )
+}
+
 // One document. A doc comment here would replace the help of the commands.
 #[derive(Args, Clone, Debug)]
 pub(super) struct DocumentRef {
     /// Its collection
-    collection: String,
+    pub collection: String,
     /// Its id
-    id: String,
+    pub id: String,
     /// Require this revision: its number, or a prefix such as 3-9f0c
     #[arg(long, value_name = "REVISION")]
-    rev: Option<String>,
+    pub rev: Option<String>,
 }
 
 impl DocumentRef {
@@ -49,7 +72,14 @@ pub(super) struct Range {
 }
 
 impl Range {
-    pub fn add_to_query(self, mut request: Request) -> Request {
+    pub const fn shape(&self) -> Shape {
+        match self.limit {
+            Some(_) => Shape::LimitedRows,
+            None => Shape::Rows,
+        }
+    }
+
+    pub fn add_to_query(self, request: Request) -> Request {
         let limit = self.limit.map(|limit| limit.to_string());
         let desc = self.desc.then(|| "true".to_owned());
         let all = [
@@ -60,12 +90,7 @@ impl Range {
             ("limit", limit),
             ("desc", desc),
         ];
-        for (name, value) in all {
-            if let Some(value) = value {
-                request = request.with_query(name, &value);
-            }
-        }
-        request
+        with_values(request, all)
     }
 }
 
