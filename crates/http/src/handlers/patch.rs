@@ -42,10 +42,10 @@ fn operator(name: &str) -> Option<fn(Literal) -> Edit> {
     })
 }
 
-fn changes(patch: Json<'_>) -> Result<Vec<Change>, Error> {
-    let fields = patch.fields().unwrap_or_default();
+fn changes(body: Json<'_>) -> Result<Vec<Change>, Error> {
+    let fields = body.fields().unwrap_or_default();
     if fields.iter().all(|(name, _)| operator(name).is_none()) {
-        return Ok(vec![Change::MergePatch(patch.as_str().to_owned())]);
+        return Ok(vec![Change::MergePatch(body.as_str().to_owned())]);
     }
     let (mut plain, mut changes) = (Vec::new(), Vec::new());
     for (name, value) in fields {

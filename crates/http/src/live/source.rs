@@ -236,6 +236,7 @@ mod tests {
         };
         let documents = |database: &str, collection: Option<&str>, id: Option<&str>| {
             Some(Source::Documents {
+                filter: None,
                 database: database.to_owned(),
                 collection: collection.map(str::to_owned),
                 id: id.map(str::to_owned),

@@ -131,14 +131,14 @@ impl Documents {
         match item {
             Err(error @ Error::LimitExceeded(_)) => Err(error),
             Err(error) if query.skip_unreadable => Ok(collection.error_item(id, &error)),
-            Err(error) => Err(Error::other(
-                "serialization",
-                format_args!(
-                    "document {}: {error}; `skip_unreadable` leaves it out",
-                    collection.id_json(id)
-                ),
-            )),
-            item => item,
+            item => item.map_err(|error| {
+                error.context(|| {
+                    format!(
+                        "document {} is unreadable (`skip_unreadable` leaves it out)",
+                        collection.id_json(id)
+                    )
+                })
+            }),
         }
     }
 

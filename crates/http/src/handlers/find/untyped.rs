@@ -89,8 +89,8 @@ fn probes(filter: &Filter) -> Vec<Probe> {
     match test {
         Test::Compare(_, literal) => all.extend(kind(path, literal)),
         Test::In(literals) => all.extend(literals.first().and_then(|literal| kind(path, literal))),
-        Test::StartsWith(text) | Test::EndsWith(text) => {
-            all.extend(kind(path, &Literal::Text(text.clone())))
+        Test::StartsWith(part) | Test::EndsWith(part) => {
+            all.extend(kind(path, &Literal::Text(part.clone())));
         }
         Test::CompareField(_, other) => all.extend(existence(other)),
         Test::Any(inner) => all.extend(probes(inner).into_iter().map(in_elements)),
