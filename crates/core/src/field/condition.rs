@@ -104,30 +104,36 @@ impl<C> Not for Condition<C> {
     }
 }
 
-macro_rules! comparisons {
-    ($($(#[$doc:meta])* $method:ident => $comparison:ident,)*) => {$(
-        $(#[$doc])*
-        pub fn $method(&self, other: impl Operand<C, T>) -> Condition<C> {
-            self.test(other.to_test(Comparison::$comparison))
-        }
-    )*};
-}
-
 #[allow(clippy::needless_pass_by_value)] // References are constants too.
 impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
-    comparisons! {
-        /// Tests `==`: of keys if the type is a [`Key`](crate::key::Key), and otherwise of serde values.
-        eq => Equal,
-        /// Tests `!=`, which holds for `None`.
-        ne => NotEqual,
-        /// Tests `<`, which never holds for `None`. A query fails if the type has no known order.
-        lt => Less,
-        /// Tests `<=`, like [`lt`](Self::lt).
-        le => LessOrEqual,
-        /// Tests `>`, like [`lt`](Self::lt).
-        gt => Greater,
-        /// Tests `>=`, like [`lt`](Self::lt).
-        ge => GreaterOrEqual,
+    /// Tests `==`: of keys if the type is a [`Key`](crate::key::Key), and otherwise of serde values.
+    pub fn eq(&self, other: impl Operand<C, T>) -> Condition<C> {
+        self.test(other.to_test(Comparison::Equal))
+    }
+
+    /// Tests `!=`, which holds for `None`.
+    pub fn ne(&self, other: impl Operand<C, T>) -> Condition<C> {
+        self.test(other.to_test(Comparison::NotEqual))
+    }
+
+    /// Tests `<`, which never holds for `None`. A query fails if the type has no known order.
+    pub fn lt(&self, other: impl Operand<C, T>) -> Condition<C> {
+        self.test(other.to_test(Comparison::Less))
+    }
+
+    /// Tests `<=`, like [`lt`](Self::lt).
+    pub fn le(&self, other: impl Operand<C, T>) -> Condition<C> {
+        self.test(other.to_test(Comparison::LessOrEqual))
+    }
+
+    /// Tests `>`, like [`lt`](Self::lt).
+    pub fn gt(&self, other: impl Operand<C, T>) -> Condition<C> {
+        self.test(other.to_test(Comparison::Greater))
+    }
+
+    /// Tests `>=`, like [`lt`](Self::lt).
+    pub fn ge(&self, other: impl Operand<C, T>) -> Condition<C> {
+        self.test(other.to_test(Comparison::GreaterOrEqual))
     }
 
     fn test(&self, test: Test) -> Condition<C> {

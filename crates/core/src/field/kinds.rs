@@ -71,10 +71,15 @@ kinds! {
     [T: Contains] Option<T>: T::Part, ;
 }
 
+#[diagnostic::do_not_recommend]
 impl<T: Text> Text for Option<T> {}
+#[diagnostic::do_not_recommend]
 impl<T: Elements> Elements for Option<T> {}
+#[diagnostic::do_not_recommend]
 impl<T: List> List for Option<T> {}
+#[diagnostic::do_not_recommend]
 impl<T: Indexed> Indexed for Option<T> {}
+#[diagnostic::do_not_recommend]
 impl<T: Numeric> Numeric for Option<T> {}
 
 impl<K, T> Map for BTreeMap<K, T> {
@@ -85,6 +90,7 @@ impl<K, T, S> Map for HashMap<K, T, S> {
     type Key = K;
 }
 
+#[diagnostic::do_not_recommend]
 impl<T: Map> Map for Option<T> {
     type Key = T::Key;
 }
