@@ -21,6 +21,9 @@ static SIZES: [u8; 256] = {
     sizes
 };
 
+/// The least first byte of text or bytes whose header continues.
+const LONG_TEXT: u8 = atom::BYTES | atom::CONTINUES;
+
 /// A value of one unmarked atom.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Scalar<'a> {
@@ -98,7 +101,12 @@ impl<'a> FieldCursor<'a> {
         };
         for _ in from..position {
             match SIZES[usize::from(*self.atoms.get(offset)?)] {
-                0 => (offset, next_name) = skip(self.atoms, offset, next_name)?,
+                0 => match *self.atoms.get(offset..)? {
+                    [first @ LONG_TEXT..=u8::MAX, second @ ..128, ..] => {
+                        offset += 2 + usize::from(first & 15) + (usize::from(second) << 4);
+                    }
+                    _ => (offset, next_name) = skip(self.atoms, offset, next_name)?,
+                },
                 size => offset += usize::from(size),
             }
         }
@@ -207,15 +215,7 @@ impl Extractor {
             |mut header, content, number| {
                 let mut content = content;
                 if header.kind == atom::SYMBOL {
-                    if number.is_none() && symbols.is_empty() {
-                        collect_symbols(dictionary, fields, symbols)?;
-                    }
-                    let part = match number {
-                        Some(number) => dictionary.parts(number)?.first()?,
-                        None => symbols.get(usize::try_from(header.argument >> 1).ok()?)?,
-                    };
-                    content = dictionary
-                        .name(part)
+                    content = symbol(dictionary, fields, symbols, header, number)
                         .filter(|name| name.len() <= REPEATED_NAME_MAX)?;
                     header = Header::new(atom::SYMBOL, content.len() << 1);
                 }
@@ -227,6 +227,51 @@ impl Extractor {
         )?;
         Some(value)
     }
+
+    /// Returns the field at a position if it is a struct of two unsigned integers with these names, as many times are.
+    pub fn pair(
+        &mut self,
+        dictionary: &Dictionary,
+        fields: &mut FieldCursor<'_>,
+        position: usize,
+        names: [&str; 2],
+    ) -> Option<[u64; 2]> {
+        let mut rest = fields.seek(position)?.strip_prefix(&[atom::MAP | 2])?;
+        let (mut next_name, mut pair) = (fields.next_name, [0; 2]);
+        self.symbols.clear();
+        for (name, value) in names.iter().zip(&mut pair) {
+            let (header, after) =
+                Header::split(rest).filter(|(header, _)| header.kind == atom::SYMBOL)?;
+            let number = name_number(header, next_name).filter(|_| header.defines_symbol());
+            symbol(dictionary, fields, &mut self.symbols, header, number)
+                .filter(|found| *found == name.as_bytes())?;
+            let (integer, after) = scalar::short_integer(after)?;
+            (*value, rest, next_name) = (
+                integer.try_into().ok()?,
+                after,
+                number.map_or(next_name, |number| number + 1),
+            );
+        }
+        Some(pair)
+    }
+}
+
+/// Returns the name that a symbol in the cursor's field has the `number` of, or else refers to.
+#[inline]
+fn symbol<'d>(
+    dictionary: &'d Dictionary,
+    fields: &FieldCursor<'_>,
+    symbols: &mut Vec<Range<usize>>,
+    header: Header,
+    number: Option<usize>,
+) -> Option<&'d [u8]> {
+    if let Some(number) = number {
+        return dictionary.name(dictionary.parts(number)?.first()?);
+    }
+    if symbols.is_empty() {
+        collect_symbols(dictionary, fields, symbols)?;
+    }
+    dictionary.name(symbols.get(usize::try_from(header.argument >> 1).ok()?)?)
 }
 
 /// Lists the symbols that a row defines up to the end of the cursor's field.
@@ -240,7 +285,12 @@ fn collect_symbols(
         .parts(fields.shape)?
         .get(1..fields.position + 2)?
     {
-        symbols.extend(dictionary.name(part).map(|_| part.clone()));
+        if Header::split(dictionary.as_bytes().get(part.clone())?)?
+            .0
+            .defines_symbol()
+        {
+            symbols.push(part.clone());
+        }
         at = walk(fields.atoms, at, |_, _, number| {
             if let Some(number) = number {
                 symbols.push(dictionary.parts(number)?.first()?.clone());

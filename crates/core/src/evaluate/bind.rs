@@ -123,7 +123,17 @@ impl<'a> Binder<'a> {
     }
 
     fn test(&self, scope: &Location, path: &[Segment], test: &Test) -> Result<Predicate> {
-        let column = || self.column(scope, path);
+        let constants = if let Test::In(literals) = test {
+            literals.len().max(1)
+        } else {
+            1
+        };
+        let column = || {
+            let column = self.column(scope, path)?;
+            self.fuel
+                .spend(constants.saturating_mul(column.location.traces.cost()))
+                .map(|()| column)
+        };
         match test {
             Test::Compare(comparison, literal) => {
                 compare(column()?, *comparison, std::slice::from_ref(literal))

@@ -14,6 +14,9 @@ use crate::key::{KeyKind, KeyLayout};
 use crate::serialization::Value;
 use crate::{Error, Result};
 
+/// The size limit of a constant that is a struct or list. Its serde value takes many times that.
+const VALUE_BYTES_MAX: usize = 1 << 20;
+
 /// The position of a constant among the keys of a column.
 enum Position {
     At(Vec<u8>),
@@ -65,6 +68,11 @@ impl Column {
         let is_order = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
         if is_order {
             self.require_order()?;
+        }
+        if matches!(literal, Literal::Value(bytes) if bytes.len() > VALUE_BYTES_MAX) {
+            return Err(Error::limit_exceeded(
+                "a constant of the filter has more than 1 MiB",
+            ));
         }
         if let Literal::Key(key) = literal
             && self.is_key()

@@ -306,6 +306,16 @@ impl<'a> Row<'a> {
     }
 
     fn long_key(&mut self, column: &Column, key: &mut Vec<u8>) -> Result<()> {
+        if let (Contents::Stripped(dictionary, ..), Some(fields)) =
+            (self.contents, &mut self.fields)
+            && self
+                .evaluator
+                .stored
+                .append_time(dictionary, fields, column, key)
+                .is_some()
+        {
+            return Ok(());
+        }
         let start = key.len();
         let field = column
             .stored

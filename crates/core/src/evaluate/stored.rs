@@ -9,13 +9,16 @@
 //! Any other row is decoded.
 
 use std::any::TypeId;
+use std::time::SystemTime;
 
-use bonsaidb_pot::{Dictionary, Extractor, Scalar};
+use bonsaidb_pot::{Dictionary, Extractor, FieldCursor, Scalar};
+use ordered_varint::Variable;
 
-use super::dynamic::float_key;
+use super::dynamic::{SOME, TIME_FIELDS, float_key};
 use super::step::Step;
 use super::{Column, Source};
 use crate::filter::Segment;
+use crate::key::timestamp::Timestamp;
 use crate::reflect::{Boxed, Codec, Role, Shape};
 
 /// The position of a field that must be decoded.
@@ -43,6 +46,8 @@ pub(super) enum Kind {
     Bool,
     F64,
     String,
+    SystemTime,
+    Timestamp,
     /// The whole field, of any other type.
     Other,
     /// A part or function of the field.
@@ -74,6 +79,8 @@ impl StoredField {
                 _ if id == TypeId::of::<bool>() => Kind::Bool,
                 _ if id == TypeId::of::<f64>() => Kind::F64,
                 _ if id == TypeId::of::<String>() => Kind::String,
+                _ if id == TypeId::of::<SystemTime>() => Kind::SystemTime,
+                _ if id == TypeId::of::<Timestamp>() => Kind::Timestamp,
                 _ => integer_kinds!(id, u8, u16, u32, u64, i8, i16, i32, i64),
             },
             _ => Kind::Part,
@@ -132,6 +139,42 @@ impl StoredReader {
     #[inline]
     pub fn position(&self, shape: usize, member: usize) -> Option<usize> {
         self.shapes.get(shape)?.as_ref()?.get(member).copied()
+    }
+
+    /// Appends the key of a column that is a `SystemTime` or a `Timestamp`, if it is stored as one.
+    #[inline]
+    pub fn append_time(
+        &mut self,
+        dictionary: &Dictionary,
+        fields: &mut FieldCursor<'_>,
+        column: &Column,
+        key: &mut Vec<u8>,
+    ) -> Option<()> {
+        let field = column.stored.as_ref()?;
+        let names = match field.kind {
+            Kind::SystemTime => TIME_FIELDS[0],
+            Kind::Timestamp => TIME_FIELDS[1],
+            _ => return None,
+        };
+        let position = self
+            .position(fields.shape(), field.member)
+            .filter(|position| *position < OMITTED)?;
+        // Within these limits, every platform has the time.
+        let [seconds @ ..0x80_0000_0000, nanos @ ..1_000_000_000] =
+            self.extractor.pair(dictionary, fields, position, names)?
+        else {
+            return None;
+        };
+        key.resize(key.len() + column.options, SOME);
+        if field.kind == Kind::SystemTime {
+            return (u128::from(seconds) << 30 | u128::from(nanos))
+                .encode_variable(key)
+                .ok()
+                .map(drop);
+        }
+        key.extend_from_slice(&seconds.to_be_bytes());
+        key.extend_from_slice(&nanos.to_be_bytes()[4..]);
+        Some(())
     }
 
     /// Records that a row of this shape has been decoded.

@@ -29,7 +29,7 @@ impl Fuel {
         self.0.set(self.0.get().saturating_sub(amount));
         if self.0.get() == 0 {
             return Err(Error::limit_exceeded(
-                "the query names too many nested fields",
+                "the query has too many conditions and constants for nested fields",
             ));
         }
         Ok(())
@@ -247,6 +247,11 @@ impl Traces {
 
     pub fn is_known(&self) -> bool {
         !self.0.is_empty()
+    }
+
+    /// Returns the fuel that trying one constant takes.
+    pub fn cost(&self) -> usize {
+        self.0.iter().map(|trace| 1 + trace.frames.len() / 4).sum()
     }
 
     /// Returns whether a test can hold for the value.

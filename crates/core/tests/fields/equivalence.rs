@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::cmp::Ordering;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bonsaidb_core::evaluate::{Contents, Evaluator};
 use bonsaidb_core::field::{Condition, Field, root};
@@ -31,6 +32,7 @@ struct Record {
     #[serde(default)]
     created: Timestamp,
     closed: Option<Timestamp>,
+    seen: Option<SystemTime>,
     signed: i64,
     float: f64,
     #[serde(alias = "on")]
@@ -98,6 +100,7 @@ impl Choices {
             other_size: self.maybe(Self::size),
             created: self.time(),
             closed: self.maybe(Self::time),
+            seen: self.maybe(|this| UNIX_EPOCH + Duration::from(this.time())),
             signed: self.of(&[0, -1, 200, -129, i64::MIN, i64::MAX]),
             float: self.of(&[
                 0.0,
@@ -236,7 +239,7 @@ fn table(seeds: Vec<Vec<u8>>) -> (Table, Vec<Record>) {
 }
 
 fn seeds() -> impl Strategy<Value = Vec<Vec<u8>>> {
-    vec(vec(any::<u8>(), 18), 1..12)
+    vec(vec(any::<u8>(), 22), 1..12)
 }
 
 proptest! {
@@ -266,7 +269,7 @@ proptest! {
                 }
             )*};
         }
-        check!(text size price note other_size created closed signed float flag);
+        check!(text size price note other_size created closed seen signed float flag);
     }
 
     #[test]
