@@ -23,6 +23,8 @@ static SIZES: [u8; 256] = {
 
 /// The least first byte of text or bytes whose header continues.
 const LONG_TEXT: u8 = atom::BYTES | atom::CONTINUES;
+/// The least first byte of a float of more than 8 bytes.
+const LONG_FLOAT: u8 = atom::FLOAT | 8;
 
 /// A value of one unmarked atom.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -76,18 +78,22 @@ impl<'a> FieldCursor<'a> {
     #[inline(always)]
     pub fn read(&mut self, position: usize) -> Option<Scalar<'a>> {
         let rest = self.seek(position)?;
-        if let Some((number, _)) = scalar::short_integer(rest) {
-            return Some(Scalar::Integer(number));
-        }
-        let (header, after) = Header::split(rest).filter(|(header, _)| header.padding == 0)?;
-        let content = || after.get(..header.content_length().try_into().ok()?);
-        Some(match (header.kind, rest[0]) {
-            (_, atom::NONE) => Scalar::None,
-            (_, atom::FALSE | atom::TRUE) => Scalar::Bool(rest[0] == atom::TRUE),
-            (atom::FLOAT, _) => Scalar::Float(reader::float(content()?)?),
-            (atom::BYTES, _) => Scalar::Text(content()?),
-            _ if header.defines_symbol() => Scalar::Name(name_number(header, self.next_name)?),
-            _ => return None,
+        Some(match *rest {
+            [atom::NONE, ..] => Scalar::None,
+            [first @ (atom::FALSE | atom::TRUE), ..] => Scalar::Bool(first == atom::TRUE),
+            [atom::SIGNED..atom::FLOAT, ..] => Scalar::Integer(scalar::short_integer(rest)?.0),
+            [first @ atom::FLOAT..LONG_FLOAT, ref after @ ..] => {
+                Scalar::Float(reader::float(after.get(..=usize::from(first & 7))?)?)
+            }
+            _ => match Header::split(rest).filter(|(header, _)| header.padding == 0)? {
+                (header, after) if header.kind == atom::BYTES => {
+                    Scalar::Text(after.get(..header.argument.try_into().ok()?)?)
+                }
+                (header, _) if header.defines_symbol() => {
+                    Scalar::Name(name_number(header, self.next_name)?)
+                }
+                _ => return None,
+            },
         })
     }
 
@@ -101,12 +107,15 @@ impl<'a> FieldCursor<'a> {
         };
         for _ in from..position {
             match SIZES[usize::from(*self.atoms.get(offset)?)] {
-                0 => match *self.atoms.get(offset..)? {
-                    [first @ LONG_TEXT..=u8::MAX, second @ ..128, ..] => {
+                0 => {
+                    if let [first @ LONG_TEXT..=u8::MAX, second @ ..128, ..] =
+                        *self.atoms.get(offset..)?
+                    {
                         offset += 2 + usize::from(first & 15) + (usize::from(second) << 4);
+                    } else {
+                        (offset, next_name) = skip(self.atoms, offset, next_name)?;
                     }
-                    _ => (offset, next_name) = skip(self.atoms, offset, next_name)?,
-                },
+                }
                 size => offset += usize::from(size),
             }
         }
@@ -180,6 +189,7 @@ impl Dictionary {
         )
     }
 
+    #[inline]
     fn name(&self, part: &Range<usize>) -> Option<&[u8]> {
         let (header, name, _) = atom::split(self.as_bytes().get(part.clone())?)?;
         header.defines_symbol().then_some(name)

@@ -62,18 +62,24 @@ impl<'a> Row<'a> {
     /// Returns whether the document matches.
     #[inline]
     pub fn matches(&mut self, predicate: &Predicate) -> Result<bool> {
-        match predicate {
-            Predicate::And(all) => self.junction(all, true),
-            Predicate::Or(all) => self.junction(all, false),
-            one => self.junction(std::slice::from_ref(one), true),
-        }
+        let (operands, is_and) = match predicate {
+            Predicate::And(all) => (&**all, true),
+            Predicate::Or(all) => (&**all, false),
+            one => (std::slice::from_ref(one), true),
+        };
+        self.junction(operands, is_and)
     }
 
     /// Appends the [key](Column) of a column.
     #[inline]
     pub fn key(&mut self, column: &Column, key: &mut Vec<u8>) -> Result<()> {
-        match (self.word(column), column.key_length()) {
-            (Some(word), Some(length)) => {
+        match (self.word(column), &column.stored) {
+            (
+                Some(word),
+                Some(StoredField {
+                    word_bytes: length, ..
+                }),
+            ) => {
                 // A copy of a constant length needs no call.
                 let end = key.len() + length;
                 key.extend_from_slice(&(word << (128 - 8 * length)).to_be_bytes());
@@ -87,7 +93,8 @@ impl<'a> Row<'a> {
     /// Appends the key of a column as a field of a composite key: escaped and terminated, unless its length is fixed.
     #[inline]
     pub fn sort_key(&mut self, column: &Column, key: &mut Vec<u8>) -> Result<()> {
-        if column.key_length().is_some() {
+        if column.stored.as_ref().is_some_and(StoredField::is_word) || column.key_length().is_some()
+        {
             return self.key(column, key);
         }
         self.buffered_key(column)
@@ -158,6 +165,7 @@ impl<'a> Row<'a> {
         Ok(Number::of(&self.value(column)?))
     }
 
+    #[inline]
     fn junction(&mut self, operands: &[Predicate], is_and: bool) -> Result<bool> {
         for operand in operands {
             self.evaluator.budget.count();

@@ -22,9 +22,9 @@ use crate::key::timestamp::Timestamp;
 use crate::reflect::{Boxed, Codec, Role, Shape};
 
 /// The position of a field that must be decoded.
-pub(super) const UNREADABLE: usize = usize::MAX;
+pub(super) const UNREADABLE: usize = u16::MAX as usize;
 /// The position of an option that is `None` because it is not stored.
-pub(super) const OMITTED: usize = usize::MAX - 1;
+pub(super) const OMITTED: usize = UNREADABLE - 1;
 
 /// The field of the document that a column begins with.
 #[derive(Clone, Copy, Debug)]
@@ -34,6 +34,8 @@ pub(super) struct StoredField {
     pub kind: Kind,
     /// The tag of `Some` in a key that is an integer, or 0 if the field is no option.
     some: u128,
+    /// The length of such a key, or 0 if the key is no integer.
+    pub word_bytes: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,9 +92,11 @@ impl StoredField {
             codec: structure.type_of(member).codec()?,
             kind,
             some: 0,
+            word_bytes: 0,
         };
-        if field.is_word() && column.options == 1 {
-            field.some = 1 << (8 * (column.key_length()? - 1));
+        if matches!(kind, Kind::Integer { .. } | Kind::Bool | Kind::F64) {
+            field.word_bytes = column.key_length()?;
+            field.some = (column.options as u128) << (8 * (field.word_bytes - 1));
         }
         Some(field)
     }
@@ -100,11 +104,12 @@ impl StoredField {
     /// Returns whether the key fits an integer.
     #[inline]
     pub const fn is_word(&self) -> bool {
-        matches!(self.kind, Kind::Integer { .. } | Kind::Bool | Kind::F64)
+        self.word_bytes > 0
     }
 
     /// Returns the key as a big-endian integer, if `scalar` is a value of the field's type.
-    #[inline]
+    #[inline(always)]
+    #[allow(clippy::inline_always)] // Its branches merge with those that make the scalar.
     pub fn word(&self, scalar: Scalar<'_>) -> Option<u128> {
         let key = match (scalar, self.kind) {
             (Scalar::Integer(number), Kind::Integer { min, span }) => {
@@ -124,8 +129,11 @@ impl StoredField {
 /// The caches and buffers of the fast path.
 #[derive(Debug, Default)]
 pub(super) struct StoredReader {
-    /// For each shape that has been decoded, the position of each member. Empty if all must be decoded.
-    shapes: Vec<Option<Vec<usize>>>,
+    /// For each shape, whether a row of it has been decoded.
+    is_learned: Vec<bool>,
+    /// For each shape, the position of each of the type's `members`.
+    positions: Vec<u16>,
+    members: usize,
     /// For each member, a value whose allocation is used again.
     pub values: Vec<Option<Boxed>>,
     /// For each member, the keys of unit variants by their numbers in the dictionary.
@@ -138,7 +146,13 @@ pub(super) struct StoredReader {
 impl StoredReader {
     #[inline]
     pub fn position(&self, shape: usize, member: usize) -> Option<usize> {
-        self.shapes.get(shape)?.as_ref()?.get(member).copied()
+        Some(
+            (*self
+                .positions
+                .get(shape.checked_mul(self.members)?..)?
+                .get(member)?)
+            .into(),
+        )
     }
 
     /// Appends the key of a column that is a `SystemTime` or a `Timestamp`, if it is stored as one.
@@ -179,8 +193,15 @@ impl StoredReader {
 
     /// Records that a row of this shape has been decoded.
     pub fn learn(&mut self, source: &Source, dictionary: &Dictionary, shape: usize) {
-        slot(&mut self.shapes, shape)
-            .get_or_insert_with(|| positions(source, dictionary, shape).unwrap_or_default());
+        if !std::mem::replace(slot(&mut self.is_learned, shape), true)
+            && let Some(positions) = positions(source, dictionary, shape)
+        {
+            self.members = positions.len();
+            let end = (shape + 1) * self.members;
+            self.positions
+                .resize(end.max(self.positions.len()), u16::MAX);
+            self.positions[end - self.members..end].copy_from_slice(&positions);
+        }
     }
 }
 
@@ -192,7 +213,7 @@ pub(super) fn slot<T: Default>(list: &mut Vec<T>, index: usize) -> &mut T {
     &mut list[index]
 }
 
-fn positions(source: &Source, dictionary: &Dictionary, shape: usize) -> Option<Vec<usize>> {
+fn positions(source: &Source, dictionary: &Dictionary, shape: usize) -> Option<Vec<u16>> {
     let Shape::Structure(structure) = source.contents()?.shape() else {
         return None;
     };
@@ -222,5 +243,9 @@ fn positions(source: &Source, dictionary: &Dictionary, shape: usize) -> Option<V
                 _ => UNREADABLE,
             }
         });
-    Some(positions.collect())
+    Some(
+        positions
+            .map(|position| position.try_into().unwrap_or(u16::MAX))
+            .collect(),
+    )
 }
