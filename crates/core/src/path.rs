@@ -28,6 +28,17 @@ pub enum Segment {
     Length,
 }
 
+impl Segment {
+    /// Returns about the number of bytes that looking it up examines.
+    pub(crate) fn size(&self) -> usize {
+        match self {
+            Self::Name(name) | Self::Member(name) => name.len().max(4),
+            Self::Key(key) => key.len(),
+            _ => 4,
+        }
+    }
+}
+
 impl From<&str> for Segment {
     fn from(name: &str) -> Self {
         Self::Name(name.to_owned())

@@ -3,6 +3,7 @@
 /// 2^-24, the smallest subnormal binary16.
 const SUBNORMAL: f32 = 1. / 16_777_216.;
 
+#[inline]
 pub(crate) fn widen(half: u16) -> f32 {
     let (exponent, fraction) = (u32::from(half >> 10 & 31), half & 1023);
     let magnitude = match exponent {

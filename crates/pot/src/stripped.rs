@@ -44,6 +44,8 @@ pub enum Scalar<'a> {
 }
 
 /// A position among the fields of a stripped struct. Moving backwards starts over.
+///
+/// It starts over 16 times at most, and then fails, so that its work is linear in the length of the value.
 #[derive(Clone, Debug)]
 pub struct FieldCursor<'a> {
     shape: usize,
@@ -52,6 +54,7 @@ pub struct FieldCursor<'a> {
     offset: usize,
     /// The number of the name after the last one before `offset`.
     next_name: usize,
+    restarts_left: u8,
 }
 
 impl<'a> FieldCursor<'a> {
@@ -65,6 +68,7 @@ impl<'a> FieldCursor<'a> {
             position: 0,
             offset: 0,
             next_name: 0,
+            restarts_left: 16,
         })
     }
 
@@ -101,6 +105,7 @@ impl<'a> FieldCursor<'a> {
     #[inline(always)]
     fn seek(&mut self, position: usize) -> Option<&'a [u8]> {
         let (from, mut offset, mut next_name) = if position < self.position {
+            self.restarts_left = self.restarts_left.checked_sub(1)?;
             (0, 0, 0)
         } else {
             (self.position, self.offset, self.next_name)
@@ -270,7 +275,7 @@ impl Extractor {
 #[inline]
 fn symbol<'d>(
     dictionary: &'d Dictionary,
-    fields: &FieldCursor<'_>,
+    fields: &mut FieldCursor<'_>,
     symbols: &mut Vec<Range<usize>>,
     header: Header,
     number: Option<usize>,
@@ -287,9 +292,10 @@ fn symbol<'d>(
 /// Lists the symbols that a row defines up to the end of the cursor's field.
 fn collect_symbols(
     dictionary: &Dictionary,
-    fields: &FieldCursor<'_>,
+    fields: &mut FieldCursor<'_>,
     symbols: &mut Vec<Range<usize>>,
 ) -> Option<()> {
+    fields.restarts_left = fields.restarts_left.checked_sub(1)?;
     let mut at = (0, 0);
     for part in dictionary
         .parts(fields.shape)?

@@ -1,6 +1,7 @@
 //! The binder, which checks paths and filters against the types of a collection.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
@@ -15,11 +16,17 @@ use super::{Column, Predicate, RangeTest, Source};
 use crate::filter::{Comparison, Filter, Literal, SEGMENTS_MAX, Segment, Test};
 use crate::key::{KeyKind, KeyLayout, prefix_end};
 use crate::reflect::{Shape, Type};
+use crate::serialization::Value;
 use crate::{Error, Result};
+
+const SEGMENT_BYTES_MAX: usize = 4 << 10;
+/// The memory for the constants of one filter or update.
+const CONSTANT_BYTES_MAX: usize = 64 << 20;
 
 pub(super) struct Binder<'a> {
     source: &'a Source,
     pub fuel: Fuel,
+    constant_bytes: Cell<usize>,
 }
 
 impl<'a> Binder<'a> {
@@ -27,7 +34,20 @@ impl<'a> Binder<'a> {
         Self {
             source,
             fuel: Fuel::new(),
+            constant_bytes: Cell::new(0),
         }
+    }
+
+    /// Accounts for the memory of a constant, which can be many times its serialized size.
+    pub fn allocate(&self, bytes: usize) -> Result<()> {
+        self.constant_bytes
+            .update(|total| total.saturating_add(bytes));
+        if self.constant_bytes.get() > CONSTANT_BYTES_MAX {
+            return Err(Error::limit_exceeded(
+                "the constants of a filter or update take more than 64 MiB once they are decoded",
+            ));
+        }
+        Ok(())
     }
 
     /// Returns the location of the document.
@@ -41,6 +61,19 @@ impl<'a> Binder<'a> {
             return Err(Error::limit_exceeded(format_args!(
                 "a path has more than {SEGMENTS_MAX} segments"
             )));
+        }
+        if path
+            .iter()
+            .any(|segment| segment.size() > SEGMENT_BYTES_MAX)
+        {
+            return Err(Error::limit_exceeded(
+                "a name or key in a path has more than 4 KiB",
+            ));
+        }
+        for segment in path {
+            if let Segment::Key(key) = segment {
+                self.allocate(key.len() * size_of::<Value>())?;
+            }
         }
         let (mut location, rest) = match path {
             [Segment::Id, ..] if !scope.path.is_empty() => {
@@ -136,9 +169,9 @@ impl<'a> Binder<'a> {
         };
         match test {
             Test::Compare(comparison, literal) => {
-                compare(column()?, *comparison, std::slice::from_ref(literal))
+                compare(self, column()?, *comparison, std::slice::from_ref(literal))
             }
-            Test::In(literals) => compare(column()?, Comparison::Equal, literals),
+            Test::In(literals) => compare(self, column()?, Comparison::Equal, literals),
             Test::CompareField(comparison, other) => {
                 compare_fields(column()?, *comparison, self.column(scope, other)?)
             }
@@ -273,10 +306,24 @@ impl Column {
     }
 }
 
-fn compare(column: Column, comparison: Comparison, literals: &[Literal]) -> Result<Predicate> {
+fn compare(
+    binder: &Binder<'_>,
+    column: Column,
+    comparison: Comparison,
+    literals: &[Literal],
+) -> Result<Predicate> {
     let mut ranges = Vec::with_capacity(literals.len());
     for literal in literals {
+        let before = ranges.len();
         column.append_ranges(comparison, literal, &mut ranges)?;
+        for bound in ranges[before..]
+            .iter()
+            .flat_map(|(start, end)| [start, end])
+        {
+            if let Included(key) | Excluded(key) = bound {
+                binder.allocate(key.len())?;
+            }
+        }
     }
     let predicate = RangeTest::new(column, ranges).into_predicate();
     Ok(if comparison == Comparison::NotEqual {

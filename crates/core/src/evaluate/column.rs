@@ -165,7 +165,7 @@ impl Column {
         budget: &mut Budget,
     ) -> Result<Lookup<'a>> {
         let (to_field, unwrapping) = self.location.steps.split_at(self.field_steps);
-        budget.spend(to_field.len() * 4)?;
+        budget.spend(self.path().iter().map(Segment::size).sum())?;
         let Some(mut value) = walk(&to_field[skipped..], start) else {
             return Ok(Lookup::Missing);
         };

@@ -410,7 +410,7 @@ impl<'a> Row<'a> {
             let id = self.evaluator.source.decode_id(self.id)?;
             return visit(self.evaluator, &*id, 0);
         }
-        if let (Some(field), None) = (&column.stored, &self.decoded)
+        if let Some(field) = &column.stored
             && let Some(value) = self.decode_field(field)
         {
             let result = visit(self.evaluator, &*value, 1);
@@ -444,6 +444,8 @@ impl<'a> Row<'a> {
                     .shape();
                 let decoded = decoded.insert(source.decode(&stored.restored)?);
                 stored.learn(source, dictionary, shape);
+                // From here on, the decoded value is the shorter way.
+                self.fields = None;
                 &**decoded
             }
         };

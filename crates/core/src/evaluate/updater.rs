@@ -158,6 +158,15 @@ impl FieldEdit {
         ) {
             return Err(refused(path, &"cannot be changed"));
         }
+        if let Edit::Set(literal)
+        | Edit::Increment(literal)
+        | Edit::Decrement(literal)
+        | Edit::Push(literal)
+        | Edit::Remove(literal) = edit
+            && let Literal::Value(bytes) = literal
+        {
+            binder.allocate(bytes.len().saturating_mul(size_of::<Value>()))?;
+        }
         let root = binder.root();
         let mut location = binder.location(&root, path)?;
         location.make_dynamic(&binder.fuel)?;

@@ -302,3 +302,17 @@ fn one_row_of_a_shape_is_decoded() {
         assert_eq!(DECODED.get(), 1, "case {field}");
     }
 }
+
+/// Conditions that alternated between two fields used to walk the row between them each time, for one step each.
+#[test]
+fn a_row_is_decoded_rather_than_walked_many_times() {
+    let (r, mut evaluator) = (root::<Record>(), Evaluator::of::<Record>());
+    let table = Table::of(&[Choices(Vec::new().into_iter()).record()]);
+    let alternating = Condition::any((1..100).map(|n| r.flag.eq(false) & r.price.eq(n)));
+    let predicate = evaluator.predicate(&alternating.into()).unwrap();
+    DECODED.set(0);
+    for form in table.forms(0) {
+        assert!(!evaluator.row(&[], form).matches(&predicate).unwrap());
+    }
+    assert_eq!(DECODED.get(), 3);
+}

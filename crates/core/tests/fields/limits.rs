@@ -1,5 +1,6 @@
 //! Tests that no filter overflows the stack or takes unbounded work, however it was made.
 
+use bonsaidb_core::evaluate::Evaluator;
 use bonsaidb_core::field::{Condition, root};
 use bonsaidb_core::filter::{DEPTH_MAX, Filter, PARTS_MAX};
 use bonsaidb_core::serialization::{from_slice, to_vec};
@@ -60,4 +61,25 @@ fn the_budget_ends_a_long_evaluation() {
     };
     assert!(table.matching::<Bug>(search(5)).unwrap().is_empty());
     assert_refused(table.matching::<Bug>(search(500)), "too many steps");
+}
+
+#[test]
+fn huge_keys_and_constants_are_refused() {
+    let (b, evaluator) = (root::<Bug>(), Evaluator::of::<Bug>());
+    let labels = vec!["a".repeat(3 << 20)];
+    assert_refused(
+        evaluator.column(&b.counts.get("a".repeat(5_000)).path()),
+        "4 KiB",
+    );
+    assert_refused(evaluator.predicate(&b.labels.eq(&labels).into()), "1 MiB");
+    assert_refused(
+        evaluator
+            .predicate(&b.title.is_in([&labels[0]; 12]).into())
+            .map(drop),
+        "64 MiB",
+    );
+    assert_refused(
+        evaluator.update(&b.labels.set(&labels).into_update()),
+        "64 MiB",
+    );
 }
