@@ -1,29 +1,40 @@
-//! A fuzz target for parsing filter expressions and evaluating them on JSON: no panic, and time bounded by the input
+//! A fuzz target for parsing filter expressions and evaluating them: no panic, and time bounded by the input
 //! length.
 
 #![no_main]
 
 use std::time::{Duration, Instant};
 
-use bonsaidb_core::filter::{Budget, Filter};
+use bonsaidb_core::admin::PermissionGroup;
+use bonsaidb_core::evaluate::{Contents, Evaluator};
+use bonsaidb_core::filter::Filter;
 use bonsaidb_core::json::Json;
+use bonsaidb_core::schema::Collection;
 use libfuzzer_sys::fuzz_target;
 
 const DOCUMENT: &[u8] = br#"{"a": [{"a": [1, 2.5, "b"]}, null], "b": "text", "c": true}"#;
+
+#[derive(Collection)]
+#[collection(name = "untyped", serialization = None)]
+struct Untyped;
 
 fuzz_target!(|input: &str| {
     let started = Instant::now();
     let (filter, document) = input.split_once('\n').unwrap_or((input, ""));
     if let Ok(filter) = filter.parse::<Filter>() {
-        for path in filter.paths() {
-            let _ = bonsaidb_core::json::check_path::<bonsaidb_core::admin::PermissionGroup>(&path);
-        }
+        let _ = Evaluator::of::<PermissionGroup>().predicate(&filter);
+        let mut evaluator = Evaluator::of::<Untyped>();
+        let predicate = evaluator.predicate(&filter);
         for document in [DOCUMENT, document.as_bytes()]
             .map(Json::parse)
             .into_iter()
             .flatten()
         {
-            let _ = filter.matches(document, &mut Budget::for_document(document));
+            if let (Ok(predicate), Ok(contents)) = (&predicate, bonsaidb_pot::to_vec(&document)) {
+                let _ = evaluator
+                    .row(&[0; 8], Contents::Plain(&contents))
+                    .matches(predicate);
+            }
         }
     }
     assert!(started.elapsed() < Duration::from_secs(2));

@@ -1,10 +1,7 @@
-//! The type-erased interface through which tools read, write and patch a collection's documents as JSON, and validate
-//! filters.
+//! The type-erased interface through which tools read, write and patch a collection's documents as JSON.
 
 #[cfg(feature = "json")]
 use crate::Result;
-#[cfg(feature = "json")]
-use crate::filter::Filter;
 #[cfg(feature = "json")]
 use crate::json::{self, Slot, Writable};
 #[cfg(feature = "json")]
@@ -86,18 +83,6 @@ impl JsonDocuments {
                 new.serialize()
             })
         })
-    }
-
-    /// Fails if the filter names a field that the type does not have.
-    ///
-    /// # Errors
-    ///
-    /// The errors of [`json::check_path`].
-    pub fn check_filter(self, filter: &Filter) -> Result<()> {
-        filter
-            .paths()
-            .iter()
-            .try_for_each(|path| self.lend(|probe| json::check_path_erased(path, probe.slot())))
     }
 
     /// Calls `user` with an empty slot.

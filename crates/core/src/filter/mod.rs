@@ -1,34 +1,18 @@
-//! Filters: conditions on documents, as a serializable expression tree and as text.
+//! Filters, sort keys and updates as serializable expression trees.
+//!
+//! [Typed paths](crate::field) build them, and an [evaluator](crate::evaluate) binds them to a collection. With the feature `json`,
+//! they are also parsed from text, such as `status == "Open" && labels.contains("ui")`. The guide `docs/guide/filters.md` in the
+//! repository has the syntax and the meaning.
 //!
 //! ```
-//! use bonsaidb_core::filter::{Budget, Filter};
-//! use bonsaidb_core::json::Json;
+//! use bonsaidb_core::filter::{Comparison, Filter, Literal, Test};
 //!
-//! let filter = r#"status == "Open" && priority <= 2 && labels.contains("ui")"#.parse::<Filter>()?;
-//! let bug = Json::parse(br#"{"status": "Open", "priority": 1, "labels": ["ui"]}"#)?;
-//! assert!(filter.matches(bug, &mut Budget::for_document(bug))?);
-//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! let urgent = Filter::Field(vec!["priority".into()], Test::Compare(Comparison::Less, Literal::of(&3)));
+//! let unlabeled = !Filter::Field(vec!["labels".into()], Test::Contains(Literal::of("ui")));
+//! assert_eq!((urgent & unlabeled).to_string(), r#"priority < 3 && !(labels.contains("ui"))"#);
 //! ```
-//!
-//! | text | true if |
-//! |---|---|
-//! | `total > 10`, also `==`, `!=`, `<`, `<=`, `>=` | the comparison holds between the field and a number, `"text"`, `'text'`, `true` or `false` |
-//! | `address.city`, `tags[0]`, `tags[-1]`, `@["odd name"]` | (paths to fields; `@` is the document, and `@.total` is `total`) |
-//! | `paid < @.total` | the comparison holds between two fields. The right one needs its `@` |
-//! | `a && b`, `a \|\| b`, `!a`, `(a)` | both, either, not |
-//! | `status in ["Open", "New"]` | the field equals one of these |
-//! | `title.starts_with("How")` | the text has this prefix |
-//! | `title.contains("tree")`, `labels.contains("ui")` | the text has this part, or the list this element |
-//! | `lines.any(quantity > 2)`, `tags.any(@ == "ui")` | an element of the list matches |
-//! | `due == null`; `due.is_missing()` | the field is null or missing; it is missing |
-//! | `done`; `@.done` | the field is `true`; it exists, as in RFC 9535 |
-//!
-//! Numbers compare exactly, whatever their types. Text compares by code points. Values of different kinds, and missing ones, are unequal
-//! and have no order.
 
 mod display;
-#[cfg(feature = "json")]
-mod evaluate;
 #[cfg(feature = "json")]
 mod lexer;
 pub(crate) mod limits;
@@ -36,16 +20,12 @@ mod literal;
 mod number;
 #[cfg(feature = "json")]
 mod parse;
-#[cfg(all(test, feature = "json"))]
-mod tests;
 mod update;
 
 use std::ops::{BitAnd, BitOr, Not};
 
 use serde::{Deserialize, Serialize};
 
-#[cfg(feature = "json")]
-pub use self::evaluate::{Budget, BudgetExceeded};
 pub use self::limits::{CHANGES_MAX, DEPTH_MAX, PARTS_MAX, SEGMENTS_MAX};
 pub use self::literal::Literal;
 pub use self::number::Number;
@@ -119,22 +99,6 @@ impl Filter {
     pub const TRUE: Self = Self::And(Vec::new());
     /// The filter that matches no document.
     pub const FALSE: Self = Self::Or(Vec::new());
-
-    /// Returns the paths that the filter reads, from the document's root. List elements have the index 0.
-    pub fn paths(&self) -> Vec<Vec<Segment>> {
-        match self {
-            Self::And(all) | Self::Or(all) => all.iter().flat_map(Self::paths).collect(),
-            Self::Not(filter) => filter.paths(),
-            Self::Field(path, Test::CompareField(_, other)) => vec![path.clone(), other.clone()],
-            Self::Field(path, Test::Any(filter)) => {
-                let within =
-                    |inner: Vec<Segment>| [path, &[Segment::Index(0)][..], &inner].concat();
-                filter.paths().into_iter().map(within).collect()
-            }
-            Self::Field(path, _) => vec![path.clone()],
-            Self::Invalid(_) => Vec::new(),
-        }
-    }
 }
 
 impl Default for Filter {

@@ -7,7 +7,7 @@ use super::lexer::{Token, tokens};
 use super::{Comparison, Filter, Literal, Number, Order, Path, Segment, Test};
 
 /// The maximum nesting of parentheses and negations.
-pub(super) const BRACKETS_MAX: usize = 32;
+const BRACKETS_MAX: usize = 32;
 
 /// The maximum length of a filter's text.
 const TEXT_BYTES_MAX: usize = 16 << 10;

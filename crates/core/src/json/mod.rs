@@ -1,5 +1,4 @@
-//! JSON access to typed documents: lossless serialization and parsing, merge patches, and validation of field paths
-//! against a type.
+//! JSON access to typed documents: lossless serialization and parsing, and merge patches.
 //!
 //! Values have the JSON that `serde_json` gives them. Those that it would change or refuse have a *form*, an object with one field:
 //!
@@ -29,12 +28,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use self::node::Json;
-pub(crate) use self::node::Node;
 use self::patch::Absent;
 use self::read::{Mode, Reading};
 pub(crate) use self::slot::{Slot, Writable};
 use self::write::Writer;
-use crate::path::Segment;
 use crate::{Error, Result};
 
 const LOSSY_FORM: &str = "a field cannot hold its `$number` or `$some`: to store that object literally, write it as a `$map`";
@@ -150,45 +147,6 @@ pub(crate) fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Sl
         Some(field) => Err(invalid(format_args!("{field}: there is no such field"))),
         None => Ok(()),
     }
-}
-
-/// Fails if `T` is known not to have a field of the path. Nothing is known below maps, tuples, and untagged or flattened parts.
-///
-/// # Errors
-///
-/// [`Error::InvalidRequest`], with the field that was probably meant.
-pub fn check_path<T: Serialize + DeserializeOwned>(path: &[Segment]) -> Result<()> {
-    check_path_erased(path, &mut None::<T>)
-}
-
-pub(crate) fn check_path_erased(path: &[Segment], slot: &mut dyn Slot) -> Result<()> {
-    // Deserialize a value that has only this path. The type passes its field names to the deserializer at each level.
-    let probe = path
-        .iter()
-        .rev()
-        .fold("null".to_owned(), |inner, segment| match segment {
-            Segment::Name(name) => format!("{{{}:{inner}}}", serde_json::Value::from(&**name)),
-            Segment::Index(_) => format!("[{inner}]"),
-            _ => "null".to_owned(),
-        });
-    let reading = Reading::new(Mode::Probe);
-    let _ = slot.fill(reading.root(Json::parse(probe.as_bytes())?));
-    let Some((name, known)) = reading.unknown.take() else {
-        return Ok(());
-    };
-    let nearest = known
-        .iter()
-        .min_by_key(|other| strsim::damerau_levenshtein(&name, other));
-    let suggestion = nearest.map(|nearest| {
-        format!(
-            ": did you mean `{nearest}`? There are `{}`",
-            known.join("`, `")
-        )
-    });
-    Err(Error::invalid_request(format_args!(
-        "filter: there is no field `{name}`{}",
-        suggestion.unwrap_or_default()
-    )))
 }
 
 /// Interprets the forms in `json` if the type can hold their values, and otherwise reads them as plain objects.

@@ -24,8 +24,6 @@ pub(super) enum Mode {
     Forms,
     /// With forms. An enum may have two variants, of which a patch has added the second.
     Patched,
-    /// Like `Literal`, for a value that encodes a path. Records the first name that the type lacks.
-    Probe,
 }
 
 /// A step of the path to a value.
@@ -50,8 +48,6 @@ pub(super) struct Reading<'de> {
     pub has_maps: Cell<bool>,
     pub has_forms: Cell<bool>,
     pub value_forms: Cell<usize>,
-    /// The name that a probe did not find, and the valid names at that level.
-    pub unknown: Cell<Option<(String, Names)>>,
 }
 
 impl<'de> Reading<'de> {
@@ -145,20 +141,6 @@ impl<'r, 'de> Reader<'r, 'de> {
         Ok(parsed.ok_or(node))
     }
 
-    /// In a probe, fails if this is an object with a field that is none of `names`.
-    fn probe(self, names: Names) -> Result<()> {
-        let fields = (self.reading.mode == Mode::Probe)
-            .then(|| self.json.fields())
-            .flatten();
-        match fields.unwrap_or_default().pop() {
-            Some((name, _)) if !names.contains(&&*name) => {
-                self.reading.unknown.set(Some((name.into_owned(), names)));
-                Err(Error::custom("there is no such field"))
-            }
-            _ => Ok(()),
-        }
-    }
-
     /// Returns the reader of a part of this value.
     fn enter(self, step: Step<'de>, json: Json<'de>, is_key: bool) -> Self {
         self.leave();
@@ -177,9 +159,8 @@ impl<'r, 'de> Reader<'r, 'de> {
         self.reading.path.borrow_mut().truncate(self.depth);
     }
 
-    /// Returns the entries of a struct with these fields.
-    fn struct_entries(self, names: Names, expected: &dyn Expected) -> Result<Vec<Entry<'de>>> {
-        self.probe(names)?;
+    /// Returns the entries of a struct.
+    fn struct_entries(self, expected: &dyn Expected) -> Result<Vec<Entry<'de>>> {
         match self.node()? {
             Node::Object(entries) => Ok(entries),
             Node::Array(_) => Err(Error::invalid_type(Unexpected::Other("a list"), expected)),
@@ -198,8 +179,7 @@ impl<'r, 'de> Reader<'r, 'de> {
         Ok((text != "null").then_some(Self { json, ..self }))
     }
 
-    fn variant(self, variants: Names) -> Result<Variant<'r, 'de>> {
-        self.probe(variants)?;
+    fn variant(self) -> Result<Variant<'r, 'de>> {
         let variant = match (self.node()?, self.reading.mode) {
             (Node::Text(_), _) => Some((self.json, None)),
             (Node::Object(entries), mode) => match (&entries[..], mode) {
@@ -317,11 +297,6 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
     }
 
     fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value> {
-        if self.reading.mode == Mode::Probe {
-            return Err(Error::custom(
-                "a probe does not say which element it is for",
-            ));
-        }
         self.deserialize_any(visitor)
     }
 
@@ -337,20 +312,15 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
     fn deserialize_struct<V: Visitor<'de>>(
         self,
         _: &str,
-        fields: Names,
+        _: Names,
         visitor: V,
     ) -> Result<V::Value> {
-        let entries = self.struct_entries(fields, &visitor)?;
+        let entries = self.struct_entries(&visitor)?;
         visitor.visit_map(Entries(self, entries.iter(), None))
     }
 
-    fn deserialize_enum<V: Visitor<'de>>(
-        self,
-        _: &str,
-        variants: Names,
-        visitor: V,
-    ) -> Result<V::Value> {
-        visitor.visit_enum(self.variant(variants)?)
+    fn deserialize_enum<V: Visitor<'de>>(self, _: &str, _: Names, visitor: V) -> Result<V::Value> {
+        visitor.visit_enum(self.variant()?)
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {

@@ -287,38 +287,6 @@ fn unknown_fields_of_a_tagged_enum_are_named() {
 }
 
 #[test]
-fn a_path_is_checked_as_far_as_the_type_is_known() {
-    let check = |filter: &str| {
-        let paths = filter.parse::<crate::filter::Filter>().unwrap().paths();
-        paths
-            .iter()
-            .try_for_each(|path| check_path::<Numbered>(path))
-            .map_err(|error| error.to_string())
-    };
-    for known in [
-        "number > 1",
-        "rest.Wide.signed == 1",
-        "rest.List.any(Wide.unsigned > 1)",
-        "rest.Free.whatever",
-        "rest.Text[1] == 'a'",
-    ] {
-        assert_eq!(check(known), Ok(()), "{known}");
-    }
-    for (typo, meant) in [
-        ("nummer > 1", "number"),
-        ("rest.Wyde", "Wide"),
-        ("rest.ByName.a.List.any(Wide.singed == 1)", "signed"),
-    ] {
-        assert!(
-            check(typo)
-                .unwrap_err()
-                .contains(&format!("did you mean `{meant}`")),
-            "{typo}"
-        );
-    }
-}
-
-#[test]
 fn children_keep_their_text() {
     let children = |json: &'static str| {
         let children = Json::parse(json.as_bytes()).unwrap().children();

@@ -5,6 +5,8 @@ mod equivalence;
 mod limits;
 mod serde_attributes;
 #[cfg(feature = "json")]
+mod syntax;
+#[cfg(feature = "json")]
 mod text;
 mod typed;
 mod updates;

@@ -130,7 +130,7 @@ enum Adjacent {
 /// A collection whose type is unknown.
 #[derive(Collection)]
 #[collection(name = "events", serialization = None)]
-struct Untyped;
+pub struct Untyped;
 
 /// A misspelt field in a tagged enum, and text compared with a `SystemTime`, used to match nothing.
 #[test]

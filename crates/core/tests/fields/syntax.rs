@@ -1,9 +1,12 @@
-//! Tests of filters: semantics, parse errors and limits.
+//! Tests of text filters on dynamic values: semantics, parse errors and limits.
 
+use bonsaidb_core::filter::{Comparison, Filter, Literal, Number, Order, Test};
+use bonsaidb_core::json::Json;
+use bonsaidb_core::serialization::{Value, from_slice, to_vec};
 use proptest::prelude::*;
 
-use super::*;
-use crate::json::Json;
+use super::Table;
+use super::text::Untyped;
 
 const BUG: &str = r#"{
     "n": 1234567890123456789, "wide": 340282366920938463463374607431768211455, "ratio": 0.1, "limit": {"$number": "inf"},
@@ -11,15 +14,15 @@ const BUG: &str = r#"{
     "lines": [{"quantity": 1, "price": 5}, {"quantity": 3, "price": 2}]
 }"#;
 
-fn evaluate(text: &str, document: &str) -> Result<bool, BudgetExceeded> {
+fn evaluate(text: &str, document: &str) -> Result<bool, String> {
     let document = Json::parse(document.as_bytes()).unwrap();
     let filter = text
         .parse::<Filter>()
         .unwrap_or_else(|error| panic!("{text}: {error}"));
-    let sent =
-        crate::serialization::from_slice::<Filter>(&crate::serialization::to_vec(&filter).unwrap())
-            .unwrap();
-    sent.matches(document, &mut Budget::for_document(document))
+    let sent = from_slice::<Filter>(&to_vec(&filter).unwrap()).unwrap();
+    let rows = Table::new(vec![to_vec(&document).unwrap()]).matching::<Untyped>(sent);
+    rows.map(|rows| rows == [0])
+        .map_err(|error| error.to_string())
 }
 
 #[test]
@@ -90,15 +93,12 @@ fn the_budget_ends_a_long_evaluation() {
     let document = format!("[{}0]", "0,".repeat(50_000));
     assert_eq!(evaluate("@.any(@ == 1)", &document), Ok(false));
     let many = vec!["@ == 1"; 100].join(" || ");
-    assert_eq!(
-        evaluate(&format!("@.any({many})"), &document),
-        Err(BudgetExceeded)
+    assert!(
+        evaluate(&format!("@.any({many})"), &document)
+            .unwrap_err()
+            .contains("too many steps")
     );
-    let deepest = format!(
-        "{}on{}",
-        "(off || on && ".repeat(parse::BRACKETS_MAX),
-        ")".repeat(parse::BRACKETS_MAX)
-    );
+    let deepest = format!("{}on{}", "(off || on && ".repeat(32), ")".repeat(32));
     assert_eq!(evaluate(&deepest, BUG), Ok(true));
 }
 
@@ -117,6 +117,11 @@ proptest! {
         let integer = Number::Signed((i128::from(whole) << shift) + off);
         prop_assert_eq!(integer.partial_cmp(&float), Some(off.cmp(&0)));
         prop_assert_eq!(float.partial_cmp(&integer), Some(0.cmp(&off)));
+        let table = Table::new(vec![to_vec(&Value::from(integer)).unwrap()]);
+        for (comparison, holds) in [(Comparison::Less, off < 0), (Comparison::Equal, off == 0)] {
+            let filter = Filter::Field(Vec::new(), Test::Compare(comparison, Literal::Number(float)));
+            prop_assert_eq!(table.matching::<Untyped>(filter).unwrap() == [0], holds);
+        }
     }
 }
 
@@ -134,4 +139,15 @@ fn the_path_length_limit_includes_enclosing_paths() {
             "a shorter path"
         );
     }
+}
+
+#[test]
+fn orders_parse_as_they_are_displayed() {
+    let keys = ["-created", "lower(a.b[-1])", "-$id", r#"@["a,b"]"#];
+    let orders = Order::parse_list(&keys.join(", ")).unwrap();
+    assert_eq!(
+        orders.iter().map(Order::to_string).collect::<Vec<_>>(),
+        keys
+    );
+    assert_eq!(Order::parse_list("a desc").unwrap_err().column, 3);
 }
