@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 #[index(each(owner))]
 #[index(address.city, reduce = (count, sum(votes), min(owner), average(votes)))]
 #[index(desc(score))]
+#[index(desc(note))]
 #[index(price, team)]
 #[index(created, where = |item| item.state.eq(State::Open))]
 pub struct Item {

@@ -226,7 +226,7 @@ fn checksum(tickets: &[CollectionDocument<Ticket>]) -> i64 {
 }
 
 impl Databases {
-    /// Fills both databases, builds their indexes, and opens them anew.
+    /// Fills both databases, builds their indexes, and reopens them.
     pub fn load(folder: &Path, records: u64) -> Result<Self> {
         let loading = Self::open(folder, records)?;
         for first in (1..=records).step_by(1_000) {
