@@ -26,7 +26,7 @@ pub struct EngineOptions {
     pub timers: Arc<Jobs>,
     /// The flush policy of the key-value store.
     pub key_value_persistence: KeyValuePersistence,
-    /// The threads that test commits against live queries, and end their long polls.
+    /// The threads that test commits against live queries, and serve their async polls.
     pub live_jobs: Arc<Jobs>,
     /// The threads for all other background work.
     pub jobs: Arc<Jobs>,

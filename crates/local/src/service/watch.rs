@@ -34,7 +34,7 @@ pub(super) async fn long_poll_async(
         {
             return Ok(version.into());
         }
-        let jobs = &database.state.options.live_jobs;
+        let jobs = &database.state.options.timers;
         let _timer = deadline.map(|deadline| jobs.timer(deadline, move || _ = sender.try_send(())));
         let _ = woken.recv_async().await;
     }
