@@ -179,7 +179,7 @@ fn revoking_the_permission_ends_a_live_query() {
     let next = next_after(&db, &mut live, || {
         storage
             .remove_permission_group_from_user(user, group)
-            .unwrap()
+            .unwrap();
     });
     assert!(matches!(next, Err(Error::PermissionDenied(_))), "{next:?}");
     assert!(live.next().is_none());
@@ -212,6 +212,39 @@ fn the_subscriptions_of_a_session_have_a_quota() {
     assert_eq!(first.next_timeout(NOW).unwrap(), Some(1));
 }
 
+#[test]
+fn a_costly_filter_of_a_session_counts_as_changed() {
+    let (_storage, db) = open();
+    let limited = db
+        .with_effective_permissions(Permissions::allow_all())
+        .unwrap();
+    let mut lives = [&limited, &db].map(|db| {
+        let absent = (0..2_000).fold(Bug::find(db), |query, n| {
+            query.filter(|b| !b.title.contains(n.to_string()))
+        });
+        let mut live = absent
+            .filter(|b| b.title.contains("y"))
+            .watch_with(|_| Ok(()));
+        live.next().unwrap().unwrap();
+        live
+    });
+    Bug::push_all(
+        vec![
+            Bug {
+                team: 1,
+                title: "x".repeat(1_000)
+            };
+            100
+        ],
+        &db,
+    )
+    .unwrap();
+    assert_eq!(
+        lives.each_mut().map(|live| live.next_timeout(NOW).unwrap()),
+        [Some(()), None]
+    );
+}
+
 #[cfg(feature = "shards")]
 #[test]
 fn every_shard_wakes_a_live_query() {
@@ -222,7 +255,7 @@ fn every_shard_wakes_a_live_query() {
     let mut live = count_of(&db, 1);
     for id in 1..=12 {
         let count = next_after(&db, &mut live, || {
-            drop(bug(1).insert_into(&id, &db).unwrap())
+            bug(1).insert_into(&id, &db).unwrap();
         });
         assert_eq!(count.unwrap(), id);
         bug(2).insert_into(&(100 + id), &db).unwrap();

@@ -32,9 +32,9 @@ fn every_node_follows_a_database_that_moves() {
             Instant::now()
         });
         assert!(written.elapsed() < limit);
-        lives
-            .iter_mut()
-            .for_each(|live| drop(live.next_timeout(Duration::ZERO)));
+        for live in &mut lives {
+            live.next_timeout(Duration::ZERO).unwrap();
+        }
         first.push([2 * count]);
         for live in &mut lives {
             assert_eq!(live.next_timeout(Duration::from_millis(100)).unwrap(), None);

@@ -90,6 +90,11 @@ impl<'a> Row<'a> {
         }
     }
 
+    /// Returns the [steps](Evaluator::steps) of this row and all earlier ones.
+    pub const fn steps(&self) -> u64 {
+        self.evaluator.steps()
+    }
+
     /// Appends the key of a column as a field of a composite key: escaped and terminated, unless its length is fixed.
     #[inline]
     pub fn sort_key(&mut self, column: &Column, key: &mut Vec<u8>) -> Result<()> {

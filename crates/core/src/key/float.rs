@@ -1,5 +1,4 @@
-//! Key encoding of `f32` and `f64` in a total order: -0 equals 0, and all NaNs are one value above infinity, as in
-//! PostgreSQL.
+//! Key encoding of `f32` and `f64` in a total order: -0 equals 0, and all NaNs are one value above infinity.
 //!
 //! The key is the IEEE 754 bits, with the sign bit set for a positive number, and all bits inverted for a negative one.
 

@@ -20,9 +20,9 @@ use crate::{Result, user_code};
 /// The estimated memory that the subscriptions of one owner may take, and those of all owners.
 const OWNER_BYTES_MAX: usize = 32 << 20;
 const BYTES_MAX: usize = 256 << 20;
-/// The bytes of filters and documents that are compared for one owner in one batch of commits. Further candidates count
-/// as changed, which moves the work to the owner's own queries.
-const OWNER_WORK_MAX: usize = 256 << 20;
+/// The steps of the evaluator for one owner in one batch of commits. Further candidates count as changed, which moves
+/// the work to the owner's own queries.
+const OWNER_STEPS_MAX: u64 = 1 << 23;
 
 /// The identity that is charged for a subscription. `None` has no quota.
 type Owner = Option<u64>;
@@ -34,8 +34,8 @@ pub(super) struct Subscriptions {
     collections: BTreeMap<CollectionName, (Evaluator, PredicateIndex)>,
     /// The memory of each owner.
     bytes: BTreeMap<u64, usize>,
-    /// The work for each owner in this batch.
-    work: BTreeMap<u64, usize>,
+    /// The steps for each owner in this batch.
+    steps: BTreeMap<Owner, u64>,
 }
 
 struct Subscription {
@@ -115,7 +115,7 @@ impl Subscriptions {
         commits: Vec<[Snapshot; 2]>,
         waiters: &Waiters,
     ) -> Result<()> {
-        self.work.clear();
+        self.steps.clear();
         for images in commits {
             let [mut position, end] = images.each_ref().map(|image| image.sequence().as_u64());
             while position < end && !self.is_empty() {
@@ -174,12 +174,11 @@ impl Subscriptions {
         let mut versions = index.candidates(&mut row)?;
         versions.retain(|version| {
             let candidate = &self.by_version[version];
-            let is_over_quota = candidate.owner.is_some_and(|owner| {
-                let work = self.work.entry(owner).or_default();
-                *work = work.saturating_add(candidate.filter.bytes + document.contents.len());
-                *work > OWNER_WORK_MAX
-            });
-            is_over_quota || row.matches(&candidate.predicate).unwrap_or(true)
+            let (spent, before) = (self.steps.entry(candidate.owner).or_default(), row.steps());
+            let is_over_quota = candidate.owner.is_some() && *spent > OWNER_STEPS_MAX;
+            let may_match = is_over_quota || row.matches(&candidate.predicate).unwrap_or(true);
+            *spent += 1 + row.steps() - before;
+            may_match
         });
         Ok(versions)
     }
