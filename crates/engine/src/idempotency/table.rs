@@ -318,7 +318,7 @@ mod tests {
         ];
         let outcome = [1, 9, 4];
         let results = decode(&operations, &mut &outcome[..]).unwrap();
-        assert_eq!(encode(&operations, &results), outcome);
+        assert_eq!(encode(&operations, &results).unwrap(), outcome);
         let [
             OperationResult::DocumentUpdated { header: pushed, .. },
             updated,
