@@ -62,7 +62,7 @@ impl Source {
 /// The work done so far, and its limit for the current row.
 #[derive(Debug, Default)]
 pub(super) struct Budget {
-    steps: u64,
+    pub steps: u64,
     limit: u64,
 }
 

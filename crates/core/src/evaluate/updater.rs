@@ -91,7 +91,7 @@ impl Updater {
         })
     }
 
-    /// Like [`apply`](Self::apply), with errors that name the document.
+    /// Like [`apply`](Self::apply), with errors that name the document. Also returns its [steps](super::Evaluator::steps).
     ///
     /// # Errors
     ///
@@ -100,13 +100,17 @@ impl Updater {
         &self,
         collection: &CollectionName,
         document: &OwnedDocument,
-    ) -> Result<Vec<u8>> {
+    ) -> Result<(Vec<u8>, u64)> {
         let name = display::Document(collection, &document.header.id);
-        self.apply(&document.contents).map_err(|error| match error {
-            Error::InvalidRequest(text) => Error::InvalidRequest(format!("{name}: {text}")),
-            Error::LimitExceeded(text) => Error::LimitExceeded(format!("{name}: {text}")),
-            error => error.context(|| name.to_string()),
-        })
+        let mut budget = Budget::default();
+        let applied = self.apply_within(&document.contents, &mut budget);
+        applied
+            .map(|contents| (contents, budget.steps))
+            .map_err(|error| match error {
+                Error::InvalidRequest(text) => Error::InvalidRequest(format!("{name}: {text}")),
+                Error::LimitExceeded(text) => Error::LimitExceeded(format!("{name}: {text}")),
+                error => error.context(|| name.to_string()),
+            })
     }
 
     /// Returns the serialized contents after the update, in the current version of the type.
@@ -116,6 +120,16 @@ impl Updater {
     /// [`Error::InvalidRequest`] if a number overflows, or the parent of a field is absent. [`Error::InvalidJson`] for a patch,
     /// [`Error::LimitExceeded`], and the errors of decoding the contents. They do not name the document.
     pub fn apply(&self, contents: &[u8]) -> Result<Vec<u8>> {
+        self.apply_within(contents, &mut Budget::default())
+    }
+
+    fn apply_within(&self, contents: &[u8], budget: &mut Budget) -> Result<Vec<u8>> {
+        for change in &self.changes {
+            if let BoundChange::MergePatch(json) = change {
+                budget.steps += json.len() as u64;
+            }
+        }
+
         // A patch alone needs no reflection, which a generic collection lacks.
         if let ([BoundChange::MergePatch(json)], Some(patch)) = (&*self.changes, &self.source.patch)
         {
@@ -125,11 +139,11 @@ impl Updater {
             serialize,
             deserialize,
         } = format(&self.source)?;
-        let (mut document, mut budget) = (deserialize(contents)?, Budget::default());
+        let mut document = deserialize(contents)?;
         budget.begin_row(contents.len());
         for change in &self.changes {
             match change {
-                BoundChange::Field(edit) => edit.apply(&mut *document, &mut budget)?,
+                BoundChange::Field(edit) => edit.apply(&mut *document, budget)?,
                 BoundChange::MergePatch(json) => {
                     let patch = self.source.patch.as_ref().expect("binding has checked it");
                     let before = serialize(&*document)?;

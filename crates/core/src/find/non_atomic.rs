@@ -26,8 +26,10 @@ pub struct AsyncNonAtomic<'a, Cn, C>(AsyncFind<'a, Cn, C>);
 impl<'a, Cn: AsyncConnection, C> AsyncFind<'a, Cn, C> {
     /// Deletes or updates in transactions of up to 1,000 documents, which works for any number of them and across shards.
     ///
-    /// One snapshot selects the documents, so each is changed at most once. Its transaction skips a document that no longer matches
+    /// One scan selects the documents, so each is changed at most once. Its transaction skips a document that no longer matches
     /// the filter. Readers see the batches one by one, and an error leaves the earlier ones committed.
+    ///
+    /// A session's scan continues beyond its scan budget, unless it has an order or a `skip`.
     pub fn non_atomic(self) -> AsyncNonAtomic<'a, Cn, C> {
         AsyncNonAtomic(self)
     }
@@ -66,13 +68,25 @@ pub async fn modify_in_batches_async(
     mut query: Query,
     mutation: Mutation,
 ) -> Result<u64> {
-    query.pauses_at_budget = false;
+    // No update moves a document in the order of ids, so that scan can resume after each scan budget of a session.
+    query.pauses_at_budget =
+        query.order.is_empty() && query.skip == 0 && query.scan_budget.is_none();
     let mut pages = connection
         .read_in_pages(query.clone().select(Projection::Headers))
         .await?;
     let shards = connection.count_shards().await?.max(1);
     let (mut batches, mut count) = (vec![Vec::new(); shards.into()], 0);
     while let Some(page) = pages.next_page().await? {
+        query.limit = query
+            .limit
+            .map(|limit| limit.saturating_sub(page.documents.len() as u64));
+        if let Some(key) = &page.paused_at {
+            let after = query.token(key, page.epoch);
+            (query.pauses_at_budget, query.after) = (after != query.after, after);
+            pages = connection
+                .read_in_pages(query.clone().select(Projection::Headers))
+                .await?;
+        }
         for document in page.documents {
             let batch = &mut batches[usize::from(document.header.id.shard(shards) - 1)];
             batch.push(document.header.id);

@@ -132,7 +132,7 @@ impl AsyncTx<'_> {
         if let Some(updater) = updater {
             // An error must leave all documents unchanged, since the closure may go on.
             for document in &mut documents {
-                document.contents = updater.apply_to(&collection, document)?.into();
+                document.contents = updater.apply_to(&collection, document)?.0.into();
             }
             for document in &mut documents {
                 document.header = part

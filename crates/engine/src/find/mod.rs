@@ -30,4 +30,5 @@ mod suggest;
 
 pub use choose::Views;
 pub use prepared::{Overlay, Prepared};
+pub(crate) use rows::{STEP_ROWS_MIN, STEPS_PER_ROW};
 pub use scanner::Scanner;

@@ -99,14 +99,14 @@ impl Prepared {
             pages.push(page);
             Ok(())
         })?;
-        self.rows_read = counters.entries.max(counters.documents);
+        self.rows_read = counters.spent();
         Ok(Page::concat(pages))
     }
 
     /// Returns the groups of the aggregation. It only reads, so it uses no reduce tree.
     pub fn groups(&mut self, context: &Context, overlay: &Overlay) -> Result<Vec<Group>> {
         let (groups, counters) = aggregate(&self.execution(context, overlay)?)?;
-        self.rows_read = counters.entries.max(counters.documents);
+        self.rows_read = counters.spent();
         Ok(groups)
     }
 

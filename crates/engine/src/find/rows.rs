@@ -19,8 +19,8 @@ use crate::documents::{describe_damage, packed};
 use crate::{Error, Result, user_code};
 
 /// The evaluation steps that each row of a scan budget allows, and the fewest rows that count.
-const STEPS_PER_ROW: u64 = 256;
-const STEP_ROWS_MIN: u64 = 100_000;
+pub const STEPS_PER_ROW: u64 = 256;
+pub const STEP_ROWS_MIN: u64 = 100_000;
 /// The size of the fields of one document beyond which no further one is extracted.
 const EXTRACTED_BYTES_MAX: usize = 64 << 20;
 /// The most skipped documents that a page lists.
@@ -31,6 +31,8 @@ const LISTED_MAX: usize = 1_000;
 pub(super) struct Counters {
     pub entries: u64,
     pub documents: u64,
+    /// The evaluator's steps, if the query has a scan budget.
+    pub steps: u64,
     pub sort: SortMethod,
     /// Whether the scan budget has stopped it.
     pub is_over_budget: bool,
@@ -79,6 +81,13 @@ pub(super) struct RowReader {
 }
 
 impl Counters {
+    /// Returns the part of the scan budget that is spent.
+    pub fn spent(&self) -> u64 {
+        self.entries
+            .max(self.documents)
+            .max(self.steps / STEPS_PER_ROW)
+    }
+
     /// Returns the number of entries that the next batch may have, at least 1.
     pub fn entries_left(&mut self, execution: &Execution<'_>) -> Result<u64> {
         execution.context.check_open()?;
@@ -236,6 +245,7 @@ impl RowReader {
     #[inline]
     fn charge(&mut self, execution: &Execution<'_>) -> Result<()> {
         if let Some(budget) = execution.bound.query.scan_budget {
+            self.counters.steps = self.evaluator.steps();
             if self.counters.documents >= budget {
                 return Err(self.counters.over_budget(execution, "reads more documents"));
             } else if self.evaluator.steps() / STEPS_PER_ROW > budget.max(STEP_ROWS_MIN) {

@@ -13,24 +13,25 @@ use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::{ALL_KEYS, Plan};
 
 use super::Writer;
+use super::work::Work;
 use crate::context::Context;
 use crate::documents::{Collection, Documents};
-use crate::find::{Overlay, Prepared};
+use crate::find::{Overlay, Prepared, STEP_ROWS_MIN};
 use crate::views::Expired;
 use crate::{Error, Result, user_code};
 
 /// The most queries of one transaction. Each holds a snapshot and a plan.
 const QUERIES_MAX: usize = 1_024;
-/// The scan budgets that they may spend together in one attempt.
-const BUDGETS_MAX: u64 = 4;
+/// The bytes of contents whose reading or copying counts as one step.
+const STEP_BYTES: u64 = 64;
 
 /// A prepared query with a result of type `T`, across the attempts of one transaction.
 pub(super) struct HeadQuery<'a, T> {
     context: &'a Context,
     matcher: Matcher<'a>,
     prepared: Prepared,
-    /// The most rows that earlier queries of the attempt may have read.
-    rows_max: u64,
+    /// Whether the query has a scan budget. Without one, its own rows are free.
+    has_budget: bool,
     /// The documents that overlaid the snapshot in the last execution.
     overlaid: Vec<(DocumentId, Option<Revision>)>,
     result: Option<T>,
@@ -50,35 +51,32 @@ impl<'a, T> HeadQuery<'a, T> {
         Ok(Self {
             context,
             matcher: Matcher::new(context, collection, &query.filter)?,
-            rows_max: query
-                .scan_budget
-                .unwrap_or(u64::MAX)
-                .max(context.options.scan_budget)
-                .saturating_mul(BUDGETS_MAX),
+            has_budget: query.scan_budget.is_some(),
             prepared: Prepared::new(context, &writer.views, query, aggregation)?,
             overlaid: Vec::new(),
             result: None,
         })
     }
 
-    /// Returns the result on the state of `plan`, with `own` on top, which must be the same in each call. Adds to `rows_read`.
+    /// Returns the result on the state of `plan`, with `own` on top, which must be the same in each call.
     ///
     /// Any concurrent write to the collection causes another attempt. That executes the query again only if the write matters to it.
     pub fn run(
         &mut self,
         plan: &mut Plan<'_>,
         own: &Overlay,
-        rows_read: &mut u64,
+        work: &mut Work,
         execute: impl FnOnce(&mut Prepared, &Overlay) -> Result<T>,
     ) -> Result<&T> {
-        if *rows_read > self.rows_max {
-            let text = format!(
-                "the queries of the transaction read more than {BUDGETS_MAX} scan budgets together: add indexes, or use several transactions"
-            );
-            return Err(core::Error::limit_exceeded(text).into());
-        }
+        let own_bytes = own
+            .values()
+            .flatten()
+            .map(|new| new.contents.len() as u64)
+            .sum::<u64>();
+        work.spend_steps(self.context, own_bytes / STEP_BYTES)?;
+        work.spend_rows(self.context, own.len() as u64)?;
         plan.guard_range(self.matcher.collection.documents, ALL_KEYS);
-        let mut overlay = self.changes(plan)?;
+        let mut overlay = self.changes(plan, work)?;
         let revisions = overlay
             .iter()
             .map(|(id, new)| (id.clone(), new.as_ref().map(|new| new.header.revision)));
@@ -91,12 +89,16 @@ impl<'a, T> HeadQuery<'a, T> {
             }
         };
         self.overlaid = overlaid;
-        *rows_read += self.prepared.rows_read();
+        if self.has_budget {
+            // A budget above the default counts as one.
+            let default = self.context.options.scan_budget.max(STEP_ROWS_MIN);
+            work.spend_rows(self.context, self.prepared.rows_read().min(default))?;
+        }
         Ok(self.result.insert(result))
     }
 
     /// Returns the changes from the snapshot to `plan` that can affect the result.
-    fn changes(&mut self, plan: &Plan<'_>) -> Result<Overlay> {
+    fn changes(&mut self, plan: &Plan<'_>, work: &mut Work) -> Result<Overlay> {
         let (snapshot, collection) = (self.prepared.snapshot(), self.matcher.collection);
         let (log, since) = (&self.context.transaction_log, snapshot.sequence().as_u64());
         let mut ids = log
@@ -112,10 +114,11 @@ impl<'a, T> HeadQuery<'a, T> {
             },
             Overlay::new(),
         );
-        // The executor reports or skips a document that cannot be evaluated.
-        let mut may_match =
-            |document: &OwnedDocument| self.matcher.matches(document).unwrap_or(true);
+        work.spend_rows(self.context, ids.len() as u64)?;
         for id in ids {
+            // The executor reports or skips a document that cannot be evaluated.
+            let mut may_match =
+                |document: &OwnedDocument| self.matcher.matches(document).unwrap_or(true);
             let new = read_live(plan, collection, &id)?.filter(&mut may_match);
             if new.is_some()
                 || before
@@ -124,6 +127,7 @@ impl<'a, T> HeadQuery<'a, T> {
             {
                 overlay.insert(id, new);
             }
+            work.spend_steps(self.context, self.matcher.take_steps())?;
         }
         Ok(overlay)
     }
@@ -134,6 +138,7 @@ pub(super) struct Matcher<'a> {
     collection: &'a Collection,
     evaluator: Evaluator,
     pub predicate: Predicate,
+    steps: u64,
 }
 
 impl<'a> Matcher<'a> {
@@ -144,16 +149,25 @@ impl<'a> Matcher<'a> {
                 collection,
                 evaluator,
                 predicate,
+                steps: 0,
             })
         })
     }
 
     pub fn matches(&mut self, OwnedDocument { header, contents }: &OwnedDocument) -> Result<bool> {
-        user_code::call(display::Document(&self.collection.name, &header.id), || {
+        let before = self.evaluator.steps();
+        let matches = user_code::call(display::Document(&self.collection.name, &header.id), || {
             self.evaluator
                 .row(&header.id, Contents::Plain(contents))
                 .matches(&self.predicate)
-        })
+        });
+        self.steps += self.evaluator.steps() - before + contents.len() as u64 / STEP_BYTES;
+        matches
+    }
+
+    /// Returns the steps since the last call.
+    pub fn take_steps(&mut self) -> u64 {
+        std::mem::take(&mut self.steps)
     }
 }
 

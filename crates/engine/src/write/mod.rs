@@ -16,6 +16,7 @@ mod restored;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod work;
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
@@ -40,6 +41,9 @@ use crate::kv::KeyValueStore;
 use crate::sync::WaitPolicy;
 use crate::views::ViewIndex;
 use crate::{Error, Result};
+
+/// The most times that a modification takes a new snapshot, because the transaction log no longer reaches back to its last one.
+const RESTARTS_MAX: u32 = 8;
 
 /// One atomic write.
 #[derive(Clone, Copy, Debug, Default)]
@@ -125,7 +129,7 @@ impl Writer {
         // A read-only transaction is idempotent anyway, and recording its result would let a reader commit.
         let token = write.token.filter(|_| !write.is_read_only());
         let mut idempotent = token.map(|token| self.idempotent(token, write));
-        self.plan(write, idempotent.as_mut()).or_else(|error| {
+        self.plan(write, idempotent.as_mut(), 0).or_else(|error| {
             let is_postponed = matches!(error, Error::KeyLocked | Error::Store(WouldBlock));
             let Some(mut idempotent) = idempotent.filter(|_| !is_postponed) else {
                 return Err(error);
@@ -148,10 +152,17 @@ impl Writer {
         &self,
         write: Write<'_>,
         mut idempotent: Option<&mut IdempotentWrite<'_>>,
+        restarts: u32,
     ) -> Result<Submitted> {
         let Write { operations, kv, .. } = write;
         let mut writes = TransactionPlanner::new(self, write.restored);
         let mut steps = writes.prepare(operations)?;
+        if writes.validator.is_some() && write.is_read_only() {
+            // A reader could otherwise scan under the planning lease.
+            return Err(reads::misplaced_read());
+        }
+        let may_restart =
+            writes.has_modifications && writes.validator.is_none() && restarts < RESTARTS_MAX;
         let is_dry_run = writes.has_modifications && write.is_dry_run()?;
         let mut conflict = None;
         let pending = writes.submit(repairs(operations), write.wait, |writes, plan| {
@@ -203,9 +214,14 @@ impl Writer {
             }
             Ok((AppliedWithKeys { documents, keys }, locked))
         })?;
-        let (mut locked, mut is_postponed) = (None, false);
+        let (mut locked, mut is_postponed, mut is_outdated) = (None, false, false);
         let mut pending = pending.map(|planned| {
             is_postponed = matches!(planned, Err(Error::KeyLocked));
+            is_outdated = may_restart
+                && matches!(
+                    planned,
+                    Err(Error::Core(core::Error::TransactionConflict { .. }))
+                );
             let (applied, locks) = planned?;
             locked = locks;
             match conflict {
@@ -214,6 +230,10 @@ impl Writer {
             }
         });
         match locked.map(|locked| locked.admitted()) {
+            None if is_outdated => {
+                drop(steps);
+                return self.plan(write, idempotent, restarts + 1);
+            }
             None if is_postponed => return Err(Error::KeyLocked),
             None => {}
             Some(complete) if write.wait == WaitPolicy::Block => {

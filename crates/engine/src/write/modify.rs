@@ -26,6 +26,8 @@ use crate::{Error, Result, user_code};
 const DOCUMENT_BYTES: usize = 512;
 /// The least memory that the modifications of a transaction may take.
 const MEMORY_BYTES_MIN: usize = 16 << 20;
+/// The size to which updates may grow a document. Many small requests must not make one that no response can hold.
+const GROWN_BYTES_MAX: usize = 64 << 20;
 
 /// A modification that is bound to its collection.
 pub(super) struct Modifier<'a> {
@@ -114,7 +116,7 @@ impl<'a> Modifier<'a> {
             Candidates::Query(query) => query.run(
                 plan,
                 &Overlay::new(),
-                &mut writes.rows_read,
+                &mut writes.work,
                 |prepared, overlay| {
                     let rows = prepared
                         .rows(context, &Projection::Headers, overlay, Budget::RESPONSE)?
@@ -144,10 +146,12 @@ impl<'a> Modifier<'a> {
                 .then(|| packed::document(plan, &collection.packing, &stored, id.clone()))
                 .transpose()?;
             writes.modified_bytes += document.as_ref().map_or(0, |old| old.contents.len());
-            if let (Some(matcher), Some(document)) = (&mut self.matcher, &document)
-                && !matcher.matches(document)?
-            {
-                continue;
+            if let (Some(matcher), Some(document)) = (&mut self.matcher, &document) {
+                let matches = matcher.matches(document)?;
+                writes.work.spend_steps(context, matcher.take_steps())?;
+                if !matches {
+                    continue;
+                }
             }
             let result = if let (Some(updater), Some(document)) = (&self.updater, &mut document) {
                 update(writes, plan, position, updater, &stored, document)?
@@ -180,9 +184,18 @@ fn update(
 ) -> Result<OperationResult> {
     let planner = &mut writes.collections[position as usize];
     let (collection, id) = (planner.collection, &document.header.id);
-    let contents = user_code::call("the update", || {
+    let (contents, steps) = user_code::call("the update", || {
         updater.apply_to(&collection.name, document)
     })?;
+    writes.work.spend_steps(&writes.writer.context, steps)?;
+    if contents.len() > GROWN_BYTES_MAX.max(document.contents.len()) {
+        let name = core::display::Document(&collection.name, id);
+        return Err(core::Error::limit_exceeded(format!(
+            "a field update may not grow {name} beyond {} MiB",
+            GROWN_BYTES_MAX >> 20
+        ))
+        .into());
+    }
     writes
         .writer
         .check_contents(&collection.name, Some(id), &contents)?;

@@ -16,6 +16,7 @@ use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{ALL_KEYS, Plan};
 
 use super::head_query::{HeadQuery, check_query_count, conflict, read_live};
+use super::work::Work;
 use super::{PendingWrite, Submitted, Write, Writer};
 use crate::documents::{Collection, Documents, IdAssigner};
 use crate::find::{Overlay, Prepared};
@@ -70,10 +71,10 @@ impl<'a> Validator<'a> {
 
     /// Fails with a conflict unless all reads hold in `plan`, and guards them. The queries must be prepared.
     pub fn validate(&mut self, plan: &mut Plan<'_>) -> Result<()> {
-        let mut rows_read = 0;
+        let mut work = Work::default();
         for part in &mut self.parts {
             let changed = part.changes(self.writer, plan)?;
-            part.validate(self.writer, plan, changed.as_ref(), &mut rows_read)?;
+            part.validate(self.writer, plan, changed.as_ref(), &mut work)?;
             let table = part.collection.documents;
             for id in part.reads.documents.keys() {
                 plan.guard(table, id);
@@ -87,7 +88,7 @@ impl<'a> Validator<'a> {
 
     /// Validates without guards. Returns false if the queries must be prepared first.
     fn try_validate(&mut self, plan: &mut Plan<'_>) -> Result<bool> {
-        let mut rows_read = 0;
+        let mut work = Work::default();
         for part in &mut self.parts {
             let changed = part.changes(self.writer, plan)?;
             if part.queries.len() < part.reads.queries.len()
@@ -95,7 +96,7 @@ impl<'a> Validator<'a> {
             {
                 return Ok(false);
             }
-            part.validate(self.writer, plan, changed.as_ref(), &mut rows_read)?;
+            part.validate(self.writer, plan, changed.as_ref(), &mut work)?;
         }
         Ok(true)
     }
@@ -124,7 +125,7 @@ impl<'a> Validator<'a> {
                 let mut result = read_by_id(writer, plan, collection, read)?;
                 if let Some((query, output)) = &mut query {
                     let (digest, encoded) =
-                        query.run(plan, &own, &mut 0, |prepared, overlay| {
+                        query.run(plan, &own, &mut Work::default(), |prepared, overlay| {
                             let mut encoded = Vec::new();
                             Ok((
                                 execute(writer, prepared, output, overlay, Some(&mut encoded))?,
@@ -154,19 +155,19 @@ impl<'a> Validator<'a> {
         } else if writer.context.options.read_only {
             return Ok(PendingWrite::Done(Some(())));
         }
-        let pending =
-            writer
-                .context
-                .store
-                .try_submit(wait != WaitPolicy::Inline, |plan| {
-                    match self.parts.first() {
-                        _ if !is_known => self.validate(plan),
-                        Some(part) if writer.incarnation() != incarnation => {
-                            Err(conflict(&writer.context, part.collection))
-                        }
-                        _ => Ok(()),
+        let pending = writer
+            .context
+            .store
+            .try_submit(wait != WaitPolicy::Inline, |plan| {
+                match self.parts.first() {
+                    // Without guards it cannot conflict, so a reader never takes the planning lease.
+                    _ if !is_known => self.validate(plan).map(|()| plan.discard()),
+                    Some(part) if writer.incarnation() != incarnation => {
+                        Err(conflict(&writer.context, part.collection))
                     }
-                })?;
+                    _ => Ok(()),
+                }
+            })?;
         Ok(PendingWrite::Submitted(pending).map(drop))
     }
 }
@@ -199,7 +200,7 @@ impl Part<'_> {
         writer: &Writer,
         plan: &mut Plan<'_>,
         changed: Option<&BTreeSet<DocumentId>>,
-        rows_read: &mut u64,
+        work: &mut Work,
     ) -> Result<()> {
         if changed.is_some_and(BTreeSet::is_empty) {
             return Ok(());
@@ -215,7 +216,7 @@ impl Part<'_> {
         let mut own = Overlay::new();
         for (query, (read, seen)) in self.queries.iter_mut().zip(&self.reads.queries) {
             own.extend(read.writes.iter().cloned());
-            let digest = query.run(plan, &own, rows_read, |prepared, overlay| {
+            let digest = query.run(plan, &own, work, |prepared, overlay| {
                 execute(writer, prepared, &read.output, overlay, None)
             })?;
             if digest != seen {
@@ -266,7 +267,10 @@ impl Writer {
 }
 
 pub(super) fn misplaced_read() -> Error {
-    core::Error::invalid_request("a read of a closure may follow only its validations").into()
+    core::Error::invalid_request(
+        "the validations of a closure may precede only one read, or writes",
+    )
+    .into()
 }
 
 /// Reads documents, or reserves ids.

@@ -9,6 +9,7 @@ use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{Pending, Plan, Snapshot};
 
 use super::collection::CollectionPlanner;
+use super::work::Work;
 
 use super::head_query::check_query_count;
 use super::modify::Modifier;
@@ -27,8 +28,8 @@ pub(super) struct TransactionPlanner<'a> {
     pub implied_bytes: usize,
     /// The memory of the documents that modifications have selected.
     pub modified_bytes: usize,
-    /// The rows that their queries have read.
-    pub rows_read: u64,
+    /// The work of their filters and updates.
+    pub work: Work,
     /// Set if the transaction commits a closure.
     pub validator: Option<Box<Validator<'a>>>,
     /// Whether an operation is a modification.
@@ -61,7 +62,7 @@ impl<'a> TransactionPlanner<'a> {
             changed: 0,
             implied_bytes: 0,
             modified_bytes: 0,
-            rows_read: 0,
+            work: Work::default(),
             validator: None,
             has_modifications: false,
             restored,
@@ -288,7 +289,7 @@ impl<'a> TransactionPlanner<'a> {
         self.changed = 0;
         self.implied_bytes = 0;
         self.modified_bytes = 0;
-        self.rows_read = 0;
+        self.work = Work::default();
     }
 
     /// Plans the effects of the whole transaction, including its log record.

@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncPages, Page, Selection, ViewQuery};
 use bonsaidb_core::request::{AsyncService, Request, Response, Service};
-use bonsaidb_core::transaction::{Command, Operation, Target, Transaction};
+use bonsaidb_core::transaction::{Command, Operation, Transaction};
 use bonsaidb_engine::limits::PageCapacity;
 use bonsaidb_engine::sync::WaitPolicy;
 use bonsaidb_engine::write::PendingWrite;
@@ -322,16 +322,12 @@ fn is_small(operations: &[Operation]) -> bool {
         | Command::Update { contents, .. }
         | Command::Overwrite { contents, .. } => contents.len(),
         Command::Delete { .. } | Command::Check { .. } => 0,
-        Command::Modify(modification) if !matches!(modification.target, Target::Id(_)) => {
-            INLINE_BYTES_MAX
-        }
+        // The sizes of its documents are unknown.
+        Command::Modify(_) => INLINE_BYTES_MAX,
         command if command.count_queries() > 0 || command.count_items() > INLINE_ITEMS_MAX => {
             INLINE_BYTES_MAX
         }
-        Command::Modify(_)
-        | Command::Validate(_)
-        | Command::SkipReferenceChecks
-        | Command::Read(_) => 0,
+        Command::Validate(_) | Command::SkipReferenceChecks | Command::Read(_) => 0,
     });
     operations.len() <= INLINE_ITEMS_MAX && contents.sum::<usize>() < INLINE_BYTES_MAX
 }

@@ -175,3 +175,12 @@ fn a_copy_of_a_commit_has_the_outcome_of_the_first() -> Result<()> {
     assert_eq!(balances(db), [7]);
     Ok(())
 }
+
+#[test]
+fn a_validation_without_writes_cannot_commit() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[0]);
+    let checks = on_accounts(Command::Validate(Arc::default()))
+        .with(Operation::check_document_exists::<Account>(&1)?);
+    assert!(matches!(checks.apply(db), Err(Error::InvalidRequest(_))));
+    Ok(())
+}

@@ -72,6 +72,7 @@ fn bank(balances: &[i64]) -> Fixture {
     let configuration = StorageConfiguration::new(folder.path())
         .memory_bytes(32 << 20)
         .keep_history(true)
+        .scan_budget(50)
         .on_folder(Arc::new(disk.clone()));
     let storage = Storage::open(
         configuration

@@ -82,3 +82,20 @@ fn a_filter_needs_the_action_on_all_documents() {
     ));
     assert_eq!(balances(db), [0, 0]);
 }
+
+#[test]
+fn batches_continue_beyond_the_scan_budget_of_a_session() -> Result<()> {
+    let Fixture { db, .. } = &bank(&[0, 5].repeat(100));
+    let db = &limited(db, vec![Statement::allow_all_for_any_resource()]);
+    let poor = Account::find(db).filter(|a| a.balance.lt(5)).limit(90);
+    assert!(matches!(
+        poor.clone().delete(),
+        Err(Error::LimitExceeded(_))
+    ));
+    assert_eq!(poor.non_atomic().update(|a| a.balance.increment(1))?, 90);
+    assert_eq!(
+        balances(db),
+        [[1, 5].repeat(90), [0, 5].repeat(10)].concat()
+    );
+    Ok(())
+}
