@@ -55,6 +55,7 @@ impl<R: TimeResolution, E: TimeEpoch> ExpiryTime for LimitedResolutionTimestamp<
 }
 
 #[cfg(feature = "jiff")]
+#[diagnostic::do_not_recommend]
 impl ExpiryTime for jiff::Timestamp {
     fn unix_nanos(&self) -> Option<i128> {
         Some(self.as_nanosecond())
@@ -62,6 +63,7 @@ impl ExpiryTime for jiff::Timestamp {
 }
 
 #[cfg(feature = "jiff")]
+#[diagnostic::do_not_recommend]
 impl ExpiryTime for jiff::ZonedDateTime {
     fn unix_nanos(&self) -> Option<i128> {
         self.timestamp().unix_nanos()
@@ -69,6 +71,7 @@ impl ExpiryTime for jiff::ZonedDateTime {
 }
 
 #[cfg(feature = "time")]
+#[diagnostic::do_not_recommend]
 impl ExpiryTime for time::OffsetDateTime {
     fn unix_nanos(&self) -> Option<i128> {
         Some(self.unix_timestamp_nanos())
@@ -76,6 +79,7 @@ impl ExpiryTime for time::OffsetDateTime {
 }
 
 #[cfg(feature = "time")]
+#[diagnostic::do_not_recommend]
 impl ExpiryTime for time::UtcDateTime {
     fn unix_nanos(&self) -> Option<i128> {
         Some(self.unix_timestamp_nanos())
@@ -83,6 +87,7 @@ impl ExpiryTime for time::UtcDateTime {
 }
 
 #[cfg(feature = "chrono")]
+#[diagnostic::do_not_recommend]
 impl<Zone: chrono::TimeZone> ExpiryTime for chrono::DateTime<Zone> {
     fn unix_nanos(&self) -> Option<i128> {
         Some(
