@@ -162,7 +162,7 @@ mod tests {
         for nanos in [-1_500_000_001_i64, 1_800_000_000_123_456_789] {
             let jiff = jiff::Timestamp::from_nanosecond(nanos.into())
                 .unwrap()
-                .to_zoned(jiff::tz::offset(2).to_time_zone());
+                .to_zoned_datetime(jiff::tz::offset(2).to_time_zone());
             let time = time::OffsetDateTime::from_unix_timestamp_nanos(nanos.into())
                 .unwrap()
                 .to_offset(time::UtcOffset::from_hms(2, 0, 0).unwrap());

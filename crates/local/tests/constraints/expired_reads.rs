@@ -1,4 +1,5 @@
 //! Every read of a database with expired documents must equal that of a database without them.
+#![allow(clippy::duplicated_attributes)] // Several indexes have the same field.
 
 use bonsaidb_core::connection::{AccessPolicy, Connection, StorageConnection};
 use bonsaidb_core::schema::SerializedView;
