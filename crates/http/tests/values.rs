@@ -294,7 +294,7 @@ async fn every_route_rejects_unsupported_parameters_before_it_runs() {
         )
         .await;
     fixture
-        .refuses(get("docs/things?count&limit=1"), 400, "limit")
+        .refuses(get("docs/things?count&after=00"), 400, "after")
         .await;
     fixture
         .refuses(get("events?topics=a&after=1"), 400, "after")

@@ -179,7 +179,16 @@ fn parse_cursor(text: &str) -> Result<(Vec<u8>, Option<u64>)> {
 /// Pages, of which the first one has been read.
 pub struct Pages {
     first: Option<Page>,
-    rest: Box<dyn AsyncPages>,
+    rest: Option<Box<dyn AsyncPages>>,
+}
+
+impl From<Page> for Pages {
+    fn from(only: Page) -> Self {
+        Self {
+            first: Some(only),
+            rest: None,
+        }
+    }
 }
 
 impl Pages {
@@ -187,13 +196,16 @@ impl Pages {
     pub async fn start(database: &AsyncDatabase, selection: Selection) -> Result<Self, Error> {
         let mut rest = database.read_in_pages(selection).await?;
         let first = rest.next_page().await?;
-        Ok(Self { first, rest })
+        Ok(Self {
+            first,
+            rest: Some(rest),
+        })
     }
 
     pub async fn next_page(&mut self) -> Result<Option<Page>, Error> {
-        match self.first.take() {
-            Some(first) => Ok(Some(first)),
-            None => self.rest.next_page().await,
+        match (self.first.take(), &mut self.rest) {
+            (None, Some(rest)) => rest.next_page().await,
+            (first, _) => Ok(first),
         }
     }
 }

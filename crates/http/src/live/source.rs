@@ -66,13 +66,19 @@ impl Source {
         }
     }
 
-    /// Narrows the source to the documents that the parameters of `target` select.
+    /// Adapts the source to the documents that the parameters of `target` select.
     pub fn with_parameters(mut self, target: &str) -> Self {
         let (_, parameters) = target.split_once('?').unwrap_or_default();
-        if let (Self::Documents { filter, .. }, Ok(mut parameters)) =
-            (&mut self, Query::parse(parameters))
+        if let (
+            Self::Documents {
+                collection, filter, ..
+            },
+            Ok(mut parameters),
+        ) = (&mut self, Query::parse(parameters))
         {
             *filter = parameters.take("where");
+            // Included documents may be in any collection.
+            collection.take_if(|_| parameters.has_any(&["include"]));
         }
         self
     }

@@ -132,6 +132,7 @@ pub const PLAN: &[Parameter] = &parameters! {
 pub const RESULT: &[Parameter] = &parameters! {
     Optional "skip" = "20", "The number of documents to omit before the first page";
     Optional "fields" = r#""text,color""#, "Return these fields instead of the documents";
+    Optional "include" = r#""author""#, "Add the documents that these foreign keys refer to";
     Optional "count" = "true", "Return only the count";
     Optional "reduce" = r#""count,max(text)""#, "Return these reductions: `count`, and `sum`, `min`, `max` or `average` of a field";
     Optional "group" = r#""color""#, "Count or reduce for each value of these fields";
@@ -257,7 +258,7 @@ pub const LOGGED_IN: &str = r#"{"user": "ada", "token?": "secret"}"#;
 /// A page of documents, their count, their groups, or a plan.
 pub const DOCUMENTS: &str = r##"{"|": [
     {"items": [{"id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {"text": "Water the tree", "color": "green"}},
-        "fields?": {"..": {"color": "green"}}, "error?": "it is damaged"}],
+        "fields?": {"..": {"color": "green"}}, "included?": {"..": {}}, "error?": "it is damaged"}],
      "next?": "?after=2a", "after?": "2a"},
     1204000,
     [{"key?": {"..": {"color": "green"}}, "value": {"..": {"count": 1530}}}],

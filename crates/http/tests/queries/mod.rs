@@ -55,6 +55,11 @@ enum Origin {
 struct Comment {
     #[references(on_delete = restrict)]
     bug: Ref<Bug>,
+    #[references(on_delete = clear)]
+    #[serde(default, rename = "seeAlso")]
+    see_also: Vec<Ref<Bug>>,
+    #[references(on_delete = clear)]
+    parent: Option<Ref<Comment>>,
 }
 
 #[derive(Debug, Schema)]

@@ -267,3 +267,41 @@ async fn without_types_a_field_that_no_document_has_is_an_error() {
         0
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn include_adds_the_targets_of_foreign_keys() {
+    let fixture = Fixture::new(1).await;
+    for comment in [
+        json!({"bug": 3, "seeAlso": [5, 4]}),
+        json!({"bug": 1, "parent": 1}),
+    ] {
+        fixture
+            .ok(request(Method::Post, "comments", "").with_body(comment.to_string()))
+            .await;
+    }
+    let comments = |query: &str| request(Method::Get, "comments", query);
+    let (bugs, plain) = (
+        fixture.ok(get("")).await["items"].take(),
+        fixture.ok(comments("")).await,
+    );
+    let page = fixture.ok(comments("include=bug,seeAlso,parent")).await;
+    assert_eq!(
+        page["items"][0]["included"],
+        json!({"bug": bugs[2], "seeAlso": [bugs[4], bugs[3]], "parent": null})
+    );
+    assert_eq!(
+        page["items"][1]["included"],
+        json!({"bug": bugs[0], "seeAlso": [], "parent": plain["items"][0]})
+    );
+    assert!(fixture.ok(comments("include=bug; limit=1")).await["next"].is_string());
+    fixture
+        .fails(get("include=author"), 400, "foreign key")
+        .await;
+    fixture
+        .fails(
+            comments("include=bug").with_header("accept", NDJSON),
+            400,
+            "pages",
+        )
+        .await;
+}

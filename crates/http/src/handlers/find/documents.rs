@@ -11,6 +11,7 @@ use bonsaidb_local::AsyncDatabase;
 
 use super::CollectionQuery;
 use super::field::{Field, write_object};
+use super::include::Includes;
 use crate::block_in_place::run_cpu_bound;
 use crate::handlers::lists::{PAGE_BYTES, Pages, page_response, take_limit};
 use crate::handlers::{BodyStream, Problem, Query, Request, Response, Result};
@@ -22,6 +23,7 @@ pub async fn respond(
     is_explained: bool,
 ) -> Result<Response> {
     let fields = source.take_fields(parameters, "fields")?;
+    let mut includes = Includes::take(&source, parameters)?;
     let (limit, query) = (take_limit(request, parameters)?, &mut source.query);
     query.limit = limit.map(u64::from);
     query.skip = parameters.take_number("skip")?.unwrap_or_default();
@@ -33,6 +35,9 @@ pub async fn respond(
     }
     let page_limit = limit.filter(|_| !request.accepts_ndjson());
     query.pauses_at_budget = page_limit.is_some();
+    if page_limit.is_none() && !includes.is_empty() {
+        return Err(Problem::invalid("`include` is for pages, not for NDJSON"));
+    }
     parameters.finish()?;
     source.check_untyped(fields.iter().collect()).await?;
     if is_explained {
@@ -42,14 +47,19 @@ pub async fn respond(
         // One more document shows that there is a next page.
         source.query.limit = Some(u64::from(limit) + 1);
     }
-    let pages = Pages::start(
-        &source.database,
-        source.query.clone().select(Projection::Documents),
-    )
-    .await?;
+    let pages = if includes.is_empty() {
+        Pages::start(
+            &source.database,
+            source.query.clone().select(Projection::Documents),
+        )
+        .await?
+    } else {
+        includes.read(&source).await?.into()
+    };
     let documents = Documents {
         source,
         fields,
+        includes,
         pages,
     };
     match page_limit {
@@ -78,6 +88,7 @@ struct Documents {
     source: CollectionQuery,
     /// Empty for whole documents.
     fields: Vec<Field>,
+    includes: Includes,
     pages: Pages,
 }
 
@@ -96,7 +107,8 @@ impl Documents {
                     end = Some(last_key.clone());
                     break;
                 }
-                let item = self.item(document)?;
+                let mut item = self.item(document)?;
+                self.includes.extend(items.len(), &mut item)?;
                 bytes += item.len();
                 items.push(item);
                 key.clone_into(&mut last_key);

@@ -3,6 +3,7 @@
 mod aggregate;
 mod documents;
 mod field;
+mod include;
 mod parameters;
 mod untyped;
 
