@@ -58,6 +58,15 @@ fn matches(
         .matches(predicate)
 }
 
+/// Returns the number of `Option`s around a key.
+fn options(layout: &KeyLayout) -> usize {
+    match layout {
+        KeyLayout::Option(inner) => 1 + options(inner),
+        KeyLayout::Descending(field) => options(&field.layout),
+        _ => 0,
+    }
+}
+
 impl Declaration {
     /// Binds the declaration. `layout` and `length` are those of the view's keys.
     pub(crate) fn bind(
@@ -71,15 +80,16 @@ impl Declaration {
             .as_ref()
             .map(|filter| evaluator.predicate(filter))
             .transpose()?;
-        let lengths = match layout {
-            KeyLayout::Composite(fields) if self.columns.len() > 1 => {
-                fields.iter().map(|field| field.length).collect()
-            }
-            _ => vec![length],
+        let keys = match layout {
+            KeyLayout::Composite(fields) if self.columns.len() > 1 => fields
+                .iter()
+                .map(|field| (&field.layout, field.length))
+                .collect(),
+            _ => vec![(layout, length)],
         };
         Ok(BoundIndex {
             version: self.version(&evaluator, filter.as_ref().zip(predicate.as_ref()))?,
-            definition: self.definition(&evaluator, &lengths, filter),
+            definition: self.definition(&evaluator, &keys, filter),
             condition: predicate.map(|predicate| (evaluator, predicate)),
         })
     }
@@ -87,11 +97,11 @@ impl Declaration {
     fn definition(
         &self,
         evaluator: &Evaluator,
-        lengths: &[Option<usize>],
+        keys: &[(&KeyLayout, Option<usize>)],
         condition: Option<Filter>,
     ) -> Option<IndexDefinition> {
         let mut columns = Vec::new();
-        for (declared, &length) in self.columns.iter().zip(lengths) {
+        for (declared, &(layout, length)) in self.columns.iter().zip(keys) {
             let path = evaluator.path_of(declared.names)?;
             let field = evaluator.column(&path).ok()?;
             let entries = match (declared.each, field.is_key()) {
@@ -99,6 +109,12 @@ impl Declaration {
                 (true, _) => Entries::EachElement,
                 (false, is_key) => (is_key || declared.lower).then_some(Entries::One)?,
             };
+            // The derive does not recognize an alias of an option, and wraps it in another below an optional parent.
+            let stored = options(layout) + usize::from(entries == Entries::IfSome);
+            let queried = field.options() + field.layout().as_ref().map_or(0, options);
+            if entries != Entries::EachElement && stored != queried {
+                return None;
+            }
             columns.push(IndexColumn {
                 path,
                 entries,

@@ -181,9 +181,7 @@ impl<'a> Binder<'a> {
             }
             Test::Contains(literal) => self.contains(column()?, literal),
             Test::Any(filter) => self.any(column()?, filter),
-            Test::IsMissing => {
-                Ok(Residual::Missing(Column::at(self.location(scope, path)?, usize::MAX)).into())
-            }
+            Test::IsMissing => is_missing(Column::at(self.location(scope, path)?, usize::MAX)),
         }
     }
 
@@ -353,6 +351,17 @@ fn compare_fields(left: Column, comparison: Comparison, right: Column) -> Result
         left.require_order().and_then(|()| right.require_order())?;
     }
     Ok(Residual::Fields(left, comparison, Box::new(right), is_same_type).into())
+}
+
+/// Refuses a test with one answer for all documents: `@.done` is easily mistaken for `done`.
+fn is_missing(column: Column) -> Result<Predicate> {
+    if column.options == 0 {
+        return Err(refused(
+            column.path(),
+            &"is never missing: test its value, as with `== true`, `!= null` or `is_some()`",
+        ));
+    }
+    Ok(Residual::Missing(column).into())
 }
 
 fn starts_with(column: Column, prefix: &str) -> Result<Predicate> {

@@ -128,10 +128,27 @@ impl Column {
             .count();
         match (self.leaf.key(), &self.id) {
             (Some(_), _) if somes < self.options => Ok(null(somes)),
-            (Some(codec), _) => Ok(self.leaf.value(&*(codec.decode)(&key[somes..])?)?.0),
+            (Some(codec), _) => {
+                Ok(self.within_options(self.leaf.value(&*(codec.decode)(&key[somes..])?)?.0))
+            }
             (None, Some(layout)) => layout.decode(key),
             (None, None) => Err(refused(self.path(), &"is no key")),
         }
+    }
+
+    /// Returns the number of `Option`s around the key.
+    pub(crate) const fn options(&self) -> usize {
+        self.options
+    }
+
+    /// Converts a serde value of the leaf type to one of the field's type. `Some(())` must not become `None`.
+    pub(super) fn within_options(&self, leaf: Value) -> Value {
+        if !matches!(leaf, Value::None | Value::Unit | Value::Some(_)) || self.is_dynamic() {
+            return leaf;
+        }
+        let unwrapping = &self.location.steps[self.field_steps..];
+        let options = unwrapping.iter().filter(|step| step.is_partial());
+        options.fold(leaf, |inner, _| Value::Some(Box::new(inner)))
     }
 
     pub(super) fn traces(&self) -> Cow<'_, Traces> {
@@ -234,7 +251,7 @@ impl Column {
             (Lookup::Some(value), None) => match value.downcast_ref() {
                 Some(value) => dynamic::encode(value, false, key),
                 None => dynamic::encode(
-                    &self.leaf.value(value)?.0,
+                    &self.within_options(self.leaf.value(value)?.0),
                     matches!(self.leaf.shape(), Shape::Set(_)),
                     key,
                 ),

@@ -130,9 +130,9 @@ impl<'a> Row<'a> {
             value = match found {
                 Lookup::Missing => Value::None,
                 Lookup::Null(somes) => null(somes),
-                Lookup::Some(found) => {
-                    serde_value(column.leaf, found, &mut evaluator.budget)?.into_owned()
-                }
+                Lookup::Some(found) => column.within_options(
+                    serde_value(column.leaf, found, &mut evaluator.budget)?.into_owned(),
+                ),
             };
             Ok(true)
         })?;

@@ -124,7 +124,19 @@ impl Trace {
 
     /// Returns whether the order of dynamic keys is the type's own.
     pub fn is_ordered(&self) -> bool {
-        self.is_free_text() || self.is_number() || self.accepts(true.into()) || self.is_time()
+        let has_order =
+            self.is_free_text() || self.is_number() || self.accepts(true.into()) || self.is_time();
+        has_order && !self.is_enum()
+    }
+
+    /// An enum with an `other` or `untagged` variant takes any text, but has the order of its variants.
+    fn is_enum(&self) -> bool {
+        [true.into(), Value::List(Vec::new())]
+            .into_iter()
+            .filter_map(|sample| self.refusal(sample))
+            .any(|reason| {
+                reason.starts_with("expected the enum") || reason.contains("untagged enum")
+            })
     }
 
     pub fn may_be_text(&self) -> bool {

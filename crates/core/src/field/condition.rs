@@ -162,7 +162,7 @@ impl<C, T, P: AsRef<[Segment]>> Field<C, T, P> {
     }
 
     /// Tests whether the path leads to a value: each enum on it is of its variant, and each element, entry and enclosing option
-    /// is present.
+    /// is present. A query fails if the path has none of these: test an option itself with [`is_some`](Field::is_some).
     pub fn exists(&self) -> Condition<C> {
         !self.test(Test::IsMissing)
     }

@@ -1,6 +1,7 @@
 //! Tests of queries by filter.
 
 mod aggregates;
+mod corner_cases;
 mod fixture;
 mod limits;
 mod paging;

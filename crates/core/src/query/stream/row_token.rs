@@ -2,7 +2,10 @@
 //!
 //! `SOURCE` is a hash of the collection, the filter and the order. A token names no index, so it stays valid when the plan changes.
 
+use serde::Serialize;
+
 use super::token::{Source, check_epoch};
+use crate::filter::{DEPTH_MAX, Filter, Test};
 use crate::serialization::to_vec;
 use crate::statement::Query;
 use crate::{Error, Result, hex};
@@ -40,15 +43,35 @@ impl Query {
         }
     }
 
-    /// Returns the FNV-1a hash, which is the same on every machine. It detects mistakes; a forged token only selects another position.
+    /// Returns a hash that is the same on every machine. It detects mistakes; a forged token only selects another position.
     pub(crate) fn source(&self) -> Source {
-        // A filter that cannot be serialized fails when it is bound.
-        let bytes = to_vec(&(&self.collection, &self.filter, &self.order)).unwrap_or_default();
-        let hash = bytes.iter().fold(0x811c_9dc5_u32, |hash, byte| {
-            (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193)
-        });
-        Source(hash.to_be_bytes())
+        let filter = hash_filter(&self.filter, DEPTH_MAX);
+        Source(hash(&(&self.collection, filter, &self.order)).to_be_bytes())
     }
+}
+
+/// Hashes a filter regardless of the order of its operands and listed constants, which may come from a `HashSet`.
+fn hash_filter(filter: &Filter, depth: usize) -> u32 {
+    let inner = |one| hash_filter(one, depth - 1);
+    let (kind, path, mut parts): (u8, &[_], Vec<_>) = match filter {
+        _ if depth == 0 => return 0, // Binding refuses it.
+        Filter::And(all) => (0, &[], all.iter().map(inner).collect()),
+        Filter::Or(all) => (1, &[], all.iter().map(inner).collect()),
+        Filter::Not(one) => (2, &[], vec![inner(one)]),
+        Filter::Field(path, Test::Any(one)) => (3, path, vec![inner(one)]),
+        Filter::Field(path, Test::In(all)) => (4, path, all.iter().map(hash).collect()),
+        leaf => return hash(leaf),
+    };
+    parts.sort_unstable();
+    hash(&(kind, path, parts))
+}
+
+/// Returns the FNV-1a hash of the serialized form.
+fn hash(value: &impl Serialize) -> u32 {
+    let bytes = to_vec(value).unwrap_or_default();
+    bytes.iter().fold(0x811c_9dc5, |hash, byte| {
+        (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193)
+    })
 }
 
 impl Source {
