@@ -299,3 +299,13 @@ fn a_thousand_async_listeners_share_one_thread_and_wake_by_team() {
         assert!(waits(&blocking) <= 2 * (1_000 + 200));
     });
 }
+
+#[test]
+fn a_write_that_changes_nothing_wakes_no_listener() {
+    let (_storage, db) = open();
+    let mut live = count_of(&db, 1);
+    for expected in [Some(1), None] {
+        bug(1).overwrite_into(&7, &db).unwrap();
+        assert_eq!(live.next_timeout(NOW).unwrap(), expected);
+    }
+}

@@ -70,6 +70,12 @@ impl Prepared {
         })
     }
 
+    /// Reads the clock again, and returns whether documents of the snapshot may have expired.
+    pub fn refresh_expiry(&mut self, collection: &Collection) -> Result<bool> {
+        self.expired = Expired::find(collection, &self.sources.documents)?;
+        Ok(self.expired.is_some())
+    }
+
     /// Returns the snapshot of the documents.
     pub const fn snapshot(&self) -> &Snapshot {
         &self.sources.documents

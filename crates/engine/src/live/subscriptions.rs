@@ -147,11 +147,15 @@ impl Subscriptions {
                 continue;
             }
             let collection = context.collection(name)?;
-            for reader in images {
-                let documents = Documents { reader, collection };
-                let Some(image) = documents.get(&changed.id)? else {
-                    continue;
-                };
+            let [before, after] = images
+                .each_ref()
+                .map(|reader| Documents { reader, collection }.get(&changed.id));
+            let (before, after) = (before?, after?);
+            // The log also lists a write of identical contents.
+            if before.as_ref().map(|old| &old.header) == after.as_ref().map(|new| &new.header) {
+                continue;
+            }
+            for image in before.into_iter().chain(after) {
                 match user_code::call("testing a filter", || self.matching(name, &image)) {
                     Ok(versions) => self.remove(versions, waiters),
                     Err(_) => self.remove_where(waiters, |one| one.collection == *name),

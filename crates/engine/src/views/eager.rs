@@ -1,7 +1,7 @@
 //! Synchronous index maintenance: the updates of eager and unique views that commit in the same transaction as their
 //! documents, with the uniqueness check.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use bonsaidb_core as core;
@@ -61,20 +61,27 @@ impl<'a> EagerUpdates<'a> {
         Ok(())
     }
 
-    /// Returns the documents that hold the unique keys which this transaction emits.
-    pub fn key_holders(&self, plan: &Plan<'_>) -> Result<Vec<DocumentId>> {
-        let mut holders = Vec::new();
+    /// Returns the stored and written documents that compete for a unique key which this transaction emits.
+    pub fn key_rivals(&self, plan: &Plan<'_>) -> Result<Vec<DocumentId>> {
+        let mut rivals = Vec::new();
         for (view, mapped) in self.views.iter().zip(&self.unique) {
+            let mut writers = BTreeMap::new();
             for (id, emissions) in mapped {
                 for key in emissions.keys() {
                     let entry = view.layout.entry_key(key, id);
                     let stored = plan.get(view.tables()?.entries, &entry)?;
                     let holder = stored.and_then(|stored| view.layout.source(&entry, &stored));
-                    holders.extend(holder.map(|holder| holder.id).filter(|holder| holder != id));
+                    let others = holder
+                        .iter()
+                        .map(|holder| &holder.id)
+                        .chain(writers.insert(key, id));
+                    for other in others.filter(|other| *other != id) {
+                        rivals.extend([other.clone(), id.clone()]);
+                    }
                 }
             }
         }
-        Ok(holders)
+        Ok(rivals)
     }
 
     /// Plans the unique views, after the last operation of the transaction.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::Sort;
-use bonsaidb_core::document::{BorrowedDocument, DocumentId};
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
 use bonsaidb_core::key::{ByteSource, Key};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_store::{Read, Snapshot};
@@ -118,6 +118,11 @@ impl Expired {
         })
     }
 
+    /// Returns whether a document that is not stored yet has expired.
+    pub fn covers(&self, document: &OwnedDocument) -> Result<bool> {
+        Ok(self.time_in(document)?.is_some_and(|time| time <= self.now))
+    }
+
     /// Returns the ids of all expired documents, if the index has them and they are at most `limit`.
     pub fn ids(&self, reader: &dyn Read, limit: usize) -> Result<Option<Vec<DocumentId>>> {
         if !self.is_indexed
@@ -182,11 +187,7 @@ impl Expired {
 
     fn time_in_contents(&self, reader: &dyn Read, id: &[u8]) -> Result<Option<Duration>> {
         let ExpiryIndex {
-            name,
-            schematic,
-            documents,
-            packing,
-            ..
+            documents, packing, ..
         } = &*self.index;
         if *documents == ABSENT {
             return Ok(None);
@@ -194,10 +195,16 @@ impl Expired {
         let Some(stored) = reader.get(*documents, id)? else {
             return Ok(None);
         };
-        let document = packed::document(reader, packing, &stored, id.try_into()?)?;
+        self.time_in(&packed::document(reader, packing, &stored, id.try_into()?)?)
+    }
+
+    fn time_in(&self, document: &OwnedDocument) -> Result<Option<Duration>> {
+        let ExpiryIndex {
+            name, schematic, ..
+        } = &*self.index;
         let document = BorrowedDocument {
-            header: document.header,
-            contents: document.contents.into(),
+            header: document.header.clone(),
+            contents: document.contents.as_slice().into(),
         };
         match map(schematic.view_by_name(name)?, name, &document) {
             Ok(emissions) => emissions

@@ -11,6 +11,7 @@ use bonsaidb_core::schema::reference_field::ForeignKey;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::Plan;
 
+use super::expiry_fence;
 use crate::Result;
 use crate::documents::Collection;
 use crate::views::{Expired, ViewIndex};
@@ -164,6 +165,7 @@ impl<'a> Deferred<'a> {
             }
         }
         if let Some(expired) = self.expired(plan, collection)? {
+            expiry_fence::guard(plan, collection);
             self.next_expiry = expired
                 .time_of(plan, id)?
                 .into_iter()

@@ -11,7 +11,7 @@ use bonsaidb_core::schema::reference_field::OnDelete;
 use bonsaidb_core::transaction::{Command, Operation};
 use bonsaidb_store::Plan;
 
-use super::Writer;
+use super::{Writer, expiry_fence};
 
 use super::transaction::TransactionPlanner;
 use crate::Result;
@@ -85,7 +85,7 @@ impl TransactionPlanner<'_> {
         for position in (0..).take(self.collections.len()) {
             let writes = &self.collections[position as usize];
             if writes.collection.expiry.get().is_some() {
-                for holder in writes.eager.key_holders(plan)? {
+                for holder in writes.eager.key_rivals(plan)? {
                     has_evicted |= self.evict(plan, position, &holder)?;
                 }
             }
@@ -110,6 +110,7 @@ impl TransactionPlanner<'_> {
         if !writes.is_expired(plan, root)? {
             return Ok(false);
         }
+        expiry_fence::write(plan, collection);
         let (mut stack, mut found) = (vec![(&collection.name, root.clone(), None)], 0);
         let found_max = self.lookahead();
         let is_full = |this: &Self| this.implied_bytes >= BATCH_BYTES || this.lookahead() == 1;

@@ -81,10 +81,11 @@ impl<'a, T> HeadQuery<'a, T> {
             .iter()
             .map(|(id, new)| (id.clone(), new.as_ref().map(|new| new.header.revision)));
         let overlaid = revisions.collect::<Vec<_>>();
+        let has_expired = self.prepared.refresh_expiry(self.matcher.collection)?;
         let result = match self.result.take() {
-            Some(result) if overlaid == self.overlaid => result,
+            Some(result) if !has_expired && overlaid == self.overlaid => result,
             _ => {
-                overlay.extend(own.clone());
+                overlay.extend(without_expired(plan, self.matcher.collection, own)?);
                 execute(&mut self.prepared, &overlay)?
             }
         };
@@ -185,6 +186,21 @@ pub(super) fn read_live(
         collection,
     }
     .get(id)
+}
+
+/// Returns the writes of a closure, with its expired documents as deletions.
+fn without_expired(plan: &Plan<'_>, collection: &Collection, own: &Overlay) -> Result<Overlay> {
+    let mut own = own.clone();
+    if let Some(expired) = Expired::now(collection, plan)? {
+        for written in own.values_mut() {
+            if let Some(document) = written
+                && expired.covers(document)?
+            {
+                *written = None;
+            }
+        }
+    }
+    Ok(own)
 }
 
 /// Counts a conflict, and returns its error.

@@ -64,6 +64,9 @@ impl<'a> TransactionPlanner<'a> {
             if !has_row(plan, collection.documents, &target)?
                 || Expired::is_expired(collection, plan, &target)?
             {
+                if let Some(validator) = &self.validator {
+                    validator.check_expiry(plan, collection, &target)?;
+                }
                 return Err(core::Error::ReferenceNotFound(link.key.broken(id, target)).into());
             }
         }

@@ -7,6 +7,7 @@ mod collection;
 mod constraints;
 mod contents;
 mod eviction;
+mod expiry_fence;
 mod head_query;
 mod integrity;
 mod modify;

@@ -4,6 +4,7 @@
 //! for documents and collections that nobody has changed.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
@@ -23,7 +24,7 @@ use crate::find::{Overlay, Prepared};
 use crate::limits::Budget;
 use crate::sync::WaitPolicy;
 use crate::views::Expired;
-use crate::{Error, Result, varint};
+use crate::{Error, Result, alarm, varint};
 
 /// The changes in the log that are worth reading to save the validation of one document, and of one query.
 const CHANGES_PER_DOCUMENT: usize = 2;
@@ -33,6 +34,8 @@ const CHANGES_PER_QUERY: usize = 1_024;
 pub(super) struct Validator<'a> {
     writer: &'a Writer,
     parts: Vec<Part<'a>>,
+    /// The start of the request, since the Unix epoch.
+    began: Duration,
 }
 
 /// The read set of one collection.
@@ -55,7 +58,26 @@ impl<'a> Validator<'a> {
                 });
             }
         }
-        Ok(Self { writer, parts })
+        Ok(Self {
+            writer,
+            parts,
+            began: alarm::now(),
+        })
+    }
+
+    /// Fails with a conflict if a document has expired during this request, since the validation may have seen it alive.
+    pub fn check_expiry(
+        &self,
+        plan: &Plan<'_>,
+        collection: &Collection,
+        id: &DocumentId,
+    ) -> Result<()> {
+        match Expired::now(collection, plan)? {
+            Some(expired) if expired.time_of(plan, id)? > Some(self.began) => {
+                Err(conflict(&self.writer.context, collection))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Prepares all queries, outside of a plan.

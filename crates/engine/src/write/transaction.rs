@@ -9,11 +9,11 @@ use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{Pending, Plan, Snapshot};
 
 use super::collection::CollectionPlanner;
-use super::work::Work;
-
+use super::expiry_fence::fence_reads;
 use super::head_query::check_query_count;
 use super::modify::Modifier;
 use super::reads::{Validator, misplaced_read};
+use super::work::Work;
 use super::{Restored, Writer};
 use crate::sync::WaitPolicy;
 use crate::transactions::{COLLECTIONS_MAX, Record, history};
@@ -211,6 +211,9 @@ impl<'a> TransactionPlanner<'a> {
                 }
             }
             results.push(result);
+        }
+        if !self.writer.constraints.is_empty() {
+            fence_reads(plan, &self.writer.context, operations)?;
         }
         Ok(results)
     }

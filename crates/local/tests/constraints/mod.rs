@@ -3,6 +3,7 @@
 mod expired_reads;
 mod expiring_targets;
 mod expiry;
+mod expiry_races;
 mod foreign_keys;
 mod queries;
 
