@@ -90,6 +90,7 @@ impl Column {
             }
             return Ok(());
         }
+        self.require_canonical_constant(&value)?;
         let position = self.position(&value);
         if !self.is_key() {
             if let Some(nanos) = value.as_str().and_then(text::parse_timestamp)

@@ -135,6 +135,7 @@ impl Evaluator {
     /// # Errors
     ///
     /// [`Error::InvalidRequest`] for an unknown field, or a test or constant that does not fit its field. [`Error::LimitExceeded`].
+    /// [`Error::Unsupported`] for the equality of a decimal, or a time with an offset, inside of a type that is no key.
     pub fn predicate(&self, filter: &Filter) -> Result<Predicate> {
         filter.check()?;
         let binder = Binder::new(&self.source);

@@ -30,6 +30,7 @@ mod bind;
 mod coerce;
 mod column;
 mod dynamic;
+mod equality;
 mod errors;
 mod evaluator;
 mod fingerprint;

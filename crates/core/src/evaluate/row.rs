@@ -70,9 +70,24 @@ impl<'a> Row<'a> {
         self.junction(operands, is_and)
     }
 
-    /// Appends the [key](Column) of a column.
+    /// Appends the [key](Column) of a column. Fails with [`Error::Unsupported`] if an equal value could have another key.
     #[inline]
     pub fn key(&mut self, column: &Column, key: &mut Vec<u8>) -> Result<()> {
+        self.require_canonical(column)?;
+        self.append_key(column, key)
+    }
+
+    /// Checks a value that is compared with other stored values. Against a constant, the check of the constant suffices.
+    #[inline]
+    fn require_canonical(&mut self, column: &Column) -> Result<()> {
+        if column.is_opaque() {
+            column.require_canonical(&self.value(column)?)?;
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn append_key(&mut self, column: &Column, key: &mut Vec<u8>) -> Result<()> {
         match (self.word(column), &column.stored) {
             (
                 Some(word),
@@ -100,7 +115,7 @@ impl<'a> Row<'a> {
     pub fn sort_key(&mut self, column: &Column, key: &mut Vec<u8>) -> Result<()> {
         if column.stored.as_ref().is_some_and(StoredField::is_word) || column.key_length().is_some()
         {
-            return self.key(column, key);
+            return self.append_key(column, key);
         }
         self.buffered_key(column)
             .map(|field| append_field(key, field, None))
@@ -246,6 +261,7 @@ impl<'a> Row<'a> {
 
     /// Returns a dynamic key that can be compared with that of another column, whatever options are around the two.
     fn comparable(&mut self, column: &Column, is_same_type: bool) -> Result<Vec<u8>> {
+        self.require_canonical(column)?;
         let value = if is_same_type {
             let key = self.buffered_key(column)?;
             if !column.is_key() {
@@ -276,7 +292,7 @@ impl<'a> Row<'a> {
     fn buffered_key(&mut self, column: &Column) -> Result<&[u8]> {
         let mut key = take(&mut self.evaluator.key);
         key.clear();
-        self.key(column, &mut key)?;
+        self.append_key(column, &mut key)?;
         self.evaluator.key = key;
         Ok(&self.evaluator.key)
     }

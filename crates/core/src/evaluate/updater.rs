@@ -211,6 +211,7 @@ impl FieldEdit {
                 if matches!(edit, Edit::Push(_)) {
                     Operation::Push(value)
                 } else {
+                    element.require_canonical_constant(&value)?;
                     let key = element.encode_key(&value)?;
                     Operation::Remove(Box::new(element), key)
                 }

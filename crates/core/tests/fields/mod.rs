@@ -1,6 +1,7 @@
 //! Tests of typed paths, binding, evaluation and field updates, and the helpers that they share.
 
 mod any_type;
+mod equality;
 mod equivalence;
 mod limits;
 mod serde_attributes;

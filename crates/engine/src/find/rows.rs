@@ -349,7 +349,10 @@ impl RowReader {
         };
         let is_unreadable = match &error {
             core::Error::Storage { kind, .. } => *kind == core::StorageErrorKind::Damaged,
-            other => !matches!(other, core::Error::LimitExceeded(_)),
+            other => !matches!(
+                other,
+                core::Error::LimitExceeded(_) | core::Error::Unsupported(_)
+            ),
         };
         if !(is_unreadable && execution.bound.query.skip_unreadable) {
             if is_unreadable
