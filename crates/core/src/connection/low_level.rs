@@ -40,6 +40,9 @@ pub type GroupedReductions<V> =
 /// @blocking The asynchronous form is [`AsyncLowLevelConnection`].
 #[twin(optional, strip(Send, Sync))]
 #[async_trait]
+#[diagnostic::on_unimplemented(
+    note = "an async connection takes the methods that end in `_async`, such as `find_async`; a blocking one takes those without, such as `find`"
+)]
 pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// Executes every operation of `transaction`, or none, and returns one result per operation.
     ///

@@ -99,7 +99,7 @@ impl Column {
         }
     }
 
-    /// Returns the Rust names of the path, without a final `lower`, if it consists of fields of structs.
+    /// Returns the Rust names of the path, without a final `lower`, if it consists of fields of structs, which may be optional.
     pub fn rust_names(&self) -> Option<Vec<&'static str>> {
         if self.location.tail.is_some()
             || matches!(self.path(), [] | [Segment::Id, ..] | [.., Segment::Length])
@@ -108,6 +108,7 @@ impl Column {
         }
         let names = self.location.steps[..self.field_steps]
             .iter()
+            .filter(|step| !matches!(step, Step::Some(_)))
             .map(|step| match step {
                 Step::Field(structure, member) => Some(structure.members[*member].rust_name()),
                 _ => None,

@@ -99,7 +99,7 @@ pub trait KeyEncoding<K = Self>: Send + Sync {
     label = "not a key",
     note = "a type of your own derives it: `#[derive(Key, Clone, Debug)]`",
     note = "numbers, text, bytes, times and tuples of keys are keys",
-    note = "the types of `uuid`, `jiff`, `time`, `chrono` and `rust_decimal` are keys with the feature of that name"
+    note = "the types of `uuid`, `jiff`, `time`, `chrono` and `rust_decimal` are keys with the feature of that name, if their major version matches BonsaiDb's"
 )]
 pub trait Key<'k>: KeyEncoding<Self> + Clone + Send + Sync {
     /// True if decoding from an owned `Vec<u8>` keeps it rather than copying from it.

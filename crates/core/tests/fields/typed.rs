@@ -245,3 +245,16 @@ fn tests_of_one_field_merge_into_ranges() {
     }
     assert!(!bind(b.title.contains("a")).implies(&bind(b.title.contains("b"))));
 }
+
+#[test]
+fn rust_names_lead_through_options() {
+    #[derive(Serialize, Deserialize, Collection)]
+    #[collection(name = "orders")]
+    struct Order {
+        first: Option<Line>,
+    }
+
+    let evaluator = bonsaidb_core::evaluate::Evaluator::of::<Order>();
+    let column = evaluator.column(&["first".into(), "price".into()]).unwrap();
+    assert_eq!(column.rust_names(), Some(vec!["first", "price"]));
+}
