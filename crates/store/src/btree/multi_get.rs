@@ -56,6 +56,14 @@ impl Tree {
             *leaf = parent.branch().child(index);
         }
         let mut pages = self.file.cached(leaves);
+        for (page, (parent, index)) in pages.iter().zip(&parents) {
+            if let Some(page) = page
+                && self.may_pin(page)
+                && parent.child(*index).is_none()
+            {
+                self.pin(parent, *index, Page::clone(page));
+            }
+        }
         for _ in 0..LEVELS_MAX {
             if !descend_unpinned(table, keys, &pages, leaves) {
                 break;

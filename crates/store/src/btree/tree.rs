@@ -81,18 +81,26 @@ impl Tree {
         if let Some(child) = parent.child(index) {
             return Ok(Child::Pinned(child));
         }
-        let (at, memory) = (parent.branch().child(index), &self.file.memory);
+        let at = parent.branch().child(index);
         let page = self
             .file
             .page_near(at, parent.guess_offset(index, key), Reuse::Likely)?;
-        if page[0] != BRANCH
-            || memory.reserved_bytes(Usage::Branches) >= memory.bytes() / PINNED_SHARE
-        {
+        if !self.may_pin(&page) {
             return Ok(Child::Page(at, page));
         }
+        Ok(Child::Pinned(self.pin(parent, index, page)))
+    }
+
+    #[inline]
+    pub(super) fn may_pin(&self, page: &Page) -> bool {
+        let memory = &self.file.memory;
+        page[0] == BRANCH && memory.reserved_bytes(Usage::Branches) < memory.bytes() / PINNED_SHARE
+    }
+
+    pub(super) fn pin<'t>(&self, parent: &'t Pinned, index: usize, page: Page) -> &'t Pinned {
         self.reservation
             .resize(self.pinned_bytes.fetch_add(page.len(), Ordering::Relaxed) + page.len());
-        Ok(Child::Pinned(parent.pin_child(index, page)))
+        parent.pin_child(index, page)
     }
 
     /// Calls `visitor` if there is a row with this key: with its value, or with `None` if that is damaged.
