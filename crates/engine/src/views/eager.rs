@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
-use bonsaidb_core::schema::view::ViewUpdatePolicy;
+use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
 use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::{Plan, Read};
 
@@ -163,20 +163,27 @@ fn plan_end_state(
         mapped.retain(|(id, _)| seen.insert(id.clone()));
         mapped.reverse();
     }
-    let mut changes = EntryWriter::new(index, plan)?;
+    let tables = index.tables()?;
     let before = mapped
         .iter()
-        .map(|(id, _)| plan.get(changes.tables.emitted, id))
+        .map(|(id, _)| plan.get(tables.emitted, id))
         .collect::<Result<Vec<_>, _>>()?;
     let only_repairs = before
         .iter()
         .all(|row| row.as_deref().is_some_and(emitted::is_unreadable));
+    let keeps_keys = |((_, emissions), before): (&(_, Emissions), &Option<_>)| {
+        before.is_some() && emissions.unreadable().is_none() && emitted::row(emissions) == *before
+    };
+    if index.kind == ViewKind::CountingIndex && mapped.iter().zip(&before).all(keeps_keys) {
+        // Such an entry holds nothing but its key and id.
+        return index.skipped.check_complete(plan, tables, |_| true);
+    }
+
+    let mut changes = EntryWriter::new(index, plan)?;
     changes.replace_all_keys(plan, &mapped, &before)?;
     if !only_repairs {
         // An unreadable document may have any of the keys.
-        index
-            .skipped
-            .check_complete(plan, changes.tables, |_| true)?;
+        index.skipped.check_complete(plan, tables, |_| true)?;
     }
     changes.put_all_entries(plan, &mapped, &before)
 }
