@@ -45,6 +45,28 @@ enum Source {
     Sorted(Sorted),
 }
 
+/// The rows that a visit expects to need, and the selectivity of the residual filter so far.
+struct Demand {
+    rows: u64,
+    tested: u64,
+    matched: u64,
+}
+
+impl Demand {
+    /// Returns the number of documents to fetch next: those that probably hold the missing rows.
+    fn candidates(&self) -> usize {
+        let missing = self.rows.saturating_sub(self.matched);
+        match usize::try_from(
+            missing
+                .saturating_mul(self.tested + 1)
+                .div_ceil(self.matched + 1),
+        ) {
+            Ok(count @ 1..FETCHED_MAX) => count,
+            _ => FETCHED_MAX,
+        }
+    }
+}
+
 /// The end of a batched read: an error, or a break.
 struct Stop(Option<Error>);
 
@@ -234,17 +256,33 @@ impl Matches {
         count: u64,
         visitor: &mut Visitor<'_>,
     ) -> Result<()> {
-        let mut is_done = count == 0;
+        let (mut is_done, mut demand) = (
+            count == 0,
+            Demand {
+                rows: count,
+                tested: 0,
+                matched: 0,
+            },
+        );
+        // Further entries are cheaper than a second seek.
+        let entries =
+            count.saturating_mul(1 + u64::from(count > 1 && self.reader.may_reject(execution)));
         while !is_done {
             match &mut self.source {
                 Source::Table(_) => return self.visit_table(execution, wanted, visitor),
                 _ if !self.batch.is_empty() => {}
                 Source::Index(scan) => {
-                    scan.next_batch(execution, &mut self.reader.counters, count, &mut self.batch)?;
+                    scan.next_batch(
+                        execution,
+                        &mut self.reader.counters,
+                        entries,
+                        &mut self.batch,
+                    )?;
                 }
                 Source::Sorted(sorted) => sorted.next_batch(&mut self.batch)?,
             }
-            is_done = self.batch.is_empty() || self.visit_batch(execution, wanted, visitor)?;
+            is_done = self.batch.is_empty()
+                || self.visit_batch(execution, wanted, &mut demand, visitor)?;
         }
         Ok(())
     }
@@ -300,13 +338,14 @@ impl Matches {
         &mut self,
         execution: &Execution<'_>,
         mut wanted: Wanted<'_>,
+        demand: &mut Demand,
         visitor: &mut Visitor<'_>,
     ) -> Result<bool> {
         let (reader, batch) = (&mut self.reader, &self.batch);
         let copies_key = wanted.sort_key && self.has_keys;
         wanted.sort_key &= !copies_key;
         let needs_documents = wanted.needs_document() || reader.may_reject(execution);
-        let (count, mut last) = (batch.len().min(FETCHED_MAX), None);
+        let (count, mut last) = (batch.len().min(demand.candidates()), None);
         let mut visit = |position: usize, stored: Option<Result<Stored<'_>, store::Error>>| {
             let (key, id) = batch.at(position);
             let is_match = stored.map_or(Ok(true), |stored| {
@@ -315,6 +354,8 @@ impl Matches {
             if execution.bound.query.pauses_at_budget {
                 key.clone_into(self.position.get_or_insert_default());
             }
+            demand.tested += 1;
+            demand.matched += u64::from(is_match);
             if is_match && copies_key {
                 key.clone_into(&mut reader.extracted.sort_key);
             }

@@ -5,7 +5,7 @@
 use serde::Serialize;
 
 use super::token::{Source, check_epoch};
-use crate::filter::{DEPTH_MAX, Filter, Test};
+use crate::filter::{DEPTH_MAX, Filter, Literal, Number, Segment, Test};
 use crate::serialization::to_vec;
 use crate::statement::Query;
 use crate::{Error, Result, hex};
@@ -45,8 +45,85 @@ impl Query {
 
     /// Returns a hash that is the same on every machine. It detects mistakes; a forged token only selects another position.
     pub(crate) fn source(&self) -> Source {
-        let filter = hash_filter(&self.filter, DEPTH_MAX);
-        Source(hash(&(&self.collection, filter, &self.order)).to_be_bytes())
+        let mut hash = Fnv::START
+            .text(self.collection.authority.as_ref())
+            .text(self.collection.name.as_ref());
+        for key in &self.order {
+            hash = hash.path(&key.path).tag(key.descending.into());
+        }
+        Source(hash.filter(&self.filter, DEPTH_MAX).0.to_be_bytes())
+    }
+}
+
+/// The state of the hash FNV-1a. Every page computes it, so the common parts of a query are not serialized.
+#[derive(Clone, Copy)]
+struct Fnv(u32);
+
+impl Fnv {
+    const START: Self = Self(0x811c_9dc5);
+    /// The end of a text or a list. UTF-8 never has this byte.
+    const END: u8 = 0xff;
+
+    fn tag(self, byte: u8) -> Self {
+        Self((self.0 ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+    }
+
+    fn bytes(self, bytes: &[u8]) -> Self {
+        bytes.iter().copied().fold(self, Self::tag)
+    }
+
+    fn text(self, text: &str) -> Self {
+        self.bytes(text.as_bytes()).tag(Self::END)
+    }
+
+    fn serialized(self, value: &impl Serialize) -> Self {
+        self.bytes(&to_vec(value).unwrap_or_default())
+    }
+
+    fn path(self, path: &[Segment]) -> Self {
+        let hash = path.iter().fold(self, |hash, segment| match segment {
+            Segment::Name(name) => hash.tag(0).text(name),
+            other => hash.serialized(other),
+        });
+        hash.tag(Self::END)
+    }
+
+    fn literal(self, literal: &Literal) -> Self {
+        match literal {
+            Literal::Number(Number::Unsigned(number)) => self.tag(0).bytes(&number.to_be_bytes()),
+            Literal::Text(text) => self.tag(1).text(text),
+            other => self.serialized(other),
+        }
+    }
+
+    /// Hashes items regardless of their order, since they may come from a `HashSet`.
+    fn set<T>(self, items: &[T], hash: impl Fn(Self, &T) -> Self) -> Self {
+        let mut parts = items
+            .iter()
+            .map(|item| hash(Self::START, item).0)
+            .collect::<Vec<_>>();
+        parts.sort_unstable();
+        parts
+            .iter()
+            .fold(self, |hash, part| hash.bytes(&part.to_be_bytes()))
+    }
+
+    fn filter(self, filter: &Filter, depth: usize) -> Self {
+        let inner = |hash: Self, one: &Filter| hash.filter(one, depth - 1);
+        match filter {
+            _ if depth == 0 => self, // Binding refuses it.
+            Filter::And(all) => self.tag(1).set(all, inner),
+            Filter::Or(all) => self.tag(2).set(all, inner),
+            Filter::Not(one) => inner(self.tag(3), one),
+            Filter::Field(path, Test::Any(one)) => inner(self.tag(4).path(path), one),
+            Filter::Field(path, Test::In(all)) => self.tag(5).path(path).set(all, Self::literal),
+            Filter::Field(path, Test::Compare(comparison, literal)) => self
+                .tag(6)
+                .path(path)
+                .tag(*comparison as u8)
+                .literal(literal),
+            other => self.serialized(other),
+        }
     }
 }
 
