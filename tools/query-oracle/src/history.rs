@@ -105,7 +105,7 @@ impl History {
         let committed = self.database.transact(|tx| {
             for (id, item) in writes.clone() {
                 match item {
-                    Some(item) => _ = tx.overwrite::<Item>(&id, item)?,
+                    Some(item) => tx.overwrite::<Item>(&id, item)?,
                     None => _ = tx.delete::<Item>(&id)?,
                 }
             }

@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 #[index(desc(note))]
 #[index(price, team)]
 #[index(created, where = |item| item.state.eq(State::Open))]
+#[allow(clippy::duplicated_attributes)] // a field in two indexes
 pub struct Item {
     pub team: u8,
     pub state: State,

@@ -2,6 +2,7 @@
 //! creation of its tables.
 
 use std::ops::ControlFlow;
+
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -55,6 +56,7 @@ pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Resul
         }
         if scope == Scope::Replicated {
             FieldNames::new(collection, |name| plan.find_table(name, scope)).repair(plan);
+            super::natural_ids::update(plan, schematic, collection)?;
         }
     }
     let is_legacy = |name: &str, _| name.starts_with(LEGACY_CHANGES_PREFIX);
@@ -94,6 +96,8 @@ pub struct Collection {
     pub(super) generates_ids: bool,
     /// Finds the natural id in contents, if the collection has one.
     natural_id: Option<Decode>,
+    /// The result of the [scan of the natural ids](super::natural_ids), if one was needed.
+    pub(super) natural_ids_match: OnceLock<bool>,
     /// Set when the indexes open, if the documents expire.
     pub(crate) expiry: OnceLock<Arc<super::ExpiryIndex>>,
 }
@@ -134,6 +138,7 @@ impl Collection {
             ids: IdAllocator::new(schematic.next_id_function(name)?).with_filter(id_filter),
             generates_ids: schematic.generates_ids(name),
             natural_id: schematic.natural_id_function(name),
+            natural_ids_match: OnceLock::new(),
         })
     }
 

@@ -8,6 +8,7 @@ mod field_names;
 mod free_ids;
 mod id_allocator;
 mod ids;
+pub(crate) mod natural_ids;
 pub mod overflow;
 pub mod packed;
 pub(crate) mod packing;

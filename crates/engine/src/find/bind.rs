@@ -34,18 +34,23 @@ impl BoundQuery {
         query: Query,
         aggregation: Option<Aggregation>,
         epoch: u64,
+        natural_ids_match: &dyn Fn() -> bool,
     ) -> Result<Self> {
         let mut bound = Self {
             predicate: evaluator.predicate(&query.filter)?,
             aggregation: aggregation
                 .map(|one| BoundAggregation::new(&evaluator, one))
                 .transpose()?,
-            natural_id: evaluator.natural_id(),
+            natural_id: None,
             order: SortOrder::default(),
             after: None,
             evaluator,
             query,
         };
+        bound.natural_id = bound.evaluator.natural_id().filter(|field| {
+            let sorts = bound.query.order.iter().any(|key| key.path == *field);
+            (sorts || has_range_on(&bound.predicate, field)) && natural_ids_match()
+        });
         let order = bound.bind_order()?;
         if let Some(key) = bound.query.position(epoch)? {
             let malformed =
@@ -150,6 +155,14 @@ pub(super) fn conjuncts(predicate: &Predicate) -> &[Predicate] {
     match predicate {
         Predicate::And(all) => all,
         one => slice::from_ref(one),
+    }
+}
+
+fn has_range_on(predicate: &Predicate, field: &[Segment]) -> bool {
+    match predicate {
+        Predicate::And(all) | Predicate::Or(all) => all.iter().any(|one| has_range_on(one, field)),
+        Predicate::Ranges(test) => test.path() == field,
+        _ => false,
     }
 }
 

@@ -14,7 +14,7 @@ use super::choose::{Sources, Views, choose};
 use super::plan::Plan;
 use super::scanner::Scanner;
 use crate::context::Context;
-use crate::documents::Collection;
+use crate::documents::{Collection, natural_ids};
 use crate::limits::Budget;
 use crate::views::Expired;
 use crate::{Error, Result, user_code};
@@ -52,15 +52,21 @@ impl Prepared {
         query: Query,
         aggregation: Option<Aggregation>,
     ) -> Result<Self> {
+        let collection = context.collection(&query.collection)?;
+        let all_match =
+            || natural_ids::all_match(&context.store.snapshot()?, &context.schematic, collection);
         let bound = user_code::call("the query", || {
             let evaluator = context.schematic.evaluator(&query.collection)?;
-            BoundQuery::new(evaluator, query, aggregation, context.transaction_log.epoch)
+            BoundQuery::new(
+                evaluator,
+                query,
+                aggregation,
+                context.transaction_log.epoch,
+                &|| all_match().unwrap_or(false),
+            )
         })?;
         let (plan, sources) = choose(context, views, &bound)?;
-        let expired = Expired::find(
-            context.collection(&bound.query.collection)?,
-            &sources.documents,
-        )?;
+        let expired = Expired::find(collection, &sources.documents)?;
         Ok(Self {
             bound,
             plan,

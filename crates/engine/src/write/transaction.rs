@@ -15,6 +15,7 @@ use super::modify::Modifier;
 use super::reads::{Validator, misplaced_read};
 use super::work::Work;
 use super::{Restored, Writer};
+use crate::documents::natural_ids;
 use crate::sync::WaitPolicy;
 use crate::transactions::{COLLECTIONS_MAX, Record, history};
 use crate::views::build_eager_views;
@@ -99,9 +100,7 @@ impl<'a> TransactionPlanner<'a> {
                 collection: position,
                 revision: contents
                     .map(|contents| Revision::with_id(number.copied().unwrap_or(0), contents)),
-                // A restore accepts documents that predate this check.
                 natural_id: contents
-                    .filter(|_| self.restored.is_none())
                     .and_then(|contents| writes.collection.natural_id(id, contents)),
                 modifier: None,
             });
@@ -199,11 +198,17 @@ impl<'a> TransactionPlanner<'a> {
                 | OperationResult::Modified(_)
                 | OperationResult::Read(_) => {}
                 OperationResult::DocumentUpdated { header, .. } => {
-                    check_natural_id(
+                    match check_natural_id(
                         &operation.collection,
                         &header.id,
                         step.natural_id.as_deref(),
-                    )?;
+                    ) {
+                        // A restore accepts documents that predate this check.
+                        Err(_) if self.restored.is_some() => {
+                            natural_ids::record_mismatch(plan, collection.collection)
+                        }
+                        checked => checked?,
+                    }
                     self.record_change(step.collection, &header.id, false);
                 }
                 OperationResult::DocumentDeleted { id, .. } => {

@@ -4,6 +4,7 @@ mod aggregates;
 mod corner_cases;
 mod fixture;
 mod limits;
+mod natural_ids;
 mod paging;
 mod parallel;
 mod plans;

@@ -127,30 +127,6 @@ impl Fnv {
     }
 }
 
-/// Hashes a filter regardless of the order of its operands and listed constants, which may come from a `HashSet`.
-fn hash_filter(filter: &Filter, depth: usize) -> u32 {
-    let inner = |one| hash_filter(one, depth - 1);
-    let (kind, path, mut parts): (u8, &[_], Vec<_>) = match filter {
-        _ if depth == 0 => return 0, // Binding refuses it.
-        Filter::And(all) => (0, &[], all.iter().map(inner).collect()),
-        Filter::Or(all) => (1, &[], all.iter().map(inner).collect()),
-        Filter::Not(one) => (2, &[], vec![inner(one)]),
-        Filter::Field(path, Test::Any(one)) => (3, path, vec![inner(one)]),
-        Filter::Field(path, Test::In(all)) => (4, path, all.iter().map(hash).collect()),
-        leaf => return hash(leaf),
-    };
-    parts.sort_unstable();
-    hash(&(kind, path, parts))
-}
-
-/// Returns the FNV-1a hash of the serialized form.
-fn hash(value: &impl Serialize) -> u32 {
-    let bytes = to_vec(value).unwrap_or_default();
-    bytes.iter().fold(0x811c_9dc5, |hash, byte| {
-        (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193)
-    })
-}
-
 impl Source {
     pub(crate) fn write_row(self, sort_key: &[u8], epoch: u64) -> String {
         let mut token = String::with_capacity(2 * sort_key.len() + 27);
