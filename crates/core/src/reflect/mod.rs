@@ -20,7 +20,7 @@ pub type Boxed = Box<dyn Any + Send + Sync>;
 
 /// A type whose parts can be reached at run time.
 ///
-/// A container gives its shape. A struct or enum gives the other items, which are the parts of its [`Structure`].
+/// A container gives its shape. A struct or enum gives the other items, which are the parts of its `Structure`.
 pub trait Reflect: 'static {
     const SHAPE: Shape = Shape::Structure(structure::of::<Self>);
     const MEMBERS: &'static [Member] = &[];

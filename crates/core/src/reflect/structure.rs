@@ -39,7 +39,7 @@ pub(super) fn of<T: Reflect + ?Sized>() -> &'static Structure {
     }
 }
 
-/// A field or variant: its Rust name, its serde name, its index in [`Structure::types`], and its role.
+/// A field or variant: its Rust name, its serde name, its index in `Structure::types`, and its role.
 #[derive(Debug)]
 pub struct Member(pub &'static str, pub &'static str, pub usize, pub Role);
 
