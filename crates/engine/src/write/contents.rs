@@ -9,7 +9,7 @@ use super::Writer;
 use crate::{user_code, views};
 
 /// The length from which a document is mapped at once.
-const LONG_BYTES: usize = 64 << 10;
+pub(super) const LONG_BYTES: usize = 64 << 10;
 
 impl Writer {
     /// Fails with [`Error::InvalidDocument`] if the contents do not decode, or a lazy view could not hold one of their keys.

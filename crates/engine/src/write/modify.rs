@@ -11,10 +11,12 @@ use bonsaidb_core::document::{DocumentId, OwnedDocument, Revision};
 use bonsaidb_core::evaluate::{Predicate, Updater};
 use bonsaidb_core::filter::Segment;
 use bonsaidb_core::find::{Projection, Query};
+use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_core::transaction::{Modification, Modified, Mutation, OperationResult, Target};
 use bonsaidb_store::Plan;
 
 use super::Writer;
+use super::contents::LONG_BYTES;
 use super::head_query::{HeadQuery, Matcher, check_collection};
 use super::transaction::{TransactionPlanner, check_natural_id};
 use crate::documents::{Collection, packed};
@@ -196,9 +198,7 @@ fn update(
         ))
         .into());
     }
-    writes
-        .writer
-        .check_contents(&collection.name, Some(id), &contents)?;
+
     check_natural_id(
         &collection.name,
         id,
@@ -211,7 +211,20 @@ fn update(
         stored,
         Revision::new(&contents),
         &contents,
-    )?;
+    );
+    // An `#[index]` decodes what it maps. Updates of a hot document run one after another, so a second pass would limit their rate.
+    let is_decoded = result.is_ok()
+        && planner
+            .eager
+            .views
+            .iter()
+            .any(|view| view.kind != ViewKind::Custom);
+    if !is_decoded || contents.len() >= LONG_BYTES {
+        writes
+            .writer
+            .check_contents(&collection.name, Some(id), &contents)?;
+    }
+    let result = result?;
     if let OperationResult::DocumentUpdated { header, .. } = &result {
         (document.header.revision, document.contents) = (header.revision, contents.into());
     }
