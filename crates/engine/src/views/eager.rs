@@ -2,15 +2,17 @@
 //! documents, with the uniqueness check.
 
 use std::collections::{BTreeMap, HashSet};
+use std::mem;
 use std::sync::Arc;
 
 use bonsaidb_core as core;
-use bonsaidb_core::document::{BorrowedDocument, DocumentId};
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
 use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
 use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::{Plan, Read};
 
 use crate::context::Context;
+use crate::sync::Latch;
 use crate::views::mapping::{Emissions, map};
 use crate::views::single_flight::FlightGuard;
 use crate::views::unique_repair::check_repairs;
@@ -23,6 +25,29 @@ pub struct EagerUpdates<'a> {
     pub(crate) views: &'a [Arc<ViewIndex>],
     /// For each unique view, the emissions of the written documents. Uniqueness is checked on the end state.
     unique: Vec<Vec<(DocumentId, Emissions)>>,
+    /// The revision that the next document replaces, if a field update writes it.
+    pub(crate) updates: Option<Revision>,
+}
+
+/// The keys of the revision that a field update has last mapped. The next update of a hot document compares its keys with these,
+/// instead of reading the reverse index. Keys depend on the contents alone, so it does not matter whether that plan has committed.
+#[derive(Debug, Default)]
+pub(super) struct LastUpdate(Latch<Option<(Header, Option<Vec<u8>>)>>);
+
+impl LastUpdate {
+    /// Records the keys of `new`, and returns whether the revision `old` is known to have the same.
+    fn replace(&self, old: Revision, new: &Header, emissions: &Emissions) -> bool {
+        let (keys, mut last) = (emitted::row(emissions), self.0.lock());
+        match &mut *last {
+            Some((header, known)) if header.id == new.id && *known == keys => {
+                mem::replace(&mut header.revision, new.revision) == old
+            }
+            last => {
+                *last = Some((new.clone(), keys));
+                false
+            }
+        }
+    }
 }
 
 impl<'a> EagerUpdates<'a> {
@@ -30,6 +55,7 @@ impl<'a> EagerUpdates<'a> {
         Self {
             views,
             unique: Vec::new(),
+            updates: None,
         }
     }
 
@@ -51,6 +77,14 @@ impl<'a> EagerUpdates<'a> {
                 Some(document) => emissions(view, context, document)?,
                 None => Emissions::default(),
             };
+            if let Some((old, new)) = self.updates.zip(document)
+                && view.kind == ViewKind::CountingIndex
+                && view.is_complete()
+                && view.skipped.is_known_empty()
+                && view.last_update.replace(old, &new.header, &emissions)
+            {
+                continue;
+            }
             if view.policy == ViewUpdatePolicy::Unique {
                 self.unique.resize_with(self.views.len(), Vec::new);
                 self.unique[position].push((id.clone(), emissions));

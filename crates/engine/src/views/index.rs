@@ -18,6 +18,7 @@ use crate::statistics::ViewCounters;
 use crate::sync::Latch;
 use crate::tables::ABSENT;
 use crate::views::State;
+use crate::views::eager::LastUpdate;
 use crate::views::entry::Layout;
 use crate::views::reduce::ReduceState;
 use crate::views::reduce_tree::DirtyLog;
@@ -72,6 +73,7 @@ pub struct ViewIndex {
     pub(super) is_map_checked: AtomicBool,
     pub(super) skipped: SkippedDocuments,
     pub(super) reduce_state: ReduceState,
+    pub(super) last_update: LastUpdate,
     pub(crate) counters: ViewCounters,
 }
 
@@ -163,6 +165,7 @@ impl ViewIndex {
             complete: AtomicBool::new(false),
             is_map_checked: AtomicBool::new(is_new),
             reduce_state: ReduceState::new(is_new),
+            last_update: LastUpdate::default(),
             counters: ViewCounters::default(),
         }
     }

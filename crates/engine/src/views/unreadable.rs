@@ -124,7 +124,7 @@ impl SkippedDocuments {
         Ok(has_any)
     }
 
-    fn is_known_empty(&self) -> bool {
+    pub(super) fn is_known_empty(&self) -> bool {
         self.was_empty.load(Ordering::Acquire) && !self.has_skipped.load(Ordering::Acquire)
     }
 

@@ -3,6 +3,7 @@
 mod admission;
 mod closures;
 mod commits;
+mod hot_document;
 mod isolation;
 mod modifications;
 mod permissions;
