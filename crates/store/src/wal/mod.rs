@@ -20,6 +20,7 @@ mod replay;
 mod retention;
 mod segment;
 mod writer;
+mod yielding;
 
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -62,6 +63,7 @@ pub(crate) struct Wal {
     pub(crate) syncs: Arc<Histogram>,
     /// Whether the last group failed on a full disk.
     is_disk_full: AtomicBool,
+    yielding: yielding::Yielding,
     /// Whether the last segments were missing when the WAL was opened.
     pub(crate) is_tail_missing: bool,
     /// The recovered records of databases that are not open yet.
@@ -109,6 +111,7 @@ impl Wal {
             recovered: Mutex::new(recovered.streams),
             syncs: Arc::clone(&writer.syncs),
             is_disk_full: AtomicBool::new(false),
+            yielding: yielding::Yielding::default(),
             writer: Mutex::new(writer),
             retention,
         })
@@ -327,7 +330,7 @@ impl Wal {
         } else {
             let waiter = queue.register_waiter(lsn);
             drop(queue);
-            waiter.wait();
+            self.yielding.wait(&waiter);
         }
         Ok(())
     }
