@@ -205,7 +205,7 @@ impl<'a> TransactionPlanner<'a> {
                     ) {
                         // A restore accepts documents that predate this check.
                         Err(_) if self.restored.is_some() => {
-                            natural_ids::record_mismatch(plan, collection.collection)
+                            natural_ids::record_mismatch(plan, collection.collection);
                         }
                         checked => checked?,
                     }
