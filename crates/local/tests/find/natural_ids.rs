@@ -37,10 +37,14 @@ fn written_without_the_attribute(numbers: [u64; 2]) -> TempDir {
 }
 
 fn assert_reads_the_field(db: &Database) {
-    let first = Room::find(db).filter(|r| r.number.eq(1)).select(|r| r.id());
-    assert_eq!(first.rows().unwrap(), [2]);
-    let sorted = Room::find(db).order_by(|r| r.number).select(|r| r.id());
-    assert_eq!(sorted.rows().unwrap(), [2, 1]);
+    let first = Room::find(db)
+        .filter(|r| r.number.eq(1))
+        .select(|r| (r.id(), r.number));
+    assert_eq!(first.rows().unwrap(), [(2, 1)]);
+    let sorted = Room::find(db)
+        .order_by(|r| r.number)
+        .select(|r| (r.id(), r.number));
+    assert_eq!(sorted.rows().unwrap(), [(2, 1), (1, 2)]);
 }
 
 #[test]
