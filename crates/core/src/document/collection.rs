@@ -184,13 +184,19 @@ impl<C: SerializedCollection> HasHeader for CollectionDocument<C> {
 impl<C: SerializedCollection> CollectionDocument<C> {
     #[inline]
     pub(crate) fn decode(header: &Header, contents: &[u8]) -> Result<Self> {
-        let decode = || {
-            Ok(Self {
-                header: CollectionHeader::try_from(header)?,
-                contents: C::deserialize(contents)?,
-            })
+        // Each closure, `?` and combinator here would be compiled once for each collection of a program.
+        let error = match CollectionHeader::try_from(header) {
+            Ok(header) => match C::deserialize(contents) {
+                Ok(contents) => return Ok(Self { header, contents }),
+                Err(error) => error,
+            },
+            Err(error) => error,
         };
-        decode().map_err(|error| super::decode_failure::record(C::collection_name, header, error))
+        Err(super::decode_failure::record(
+            C::collection_name,
+            header,
+            error,
+        ))
     }
 }
 

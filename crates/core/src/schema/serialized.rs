@@ -97,9 +97,10 @@ pub trait SerializedCollection: Collection {
     fn deserialize(data: &[u8]) -> Result<Self::Contents> {
         // Check the version first, since some formats accept any bytes.
         check_version(data, Self::version())?;
-        Self::format()
-            .deserialize_owned(data)
-            .map_err(|error| unreadable(&error))
+        match Self::format().deserialize_owned(data) {
+            Ok(contents) => Ok(contents),
+            Err(error) => Err(unreadable(&error)),
+        }
     }
 
     /// Serializes contents.
@@ -150,11 +151,13 @@ pub trait SerializedCollection: Collection {
         PrimaryKey: KeyEncoding<Self::PrimaryKey> + ?Sized,
         Self: Sized,
     {
-        let document = connection.get::<Self, PrimaryKey>(id).await?;
-        document
-            .as_ref()
-            .map(CollectionDocument::try_from)
-            .transpose()
+        let Some(document) = connection.get::<Self, PrimaryKey>(id).await? else {
+            return Ok(None);
+        };
+        Ok(Some(CollectionDocument::decode(
+            &document.header,
+            &document.contents,
+        )?))
     }
 
     /// Returns the documents stored under `ids` in the order of their ids; absent ones are

@@ -70,7 +70,7 @@ pub trait MapReduce: ViewSchema {
         mappings: &[MappedValue<Self::MappedKey<'_>, <Self::View as View>::Value>],
         rereduce: bool,
     ) -> Result<<Self::View as View>::Value> {
-        <Self::View as View>::reduce_values(mappings.iter().map(|mapping| &mapping.value))
+        <Self::View as View>::reduce_values(mappings.iter().map(value_of))
     }
 }
 
@@ -168,7 +168,7 @@ where
         mappings: &[ViewMappedValue<'_, Self>],
         rereduce: bool,
     ) -> ReduceResult<Self::View> {
-        <Self::View as View>::reduce_values(mappings.iter().map(|mapping| &mapping.value))
+        <Self::View as View>::reduce_values(mappings.iter().map(value_of))
     }
 }
 
@@ -183,7 +183,8 @@ where
     }
 
     fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<()> {
-        CollectionDocument::<<T::View as View>::Collection>::try_from(document).map(drop)
+        CollectionDocument::<<T::View as View>::Collection>::try_from(document)?;
+        Ok(())
     }
 
     fn reduce(
@@ -193,4 +194,9 @@ where
     ) -> Result<<Self::View as View>::Value> {
         T::reduce(self, mappings, rereduce)
     }
+}
+
+/// Unlike a closure, this lets views with the same types share the code of their reduction.
+const fn value_of<K, V>(mapping: &MappedValue<K, V>) -> &V {
+    &mapping.value
 }
