@@ -2,10 +2,13 @@
 //! file.
 
 use std::fmt::{self, Debug, Display};
-use std::fs;
 use std::hash::{BuildHasher, RandomState};
-use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::io;
+
+use bonsaidb_store::{Backing, Folder};
+
+/// The greatest length of the file, with any white space that an editor adds.
+const FILE_BYTES_MAX: usize = 256;
 
 /// The id of a storage.
 #[derive(Clone, Copy, Eq, PartialEq, Hash)]
@@ -29,35 +32,31 @@ impl StorageId {
     }
 
     /// The file of the storage in `folder`: `storage-id`, or `server-id` of former versions.
-    pub(crate) fn file(folder: &Path) -> PathBuf {
-        let former = folder.join("server-id");
-        if former.exists() {
-            former
-        } else {
-            folder.join("storage-id")
-        }
+    pub(crate) fn file(folder: &dyn Folder) -> io::Result<&'static str> {
+        let is_former = folder.exists("server-id")?;
+        Ok(if is_former { "server-id" } else { "storage-id" })
     }
 
-    /// Reads the id from `file`. Returns `None` if the file is missing or empty.
-    pub(crate) fn read(file: &Path) -> io::Result<Option<Self>> {
-        match fs::read_to_string(file) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Ok(text) if text.is_empty() => Ok(None),
-            text => {
-                let id = text?
-                    .trim()
-                    .parse()
-                    .map_err(|_| io::ErrorKind::InvalidData)?;
-                Ok(Some(Self(id)))
-            }
+    /// Reads the id from `file`. Returns `None` if the file is empty.
+    pub(crate) fn read(file: &dyn Backing) -> io::Result<Option<Self>> {
+        let mut buffer = [0; FILE_BYTES_MAX];
+        let length = usize::try_from(file.length()?).unwrap_or(usize::MAX);
+        let bytes = buffer.get_mut(..length).ok_or(io::ErrorKind::InvalidData)?;
+        file.read(0, bytes)?;
+        // A loss of power during the first write can leave zeros.
+        if bytes.iter().all(|byte| *byte == 0) {
+            return Ok(None);
         }
+        let id = String::from_utf8_lossy(bytes).trim().parse();
+        Ok(Some(Self(id.map_err(|_| io::ErrorKind::InvalidData)?)))
     }
 
     /// Writes the id in place, because replacing the file would lose its lock.
-    pub(crate) fn write(self, file: &Path) -> io::Result<()> {
-        let mut file = fs::File::create(file)?;
-        file.write_all(self.0.to_string().as_bytes())?;
-        file.sync_all()
+    pub(crate) fn write(self, file: &dyn Backing) -> io::Result<()> {
+        let text = self.0.to_string();
+        file.write(0, text.as_bytes())?;
+        file.resize(text.len() as u64)?;
+        file.sync()
     }
 }
 

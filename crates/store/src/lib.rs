@@ -60,6 +60,7 @@ mod memtable;
 mod metadata;
 mod mvcc;
 mod options;
+pub mod platform;
 mod process;
 mod raft_log;
 mod recovery;
@@ -85,7 +86,10 @@ pub use self::database::Database;
 pub use self::encryption::{DecryptError, MasterKeys, find_encrypted};
 pub use self::error::{Error, KeyGap};
 pub use self::files::SpillFile;
-pub use self::fs::{Backing, DiskFolder, Folder, MemoryFolder, OpenMode, write_secret};
+pub use self::fs::{
+    Backing, DiskFolder, EntryKind, FileCursor, Folder, MemoryFolder, OpenMode, retry_while_busy,
+    write_secret,
+};
 pub use self::histogram::{Durations, Histogram};
 pub use self::ids::{LogIndex, Scope, Sequence, TableId};
 pub use self::instance::Pending;
@@ -96,6 +100,7 @@ pub use self::maintenance::verify::{Problem, Verification};
 pub use self::memory::{MemoryBudget, Reservation, Usage};
 pub use self::mvcc::{Entries, Read, Snapshot};
 pub use self::options::Options;
+pub use self::platform::is_portable_name;
 #[cfg(feature = "replication")]
 pub use self::raft_log::{
     Content, Entry, EntryId, Members, Proposal, RaftLog, Step, SyncPoint, WriteSet,

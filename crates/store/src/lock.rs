@@ -1,13 +1,12 @@
 //! The file lock that keeps two processes, or two handles in one, from opening the same data directory.
 
-use std::fs::{File, OpenOptions, TryLockError};
-use std::io;
-use std::path::Path;
+use std::io::ErrorKind;
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::error::{Error, Result};
-use crate::process::Process;
+use crate::fs::{Backing, Folder, OpenMode};
 
 /// The pause between attempts.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -15,8 +14,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A lock on a file, released when dropped.
 #[derive(Debug)]
 pub struct Lock {
-    file: Option<File>,
-    process: Process,
+    file: Option<Arc<dyn Backing>>,
 }
 
 impl Lock {
@@ -29,64 +27,33 @@ impl Lock {
     ///
     /// [`Error::InUse`] when another process or handle still holds the lock after `wait`, or
     /// [`Error::Io`] when the file cannot be opened or locked.
-    pub fn acquire(path: impl AsRef<Path>, wait: Duration, shared: bool) -> Result<Self> {
-        let path = path.as_ref();
-        let holding = |file| Self {
-            file,
-            process: Process::current(),
-        };
-        let failed = |action, source| Error::Io {
-            action,
-            path: path.to_owned(),
-            source,
-        };
-        let opened = if shared {
-            File::open(path)
+    pub fn acquire(folder: &dyn Folder, path: &str, wait: Duration, shared: bool) -> Result<Self> {
+        let mode = if shared {
+            OpenMode::LockShared
         } else {
-            OpenOptions::new()
-                .read(true)
-                .write(true)
-                .create(true)
-                .truncate(false)
-                .open(path)
-        };
-        let file = match opened {
-            Err(error) if shared && error.kind() == io::ErrorKind::NotFound => {
-                return Ok(holding(None));
-            }
-            opened => opened.map_err(|source| failed("open", source))?,
+            OpenMode::LockExclusive
         };
         let started = Instant::now();
         loop {
-            let attempt = if shared {
-                file.try_lock_shared()
-            } else {
-                file.try_lock()
-            };
-            match attempt {
-                Ok(()) => return Ok(holding(Some(file))),
-                Err(TryLockError::WouldBlock) => {
-                    let left = wait.saturating_sub(started.elapsed());
-                    if left.is_zero() {
-                        return Err(Error::InUse { path: path.into() });
-                    }
-                    thread::sleep(POLL_INTERVAL.min(left));
+            match folder.open(path, mode) {
+                Ok(file) => return Ok(Self { file: Some(file) }),
+                Err(error) if shared && error.kind() == ErrorKind::NotFound => {
+                    return Ok(Self { file: None });
                 }
-                Err(TryLockError::Error(source)) => return Err(failed("lock", source)),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                Err(source) => return Err(folder.error("lock", path, source)),
             }
+            let left = wait.saturating_sub(started.elapsed());
+            if left.is_zero() {
+                let path = folder.locate(path);
+                return Err(Error::InUse { path });
+            }
+            thread::sleep(POLL_INTERVAL.min(left));
         }
     }
-}
 
-impl Drop for Lock {
-    fn drop(&mut self) {
-        // A child of `fork` shares the lock with its parent, and must not release it.
-        if let Some(file) = self.file.take()
-            && !self.process.is_forked()
-        {
-            // Closing the file releases the lock as well; a child process that inherited the
-            // descriptor would otherwise keep it.
-            let _ = file.unlock();
-        }
+    /// Returns the locked file, unless it is missing. Where locks are mandatory, no other handle can use it.
+    pub fn file(&self) -> Option<&dyn Backing> {
+        self.file.as_deref()
     }
 }

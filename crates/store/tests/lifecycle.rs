@@ -163,8 +163,9 @@ fn path_traversal_in_names_is_rejected() {
 #[test]
 fn the_lock_is_exclusive_until_it_is_released() {
     let temporary = tempfile::tempdir().unwrap();
+    let disk = DiskFolder::new(temporary.path());
     let path = temporary.path().join("lock");
-    let acquire = |wait, shared| Lock::acquire(&path, wait, shared);
+    let acquire = |wait, shared| Lock::acquire(&disk, "lock", wait, shared);
     // A reader does not create the lock file.
     acquire(Duration::ZERO, true).unwrap();
     assert!(!path.exists());
@@ -197,8 +198,8 @@ fn the_lock_is_exclusive_until_it_is_released() {
 #[test]
 fn the_lock_is_released_when_the_last_handle_is_dropped_or_the_store_closed() {
     let temporary = tempfile::tempdir().unwrap();
-    let path = temporary.path().join("lock");
-    let acquire = || Lock::acquire(&path, Duration::ZERO, false);
+    let disk = DiskFolder::new(temporary.path());
+    let acquire = || Lock::acquire(&disk, "lock", Duration::ZERO, false);
     let folder = || Arc::new(DiskFolder::new(temporary.path()));
     for closes in [false, true] {
         let store = Store::open(folder(), small().lock(acquire().unwrap())).unwrap();
@@ -222,8 +223,8 @@ fn the_lock_is_released_when_the_last_handle_is_dropped_or_the_store_closed() {
 #[test]
 fn the_lock_is_held_until_the_first_close_completes() {
     let temporary = tempfile::tempdir().unwrap();
-    let lock = Lock::acquire(temporary.path().join("lock"), Duration::ZERO, false).unwrap();
-    let path = temporary.path().join("lock");
+    let disk = DiskFolder::new(temporary.path());
+    let lock = Lock::acquire(&disk, "lock", Duration::ZERO, false).unwrap();
     let folder = Arc::new(crate::sync_gate::GateFolder::default());
     let (store, database) = crate::support::open_with(&folder, small().lock(lock)).unwrap();
     let table = database.table("things").unwrap();
@@ -239,7 +240,7 @@ fn the_lock_is_held_until_the_first_close_completes() {
             thread::yield_now();
         }
         assert!(!second.is_finished());
-        assert!(Lock::acquire(&path, Duration::ZERO, false).is_err());
+        assert!(Lock::acquire(&disk, "lock", Duration::ZERO, false).is_err());
     });
-    Lock::acquire(&path, Duration::ZERO, false).unwrap();
+    Lock::acquire(&disk, "lock", Duration::ZERO, false).unwrap();
 }

@@ -57,9 +57,8 @@ fn a_read_only_folder_is_read_and_left_as_it_is() {
     let temporary = tempfile::tempdir().unwrap();
     let root = temporary.path().join("store");
     fs::create_dir(&root).unwrap();
-    let lock_path = root.join("lock");
     let table = {
-        let lock = Lock::acquire(&lock_path, Duration::ZERO, false).unwrap();
+        let lock = Lock::acquire(&DiskFolder::new(&root), "lock", Duration::ZERO, false).unwrap();
         let folder = Arc::new(DiskFolder::new(&root));
         let store = Store::open(folder, small().lock(lock)).unwrap();
         let database = store.database("test").unwrap();
@@ -80,11 +79,12 @@ fn a_read_only_folder_is_read_and_left_as_it_is() {
         set_writable(&root, false);
         let before = bytes_below(&root);
         {
-            let lock = Lock::acquire(root.join("lock"), Duration::ZERO, true).unwrap();
+            let lock =
+                Lock::acquire(&DiskFolder::new(&root), "lock", Duration::ZERO, true).unwrap();
             let options = small().read_only(true).lock(lock);
             let store = Store::open(Arc::new(DiskFolder::new(&root)), options).unwrap();
             // Readers share the lock.
-            Lock::acquire(root.join("lock"), Duration::ZERO, true).unwrap();
+            Lock::acquire(&DiskFolder::new(&root), "lock", Duration::ZERO, true).unwrap();
             let database = store.database("test").unwrap();
             assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
             assert!(database.verify().unwrap().is_sound());

@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Condvar, Mutex};
 
-use bonsaidb_store::{Backing, Folder, MemoryFolder, OpenMode};
+use bonsaidb_store::{Backing, EntryKind, Folder, MemoryFolder, OpenMode};
 
 #[derive(Debug, Default)]
 pub struct GateFolder {
@@ -109,8 +109,8 @@ impl Folder for GateFolder {
         }))
     }
 
-    fn exists(&self, path: &str) -> io::Result<bool> {
-        self.inner.exists(path)
+    fn kind(&self, path: &str) -> io::Result<Option<EntryKind>> {
+        self.inner.kind(path)
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {

@@ -1,25 +1,36 @@
 //! Helpers that read and search the files of a folder.
 
 use std::collections::BTreeMap;
-use std::io;
 
-use bonsaidb_store::{Folder, OpenMode};
+use bonsaidb_store::{EntryKind, Folder};
 
-/// Returns all files in `folder` and those below it, by their paths.
-pub fn contents(folder: &dyn Folder) -> BTreeMap<String, Vec<u8>> {
-    let mut found = BTreeMap::new();
+/// Returns the paths and types of all entries in `folder` and below it.
+pub fn entries(folder: &dyn Folder) -> Vec<(String, EntryKind)> {
+    let mut found = Vec::new();
     let mut paths = vec![String::new()];
     while let Some(path) = paths.pop() {
         for name in folder.list(&path).expect("a folder that can be read") {
             let path = format!("{path}/{name}").trim_start_matches('/').to_owned();
-            match read(folder, &path) {
-                Ok(content) => drop(found.insert(path, content)),
-                // Then it is a folder.
-                Err(_) => paths.push(path),
+            let kind = folder.kind(&path).expect("an entry that can be read");
+            if kind == Some(EntryKind::Folder) {
+                paths.push(path.clone());
             }
+            found.extend(kind.map(|kind| (path, kind)));
         }
     }
     found
+}
+
+/// Returns all files in `folder` and those below it, by their paths.
+pub fn contents(folder: &dyn Folder) -> BTreeMap<String, Vec<u8>> {
+    let files = entries(folder)
+        .into_iter()
+        .filter(|(_, kind)| *kind == EntryKind::File);
+    let read = |(path, _): (String, _)| {
+        let content = folder.read_start(&path, u64::MAX);
+        Some((path, content.expect("a file that can be read")?))
+    };
+    files.filter_map(read).collect()
 }
 
 /// Returns the paths of the files that have `marker` somewhere.
@@ -28,12 +39,4 @@ pub fn files_with(folder: &dyn Folder, marker: impl AsRef<[u8]>) -> Vec<String> 
     let mut files = contents(folder);
     files.retain(|_, content| memchr::memmem::find(content, marker).is_some());
     files.into_keys().collect()
-}
-
-fn read(folder: &dyn Folder, path: &str) -> io::Result<Vec<u8>> {
-    let file = folder.open(path, OpenMode::Read)?;
-    let length = usize::try_from(file.length()?).map_err(io::Error::other)?;
-    let mut content = vec![0; length];
-    file.read(0, &mut content)?;
-    Ok(content)
 }

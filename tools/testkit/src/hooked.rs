@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use bonsaidb_store::{Backing, Folder, OpenMode};
+use bonsaidb_store::{Backing, EntryKind, Folder, OpenMode};
 
 /// Delegates calls to `inner`, after running `hooks`.
 ///
@@ -34,8 +34,8 @@ impl<F: Folder, H: FolderHooks> Folder for HookedFolder<F, H> {
         self.inner.open(&self.hooks.resolve(path), mode)
     }
 
-    fn exists(&self, path: &str) -> io::Result<bool> {
-        self.inner.exists(&self.hooks.resolve(path))
+    fn kind(&self, path: &str) -> io::Result<Option<EntryKind>> {
+        self.inner.kind(&self.hooks.resolve(path))
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {

@@ -10,6 +10,8 @@ pub mod hooked;
 #[cfg(not(target_family = "wasm"))]
 pub mod process;
 pub mod seeds;
+#[cfg(not(target_family = "wasm"))]
+pub mod strict;
 #[cfg(feature = "suite")]
 #[allow(
     clippy::wildcard_imports, // each module of behaviours shares the imports of its file

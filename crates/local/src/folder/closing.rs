@@ -4,12 +4,12 @@
 //! 1. Reopening the storage in this process waits for the shutdown, without a timeout.
 //! 2. The runtime does not end before the shutdown does.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Sender};
 use std::sync::{Condvar, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 
+use bonsaidb_store::platform::resolve;
 use tokio::runtime::Handle;
 
 use crate::sync::lock;
@@ -23,7 +23,7 @@ struct Closing(PathBuf);
 
 impl Closing {
     fn begin(path: &Path) -> Self {
-        let path = canonical(path);
+        let path = resolve(path);
         lock(&CLOSING).push(path.clone());
         Self(path)
     }
@@ -65,11 +65,6 @@ impl Drop for Closer {
     }
 }
 
-/// Returns the canonical path, if it can be resolved.
-fn canonical(path: &Path) -> PathBuf {
-    fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
-}
-
 /// Within a runtime, drops `state` on a new thread once the returned sender is dropped. Otherwise drops it now.
 pub fn drop_in_background(path: &Path, state: impl Send + 'static) -> Option<Sender<()>> {
     let runtime = Handle::try_current().ok()?;
@@ -93,7 +88,7 @@ pub fn drop_in_background(path: &Path, state: impl Send + 'static) -> Option<Sen
 
 /// Waits for a background shutdown of the storage at `path`.
 pub fn wait_until_closed(path: &Path) {
-    let path = canonical(path);
+    let path = resolve(path);
     let mut closing = lock(&CLOSING);
     while closing.contains(&path) {
         closing = CLOSED.wait(closing).unwrap_or_else(PoisonError::into_inner);

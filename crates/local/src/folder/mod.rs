@@ -4,14 +4,14 @@
 #[cfg(feature = "async")]
 pub mod closing;
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::{fs, io};
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 #[cfg(feature = "encryption")]
 use bonsaidb_core::document::KeyId;
-use bonsaidb_store::{DiskFolder, Folder, Lock, MemoryFolder, Options};
+use bonsaidb_store::{DiskFolder, Folder, Lock, MemoryFolder, OpenMode, Options};
 
 use crate::config::StorageConfiguration;
 use crate::encryption_policy::EncryptionPolicy;
@@ -58,7 +58,7 @@ impl LockedFolder {
                     .map_or_else(StorageId::random, StorageId::from),
             )
         } else {
-            let (lock, id) = lock_folder(&path, configuration)?;
+            let (lock, id) = lock_folder(&*folder, &path, configuration)?;
             (Some(lock), id)
         };
         let is_read_only = read_only && !configuration.memory_only;
@@ -117,10 +117,17 @@ fn headroom(memory_bytes: usize) -> usize {
 }
 
 /// Creates the folder unless it is only read, locks it, and returns the id of its storage.
-fn lock_folder(path: &Path, configuration: &StorageConfiguration) -> Result<(Lock, StorageId)> {
-    let (id_file, read_only) = (StorageId::file(path), configuration.read_only);
+fn lock_folder(
+    folder: &dyn Folder,
+    path: &Path,
+    configuration: &StorageConfiguration,
+) -> Result<(Lock, StorageId)> {
+    let in_folder = |error: io::Error| Error::io_at(path, &error);
+    let name = StorageId::file(folder).map_err(in_folder)?;
+    let (id_file, read_only) = (folder.locate(name), configuration.read_only);
     let at = |error: io::Error| Error::io_at(&id_file, &error);
-    let has_data = || path.join(ADMIN_DATABASE_NAME).exists() || path.join("master-keys").exists();
+    let has = |name| folder.exists(name).map_err(in_folder);
+    let has_data = || Ok::<_, Error>(has(ADMIN_DATABASE_NAME)? || has("master-keys")?);
     let lost = || Error::InvalidStorageId {
         path: id_file.clone(),
         #[cfg(feature = "encryption")]
@@ -128,25 +135,26 @@ fn lock_folder(path: &Path, configuration: &StorageConfiguration) -> Result<(Loc
         #[cfg(not(feature = "encryption"))]
         id: None,
     };
-    if read_only {
-        fs::metadata(&id_file).map_err(|error| if has_data() { lost() } else { at(error) })?;
-    } else {
-        DiskFolder::new(path)
-            .create_folder("")
-            .map_err(|error| Error::io_at(path, &error))?;
+    if !read_only {
+        folder.create_folder("").map_err(in_folder)?;
+    } else if let Err(error) = folder.open(name, OpenMode::Read) {
+        let is_lost = error.kind() == io::ErrorKind::NotFound && has_data()?;
+        return Err(if is_lost { lost() } else { at(error) });
     }
     #[cfg(feature = "async")]
     closing::wait_until_closed(path);
-    let lock = Lock::acquire(&id_file, configuration.lock_wait, read_only)?;
+    let lock = Lock::acquire(folder, name, configuration.lock_wait, read_only)?;
+    let file = lock.file().ok_or_else(lost)?;
     let given = configuration.unique_id.map(StorageId::from);
-    let id = match StorageId::read(&id_file) {
+    let id = match StorageId::read(file) {
         Ok(Some(stored)) => given.unwrap_or(stored),
         // Only the operator restores a lost id, even a known one: the file was the lock, so another process may still have the storage open.
-        Ok(None) if has_data() => given.ok_or_else(lost)?,
+        Ok(None) if has_data()? => given.ok_or_else(lost)?,
         Ok(None) => {
             let id = given.unwrap_or_else(StorageId::random);
             if !read_only {
-                id.write(&id_file).map_err(at)?;
+                id.write(file).map_err(at)?;
+                folder.sync("").map_err(in_folder)?;
             }
             id
         }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use super::{DatabaseFiles, SPILL_FILE};
 use crate::error::{Error, Result};
-use crate::fs::{Backing, OpenMode, anonymous_file};
+use crate::fs::{Backing, DiskFolder, Folder, OpenMode};
 use crate::sync::lock;
 
 /// The size of a block's header: its length and its CRC-32, little-endian.
@@ -84,7 +84,10 @@ impl DatabaseFiles {
         let name = self.path(SPILL_FILE);
         let (file, path) = if read_only && self.folder.is_durable() {
             let folder = std::env::temp_dir();
-            (anonymous_file(&folder), folder)
+            (
+                <dyn Folder>::anonymous_file(&DiskFolder::new(&folder), ""),
+                folder,
+            )
         } else {
             // The lock reserves the name.
             let _reserved = lock(&self.is_deleted);

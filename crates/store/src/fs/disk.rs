@@ -1,14 +1,15 @@
 //! The implementation of the storage engine's virtual file system on the operating system's real files.
 
-use std::fs::{self, File, OpenOptions};
-use std::hash::{BuildHasher, RandomState};
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Backing, Folder, OpenMode};
+use super::{Backing, EntryKind, FileCursor, Folder, OpenMode, retry_while_busy, walk};
+use crate::platform;
+use crate::process::Process;
 
-/// A folder of the file system.
+/// A folder of the file system. It refuses paths that would leave it, or that name a device.
 #[derive(Debug)]
 pub struct DiskFolder {
     root: PathBuf,
@@ -19,49 +20,73 @@ impl DiskFolder {
     pub fn new(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into() }
     }
-}
 
-/// Creates a folder that only its owner can access, to protect plaintext data from other users.
-fn create_private(path: &Path) -> io::Result<()> {
-    let mut builder = fs::DirBuilder::new();
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.create(path)
+    /// Returns the system's path of an entry.
+    fn checked(&self, path: &str) -> io::Result<PathBuf> {
+        for name in path.split('/') {
+            if !name.is_empty() && !platform::is_entry_name(name) {
+                let text = format!("{name:?} cannot be the name of a file");
+                return Err(io::Error::new(ErrorKind::InvalidFilename, text));
+            }
+        }
+        Ok(self.locate(path))
+    }
+
+    fn find(&self, path: &str, follows_link: bool) -> io::Result<Option<EntryKind>> {
+        let Ok(path) = self.checked(path) else {
+            return Ok(None);
+        };
+        match retry_while_busy(|| {
+            if follows_link {
+                path.metadata()
+            } else {
+                path.symlink_metadata()
+            }
+        }) {
+            Ok(found) if found.is_file() => Ok(Some(EntryKind::File)),
+            Ok(found) if found.is_dir() => Ok(Some(EntryKind::Folder)),
+            Ok(_) => Ok(Some(EntryKind::Other)),
+            Err(error)
+                if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) =>
+            {
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn change(&self, path: &str, operation: &dyn Fn(&Path) -> io::Result<()>) -> io::Result<()> {
+        let path = self.checked(path)?;
+        retry_while_busy(|| operation(&path))
+    }
 }
 
 impl Folder for DiskFolder {
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>> {
-        let writes = mode != OpenMode::Read;
-        let creates = mode == OpenMode::Create;
-        let file = OpenOptions::new()
-            .read(true)
-            .write(writes)
-            .create(creates)
-            .truncate(creates)
-            .open(self.locate(path))?;
-        #[cfg(not(unix))]
-        let file = std::sync::Mutex::new(file);
-        Ok(Arc::new(DiskFile(file)))
+        let path = self.checked(path)?;
+        Ok(Arc::new(retry_while_busy(|| DiskFile::open(&path, mode))?))
+    }
+
+    fn kind(&self, path: &str) -> io::Result<Option<EntryKind>> {
+        self.find(path, path.is_empty())
     }
 
     fn exists(&self, path: &str) -> io::Result<bool> {
-        match self.locate(path).try_exists() {
-            // A component of the path is a file.
-            Err(error) if error.kind() == io::ErrorKind::NotADirectory => Ok(false),
-            found => found,
-        }
+        Ok(self.find(path, true)?.is_some())
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {
-        let entries = match fs::read_dir(self.locate(path)) {
+        let entries = match fs::read_dir(self.checked(path)?) {
             Ok(entries) => entries,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
             Err(error) => return Err(error),
         };
         let mut names = Vec::new();
         for entry in entries {
-            // A name that is not text cannot be one of ours.
-            if let Ok(name) = entry?.file_name().into_string() {
+            // Other names cannot be ours.
+            if let Ok(name) = entry?.file_name().into_string()
+                && platform::is_entry_name(&name)
+            {
                 names.push(name);
             }
         }
@@ -69,180 +94,192 @@ impl Folder for DiskFolder {
     }
 
     fn create_folder(&self, path: &str) -> io::Result<()> {
-        let located = self.locate(path);
-        let is_missing = |folder: &&Path| !folder.as_os_str().is_empty() && !folder.is_dir();
-        let missing = located.ancestors().take_while(is_missing);
-        let missing = missing.map(Path::to_owned).collect::<Vec<_>>();
-        if missing.is_empty() {
-            return Ok(());
-        }
-        if let Some(above) = located.parent() {
-            fs::create_dir_all(above)?;
-        }
-        create_private(&located)?;
-        // A new name is durable once its parent folder is synced.
-        missing.iter().try_for_each(|folder| sync_parent(folder))
+        self.change(path, &|path| create_folder(path, &self.root))
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        fs::remove_file(self.locate(path))
+        self.change(path, &|path| fs::remove_file(path))
     }
 
     fn remove_folder(&self, path: &str) -> io::Result<()> {
-        fs::remove_dir(self.locate(path))
+        self.change(path, &|path| fs::remove_dir(path))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        fs::rename(self.locate(from), self.locate(to))
+        self.change(from, &|from| fs::rename(from, self.checked(to)?))
+    }
+
+    fn hard_link(&self, from: &str, to: &str) -> io::Result<()> {
+        self.change(from, &|from| fs::hard_link(from, self.checked(to)?))
     }
 
     fn sync(&self, path: &str) -> io::Result<()> {
-        sync_folder(&self.locate(path))
+        self.change(path, &platform::sync_folder)
     }
 
-    #[cfg(unix)]
+    fn sync_tree(&self, path: &str) -> io::Result<()> {
+        if !platform::HAS_SYNCFS {
+            walk(self, path, &mut |path, kind| match kind {
+                EntryKind::File => match self.change(path, &platform::flush) {
+                    // This process has not written it, or has removed it.
+                    Err(error)
+                        if matches!(
+                            error.kind(),
+                            ErrorKind::PermissionDenied | ErrorKind::NotFound
+                        ) =>
+                    {
+                        Ok(())
+                    }
+                    flushed => flushed,
+                },
+                EntryKind::Folder => self.sync(path),
+                EntryKind::Other => Ok(()),
+            })?;
+        }
+        self.change(path, &platform::finish_flushes)
+    }
+
+    fn has_bulk_sync(&self) -> bool {
+        platform::HAS_SYNCFS
+    }
+
     fn free_bytes(&self) -> io::Result<Option<u64>> {
-        let found = rustix::fs::statvfs(&self.root)?;
-        Ok(Some(found.f_bavail.saturating_mul(found.f_frsize)))
+        platform::free_bytes(&self.root).map(Some)
     }
 
     fn locate(&self, path: &str) -> PathBuf {
-        if path.is_empty() {
-            return self.root.clone();
-        }
         let mut located = self.root.clone();
-        located.extend(path.split('/'));
+        if !path.is_empty() {
+            located.extend(path.split('/'));
+        }
         located
     }
 }
 
-/// Replaces a file atomically and durably by one that only its owner can read. `write` fills a temporary file with the extension `new`.
+/// Creates a folder and its parents durably. From `root` on they are private, to protect plaintext from other users.
+fn create_folder(path: &Path, root: &Path) -> io::Result<()> {
+    if path.as_os_str().is_empty() || path.is_dir() {
+        return Ok(());
+    }
+    if let Some(above) = path.parent() {
+        create_folder(above, root)?;
+    }
+    let created = if path.starts_with(root) {
+        platform::create_private_folder(path)
+    } else {
+        fs::create_dir(path)
+    };
+    match created {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists || !path.is_dir() => Err(error),
+        _ => platform::sync_folder(folder_of(path)),
+    }
+}
+
+fn folder_of(path: &Path) -> &Path {
+    let above = path.parent().filter(|above| !above.as_os_str().is_empty());
+    above.unwrap_or(Path::new("."))
+}
+
+/// Replaces a file atomically and durably by one that only its owner can read, and that `write` fills.
 ///
 /// # Errors
 ///
 /// Those of `write`, and of the file system.
 pub fn write_secret<E: From<io::Error>>(
     path: &Path,
-    write: impl FnOnce(&mut File) -> Result<(), E>,
+    write: impl FnOnce(&mut FileCursor) -> Result<(), E>,
 ) -> Result<(), E> {
-    let new = path.with_extension("new");
-    // A stale one may have other permissions. If it stays, opening fails.
-    let _ = fs::remove_file(&new);
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.open(&new)?;
-    write(&mut file)?;
-    file.sync_all()?;
-    fs::rename(&new, path)?;
-    Ok(sync_parent(path)?)
+    let name = path.file_name().and_then(|name| name.to_str());
+    let name = name.ok_or(io::Error::from(ErrorKind::InvalidFilename))?;
+    <dyn Folder>::replace_with(&DiskFolder::new(folder_of(path)), name, write)
 }
 
-/// Creates a file in `folder` that only its owner can open, and unlinks it.
-pub(crate) fn anonymous_file(folder: &Path) -> io::Result<Arc<dyn Backing>> {
-    let path = folder.join(format!("bonsaidb-{:x}", RandomState::new().hash_one(())));
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let file = options.open(&path)?;
-    fs::remove_file(path)?;
-    #[cfg(not(unix))]
-    let file = std::sync::Mutex::new(file);
-    Ok(Arc::new(DiskFile(file)))
-}
-
-fn sync_parent(path: &Path) -> io::Result<()> {
-    let above = path.parent().filter(|above| !above.as_os_str().is_empty());
-    sync_folder(above.unwrap_or(Path::new(".")))
-}
-
-#[cfg(unix)]
-fn sync_folder(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
-}
-
-/// Other systems cannot open a folder, and order metadata updates themselves.
-#[cfg(not(unix))]
-fn sync_folder(_path: &Path) -> io::Result<()> {
-    Ok(())
-}
-
-#[cfg(unix)]
 #[derive(Debug)]
-struct DiskFile(File);
+struct DiskFile {
+    file: File,
+    /// A second handle, where a sync of the first would block readers.
+    reader: Option<File>,
+    /// The process that has locked the file.
+    locker: Option<Process>,
+}
 
-#[cfg(unix)]
+impl DiskFile {
+    fn open(path: &Path, mode: OpenMode) -> io::Result<Self> {
+        let mut options = File::options();
+        options.read(true).write(mode.writes());
+        let file = match mode {
+            OpenMode::Read | OpenMode::Write => options.open(path),
+            OpenMode::Create => options.create(true).truncate(true).open(path),
+            OpenMode::CreatePrivate => match platform::create_private_file(path) {
+                // The old file may have other permissions, or readers.
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                    fs::remove_file(path)?;
+                    platform::create_private_file(path)
+                }
+                created => created,
+            },
+            OpenMode::LockShared => platform::open_locked(path, &mut options, true),
+            OpenMode::LockExclusive => platform::open_locked(path, options.create(true), false),
+        }?;
+        let has_reader =
+            platform::SERIALIZES_HANDLES && matches!(mode, OpenMode::Write | OpenMode::Create);
+        Ok(Self {
+            file,
+            reader: if has_reader {
+                Some(File::open(path)?)
+            } else {
+                None
+            },
+            locker: mode.locks().then(Process::current),
+        })
+    }
+}
+
 impl Backing for DiskFile {
     fn length(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.reader.as_ref().unwrap_or(&self.file).metadata()?.len())
     }
 
     fn allocated_bytes(&self) -> io::Result<u64> {
-        let blocks = std::os::unix::fs::MetadataExt::blocks(&self.0.metadata()?);
-        Ok(blocks.saturating_mul(512))
+        platform::allocated_bytes(&self.file)
     }
 
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        std::os::unix::fs::FileExt::read_exact_at(&self.0, buffer, offset)
+        platform::read_at(self.reader.as_ref().unwrap_or(&self.file), offset, buffer)
     }
 
-    #[cfg(any(target_os = "linux", target_os = "android"))]
     fn will_need(&self, bytes: std::ops::Range<u64>) {
-        let length = std::num::NonZero::new(bytes.end.saturating_sub(bytes.start).max(1));
-        let _ = rustix::fs::fadvise(&self.0, bytes.start, length, rustix::fs::Advice::WillNeed);
+        platform::will_need(&self.file, bytes);
     }
 
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        std::os::unix::fs::FileExt::write_all_at(&self.0, bytes, offset)
+        platform::write_at(&self.file, offset, bytes)
     }
 
     fn resize(&self, length: u64) -> io::Result<()> {
-        self.0.set_len(length)
+        // Windows refuses to truncate a file that a scanner has mapped.
+        retry_while_busy(|| self.file.set_len(length))
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.0.sync_data()
+        platform::sync_file(&self.file)
     }
 
     fn is_unlinked(&self) -> bool {
-        let metadata = self.0.metadata();
-        metadata.is_ok_and(|metadata| std::os::unix::fs::MetadataExt::nlink(&metadata) == 0)
+        platform::is_unlinked(&self.file)
     }
 }
 
-/// A file without positioned I/O: one thread at a time seeks.
-#[cfg(not(unix))]
-#[derive(Debug)]
-struct DiskFile(std::sync::Mutex<File>);
-
-#[cfg(not(unix))]
-impl Backing for DiskFile {
-    fn length(&self) -> io::Result<u64> {
-        Ok(crate::sync::lock(&self.0).metadata()?.len())
-    }
-
-    fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        use std::io::{Read, Seek, SeekFrom};
-        let mut file = crate::sync::lock(&self.0);
-        file.seek(SeekFrom::Start(offset))?;
-        file.read_exact(buffer)
-    }
-
-    fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        use std::io::{Seek, SeekFrom, Write};
-        let mut file = crate::sync::lock(&self.0);
-        file.seek(SeekFrom::Start(offset))?;
-        file.write_all(bytes)
-    }
-
-    fn resize(&self, length: u64) -> io::Result<()> {
-        crate::sync::lock(&self.0).set_len(length)
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        crate::sync::lock(&self.0).sync_data()
+impl Drop for DiskFile {
+    fn drop(&mut self) {
+        // A child of `fork` shares the lock with its parent, and must not release it.
+        if self
+            .locker
+            .as_ref()
+            .is_some_and(|locker| !locker.is_forked())
+        {
+            platform::unlock(&self.file);
+        }
     }
 }
 

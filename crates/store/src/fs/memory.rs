@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::{Arc, Mutex, RwLock, Weak};
 
-use super::{Backing, Folder, OpenMode};
+use super::{Backing, EntryKind, Folder, OpenMode};
 use crate::sync::lock;
 
 /// Files grow by pieces of this size, so growing copies nothing.
@@ -19,8 +19,10 @@ pub struct MemoryFolder {
 
 #[derive(Debug, Default)]
 struct Names {
-    files: BTreeMap<String, Arc<MemoryFile>>,
+    files: BTreeMap<String, MemoryFile>,
     folders: BTreeSet<String>,
+    /// The handles that hold a lock.
+    locks: Vec<(OpenMode, Weak<MemoryFile>)>,
 }
 
 impl MemoryFolder {
@@ -37,20 +39,37 @@ fn not_found(path: &str) -> io::Error {
 impl Folder for MemoryFolder {
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>> {
         let mut names = lock(&self.names);
-        if mode == OpenMode::Create {
-            let file = Arc::new(MemoryFile::default());
-            names.files.insert(path.to_owned(), Arc::clone(&file));
-            return Ok(file);
+        if mode.replaces() || (mode == OpenMode::LockExclusive && !names.files.contains_key(path)) {
+            names.files.insert(path.to_owned(), MemoryFile::default());
         }
-        match names.files.get(path) {
-            Some(file) => Ok(Arc::clone(file) as Arc<dyn Backing>),
-            None => Err(not_found(path)),
+        let file = Arc::new(
+            names
+                .files
+                .get(path)
+                .ok_or_else(|| not_found(path))?
+                .clone(),
+        );
+        if mode.locks() {
+            names.locks.retain(|(_, holder)| holder.strong_count() > 0);
+            for (held, holder) in &names.locks {
+                if let Some(holder) = holder.upgrade()
+                    && Arc::ptr_eq(&holder.content, &file.content)
+                    && held.conflicts_with(mode)
+                {
+                    return Err(io::ErrorKind::WouldBlock.into());
+                }
+            }
+            names.locks.push((mode, Arc::downgrade(&file)));
         }
+        Ok(file)
     }
 
-    fn exists(&self, path: &str) -> io::Result<bool> {
+    fn kind(&self, path: &str) -> io::Result<Option<EntryKind>> {
         let names = lock(&self.names);
-        Ok(names.files.contains_key(path) || names.folders.contains(path))
+        if names.files.contains_key(path) {
+            return Ok(Some(EntryKind::File));
+        }
+        Ok((path.is_empty() || names.folders.contains(path)).then_some(EntryKind::Folder))
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {
@@ -117,9 +136,9 @@ impl Folder for MemoryFolder {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct MemoryFile {
-    content: RwLock<Content>,
+    content: Arc<RwLock<Content>>,
 }
 
 /// Invariant: there are exactly as many chunks as `length` needs, and bytes at or past `length`

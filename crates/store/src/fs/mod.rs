@@ -4,23 +4,27 @@
 //! open file. The engine uses nothing else to reach a disk, so a store can live in memory,
 //! or on a simulated disk that loses power.
 
+mod cursor;
 mod disk;
 mod incremental;
 mod memory;
-
+mod operations;
 mod reclaim;
+mod retry;
+mod trash;
 
 use std::fmt::Debug;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub(crate) use self::disk::anonymous_file;
+pub use self::cursor::FileCursor;
 pub use self::disk::{DiskFolder, write_secret};
 pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;
+use self::operations::walk;
 pub(crate) use self::reclaim::reclaim;
-use crate::error::{Error, Result, SYNC};
+pub use self::retry::retry_while_busy;
 
 /// The access mode of [`Folder::open`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,9 +35,52 @@ pub enum OpenMode {
     Write,
     /// Creates an empty file for reading and writing, and replaces any existing one.
     Create,
+    /// Like `Create`, for a file that only its owner and the administrators can open, if the file system has permissions.
+    CreatePrivate,
+    /// Like `Read`, with a lock that only other shared locks can join.
+    LockShared,
+    /// Like `Write`, with an exclusive lock. Creates a missing file.
+    LockExclusive,
 }
 
-/// A directory tree of files.
+impl OpenMode {
+    /// Returns whether the handle can write.
+    pub const fn writes(self) -> bool {
+        !matches!(self, Self::Read | Self::LockShared)
+    }
+
+    /// Returns whether the file starts empty.
+    pub const fn replaces(self) -> bool {
+        matches!(self, Self::Create | Self::CreatePrivate)
+    }
+
+    /// Returns whether the handle holds a lock until it is dropped. The lock may be mandatory, so that other handles
+    /// cannot read or write the file.
+    pub const fn locks(self) -> bool {
+        matches!(self, Self::LockShared | Self::LockExclusive)
+    }
+
+    /// Returns whether the two modes take locks that exclude each other.
+    pub const fn conflicts_with(self, other: Self) -> bool {
+        self.locks() && other.locks() && (self.writes() || other.writes())
+    }
+}
+
+/// The type of an entry of a folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EntryKind {
+    /// A regular file.
+    File,
+    /// A folder.
+    Folder,
+    /// A symbolic link, a socket or a device.
+    Other,
+}
+
+/// A directory tree of files, with the guarantees that Linux, macOS and Windows have in common.
+///
+/// Names should be [portable](crate::is_portable_name), and may be case-insensitive. A call may fail without effect
+/// while another program has the file open; implementations [retry](retry_while_busy) it briefly.
 ///
 /// The name of a new, renamed or removed file is certain to survive a loss of power only after
 /// [`sync`](Self::sync) of the folder it is in.
@@ -42,15 +89,25 @@ pub trait Folder: Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// Any I/O error; `NotFound` when the file is missing and not to be created.
+    /// Any I/O error; `NotFound` when the file is missing and not to be created, and `WouldBlock` when another handle
+    /// has a conflicting lock.
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>>;
 
-    /// Returns whether a file or folder has this name.
+    /// Returns the type of an entry, if it exists. It does not follow a symbolic link at the end of `path`.
     ///
     /// # Errors
     ///
     /// Any I/O error.
-    fn exists(&self, path: &str) -> io::Result<bool>;
+    fn kind(&self, path: &str) -> io::Result<Option<EntryKind>>;
+
+    /// Returns whether this name leads to a file or folder.
+    ///
+    /// # Errors
+    ///
+    /// Any I/O error.
+    fn exists(&self, path: &str) -> io::Result<bool> {
+        Ok(self.kind(path)?.is_some())
+    }
 
     /// Returns the names of the files and folders in a folder, in no particular order. The empty
     /// path stands for this folder itself; a missing folder has no entries.
@@ -60,14 +117,15 @@ pub trait Folder: Debug + Send + Sync + 'static {
     /// Any I/O error.
     fn list(&self, path: &str) -> io::Result<Vec<String>>;
 
-    /// Creates a folder, and its parents, unless it exists. The name is durable on return.
+    /// Creates a private folder, and its parents, unless it exists. The name is durable on return.
     ///
     /// # Errors
     ///
     /// Any I/O error.
     fn create_folder(&self, path: &str) -> io::Result<()>;
 
-    /// Removes a file. Open handles stay usable.
+    /// Removes a file. Open handles stay usable. Until the last one is closed, the name may remain (a delayed delete):
+    /// it can then be neither opened nor reused, and a loss of power restores the file.
     ///
     /// # Errors
     ///
@@ -81,12 +139,21 @@ pub trait Folder: Debug + Send + Sync + 'static {
     /// Any I/O error.
     fn remove_folder(&self, path: &str) -> io::Result<()>;
 
-    /// Renames a file, atomically replacing the target. Open handles keep referring to the same files.
+    /// Renames a file, which may be open, and atomically replaces the target, which must not be open.
     ///
     /// # Errors
     ///
     /// Any I/O error.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
+
+    /// Gives a file a second name.
+    ///
+    /// # Errors
+    ///
+    /// Any I/O error. Some file systems have no hard links.
+    fn hard_link(&self, _from: &str, _to: &str) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
 
     /// Makes the names within a folder durable.
     ///
@@ -94,6 +161,25 @@ pub trait Folder: Debug + Send + Sync + 'static {
     ///
     /// Any I/O error.
     fn sync(&self, path: &str) -> io::Result<()>;
+
+    /// Makes all files and names below a folder durable. It syncs each file, unless there is a
+    /// [bulk sync](Self::has_bulk_sync).
+    ///
+    /// # Errors
+    ///
+    /// Any I/O error.
+    fn sync_tree(&self, path: &str) -> io::Result<()> {
+        walk(self, path, &mut |path, kind| match kind {
+            EntryKind::File => self.open(path, OpenMode::Write)?.sync(),
+            EntryKind::Folder => self.sync(path),
+            EntryKind::Other => Ok(()),
+        })
+    }
+
+    /// Returns whether [`sync_tree`](Self::sync_tree) is one system call for any number of files.
+    fn has_bulk_sync(&self) -> bool {
+        false
+    }
 
     /// Returns whether synced data outlives the process. If not, the store uses no WAL.
     fn is_durable(&self) -> bool {
@@ -173,74 +259,12 @@ pub trait Backing: Debug + Send + Sync + 'static {
     }
 }
 
-impl dyn Folder {
-    /// Returns the contents of a small file, or `None` if there is none. Of a longer one, it returns the first MiB.
-    ///
-    /// # Errors
-    ///
-    /// Any I/O error.
-    pub fn read_file(&self, path: &str) -> io::Result<Option<Vec<u8>>> {
-        self.read_start(path, 1 << 20)
-    }
-
-    /// Reads up to `limit` bytes from the start of a file, if it exists.
-    pub(crate) fn read_start(&self, path: &str, limit: u64) -> io::Result<Option<Vec<u8>>> {
-        let file = match self.open(path, OpenMode::Read) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            file => file?,
-        };
-        let length = usize::try_from(file.length()?.min(limit)).map_err(io::Error::other)?;
-        let mut bytes = vec![0; length];
-        file.read(0, &mut bytes)?;
-        Ok(Some(bytes))
-    }
-
-    /// Replaces a file atomically and durably, through one whose name ends in `.new`.
-    ///
-    /// # Errors
-    ///
-    /// Any I/O error.
-    pub fn replace_file(&self, path: &str, bytes: &[u8]) -> io::Result<()> {
-        let new = format!("{path}.new");
-        let file = self.open(&new, OpenMode::Create)?;
-        file.write(0, bytes)?;
-        file.sync()?;
-        self.rename(&new, path)?;
-        self.sync(parent(path))
-    }
-
-    /// Adds the action and the full path to an I/O error.
-    pub(crate) fn error(&self, action: &'static str, path: &str, source: io::Error) -> Error {
-        Error::Io {
-            action,
-            path: self.locate(path),
-            source,
-        }
-    }
-
-    /// Like [`Folder::list`], with the store's error type.
-    pub(crate) fn names(&self, path: &str) -> Result<Vec<String>> {
-        self.list(path)
-            .map_err(|source| self.error("list", path, source))
-    }
-
-    /// Like [`Folder::exists`], with the store's error type.
-    pub(crate) fn has(&self, path: &str) -> Result<bool> {
-        self.exists(path)
-            .map_err(|source| self.error("look for", path, source))
-    }
-
-    /// Like [`Folder::sync`], with the store's error type.
-    pub(crate) fn sync_folder(&self, path: &str) -> Result<()> {
-        self.sync(path)
-            .map_err(|source| self.error(SYNC, path, source))
-    }
-
-    pub(crate) fn remove_if_exists(&self, path: &str) -> Result<()> {
-        match self.remove(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.map_err(|source| self.error("remove", path, source)),
-        }
+/// Returns the path of an entry of a folder.
+fn join(folder: &str, name: &str) -> String {
+    if folder.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{folder}/{name}")
     }
 }
 

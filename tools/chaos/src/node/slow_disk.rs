@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use bonsaidb_store::{Backing, DiskFolder, Folder, OpenMode};
+use bonsaidb_store::{Backing, DiskFolder, EntryKind, Folder, OpenMode};
 
 #[derive(Debug)]
 pub struct SlowFolder {
@@ -44,8 +44,8 @@ impl Folder for SlowFolder {
         }))
     }
 
-    fn exists(&self, path: &str) -> io::Result<bool> {
-        self.disk.exists(path)
+    fn kind(&self, path: &str) -> io::Result<Option<EntryKind>> {
+        self.disk.kind(path)
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {

@@ -1,5 +1,7 @@
 //! A file of the simulated disk: its durable content and its unsynced writes.
 
+use bonsaidb_store::OpenMode;
+
 use super::Random;
 
 /// The unit of atomic writes.
@@ -10,8 +12,8 @@ pub(super) struct File {
     pub current: Content,
     pub durable: Content,
     pub pending: Vec<Change>,
-    /// The number of open handles.
-    pub handles: usize,
+    /// The modes of the open handles.
+    pub handles: Vec<OpenMode>,
 }
 
 /// The bytes of a file. Those after `written` are implicit zeros.
@@ -105,7 +107,7 @@ impl File {
             durable: content.clone(),
             current: content,
             pending: Vec::new(),
-            handles: 0,
+            handles: Vec::new(),
         }
     }
 

@@ -13,7 +13,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use bonsaidb_store::{Backing, Folder, OpenMode};
+use bonsaidb_store::{Backing, EntryKind, Folder, OpenMode};
 
 use self::device::{Disk, Target, error};
 pub use self::file::SECTOR_BYTES;
@@ -126,7 +126,7 @@ impl FaultyFolder {
         let disk = self.disk();
         let named = disk.names.iter().filter(|(name, _)| name.ends_with(end));
         named
-            .filter(|(_, file)| disk.files[**file].handles > 0)
+            .filter(|(_, file)| !disk.files[**file].handles.is_empty())
             .count()
     }
 
@@ -216,7 +216,8 @@ impl Folder for FaultyFolder {
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>> {
         let mut disk = self.disk();
         disk.plain_call("open", Target::Path(path))?;
-        let file = if mode == OpenMode::Create {
+        let is_new_lock = mode == OpenMode::LockExclusive && !disk.names.contains_key(path);
+        let file = if mode.replaces() || is_new_lock {
             let file = disk.files.len();
             disk.files.push(File::holding(Vec::new()));
             disk.change_names(parent(path), vec![(path.to_owned(), Some(file))]);
@@ -224,18 +225,25 @@ impl Folder for FaultyFolder {
         } else {
             disk.find(path)?
         };
-        disk.files[file].handles += 1;
+        let handles = &mut disk.files[file].handles;
+        if handles.iter().any(|held| held.conflicts_with(mode)) {
+            return Err(error(io::ErrorKind::WouldBlock, "the file is locked"));
+        }
+        handles.push(mode);
         Ok(Arc::new(FaultyFile {
             folder: self.clone(),
             file,
-            is_writable: mode != OpenMode::Read,
+            mode,
         }))
     }
 
-    fn exists(&self, path: &str) -> io::Result<bool> {
+    fn kind(&self, path: &str) -> io::Result<Option<EntryKind>> {
         let mut disk = self.disk();
         disk.plain_call("look for", Target::Path(path))?;
-        Ok(disk.names.contains_key(path) || disk.folders.contains(path))
+        if disk.names.contains_key(path) {
+            return Ok(Some(EntryKind::File));
+        }
+        Ok((path.is_empty() || disk.folders.contains(path)).then_some(EntryKind::Folder))
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {
@@ -251,7 +259,9 @@ impl Folder for FaultyFolder {
     fn create_folder(&self, path: &str) -> io::Result<()> {
         let mut disk = self.disk();
         disk.plain_call("create folder", Target::Path(path))?;
-        disk.folders.insert(path.to_owned());
+        let parents = path.match_indices('/').map(|(end, _)| &path[..end]);
+        disk.folders
+            .extend(parents.chain([path]).map(str::to_owned));
         Ok(())
     }
 
@@ -301,18 +311,20 @@ impl Folder for FaultyFolder {
 struct FaultyFile {
     folder: FaultyFolder,
     file: usize,
-    is_writable: bool,
+    mode: OpenMode,
 }
 
 impl Drop for FaultyFile {
     fn drop(&mut self) {
-        self.folder.disk().files[self.file].handles -= 1;
+        let handles = &mut self.folder.disk().files[self.file].handles;
+        let at = handles.iter().position(|mode| *mode == self.mode);
+        handles.swap_remove(at.expect("an open handle"));
     }
 }
 
 impl FaultyFile {
     fn writable(&self) -> io::Result<()> {
-        if self.is_writable {
+        if self.mode.writes() {
             return Ok(());
         }
         Err(error(

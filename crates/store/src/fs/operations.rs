@@ -1,0 +1,137 @@
+//! Operations on whole files and trees, for any [`Folder`].
+
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use super::{EntryKind, FileCursor, Folder, OpenMode, join, parent, retry_while_busy};
+use crate::error::{Error, Result, SYNC};
+
+impl dyn Folder {
+    /// Returns the contents of a small file, or `None` if there is none. Of a longer one, it returns the first MiB.
+    ///
+    /// # Errors
+    ///
+    /// Any I/O error.
+    pub fn read_file(&self, path: &str) -> io::Result<Option<Vec<u8>>> {
+        self.read_start(path, 1 << 20)
+    }
+
+    /// Reads up to `limit` bytes from the start of a file, if it exists.
+    ///
+    /// # Errors
+    ///
+    /// Any I/O error.
+    pub fn read_start(&self, path: &str, limit: u64) -> io::Result<Option<Vec<u8>>> {
+        let file = match self.open(path, OpenMode::Read) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            file => file?,
+        };
+        let length = usize::try_from(file.length()?.min(limit)).map_err(io::Error::other)?;
+        let mut bytes = Vec::new();
+        bytes.try_reserve_exact(length)?;
+        bytes.resize(length, 0);
+        file.read(0, &mut bytes)?;
+        Ok(Some(bytes))
+    }
+
+    /// Replaces a file atomically and durably by a private one, whose temporary name ends in `.new`.
+    ///
+    /// # Errors
+    ///
+    /// Any I/O error.
+    pub fn replace_file(&self, path: &str, bytes: &[u8]) -> io::Result<()> {
+        self.replace_with(path, |file| file.write_all(bytes))
+    }
+
+    /// Like `replace_file`, with contents that `write` produces.
+    ///
+    /// # Errors
+    ///
+    /// Those of `write`, and any I/O error.
+    pub fn replace_with<E: From<io::Error>>(
+        &self,
+        path: &str,
+        write: impl FnOnce(&mut FileCursor) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let new = format!("{path}.new");
+        let file = self.open(&new, OpenMode::CreatePrivate)?;
+        write(&mut FileCursor::new(Arc::clone(&file)))?;
+        file.sync()?;
+        drop(file);
+        self.rename(&new, path)?;
+        Ok(self.sync(parent(path))?)
+    }
+
+    /// Removes a file, or a folder with its contents, if it exists. It follows no symbolic link, and does not sync.
+    ///
+    /// # Errors
+    ///
+    /// Any I/O error. Some entries may have been removed then.
+    #[inline] // The default build does not use it.
+    pub fn remove_tree(&self, path: &str) -> io::Result<()> {
+        walk(self, path, &mut |path, kind| match kind {
+            EntryKind::Folder => retry_while_busy(|| match self.remove_folder(path) {
+                // The deletes of its files may be delayed.
+                Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => {
+                    Err(io::Error::new(io::ErrorKind::ResourceBusy, error))
+                }
+                removed => removed,
+            }),
+            _ => match self.remove(path) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+                removed => removed,
+            },
+        })
+    }
+
+    /// Adds the action and the full path to an I/O error.
+    pub(crate) fn error(&self, action: &'static str, path: &str, source: io::Error) -> Error {
+        Error::Io {
+            action,
+            path: self.locate(path),
+            source,
+        }
+    }
+
+    /// Like [`Folder::list`], with the store's error type.
+    pub(crate) fn names(&self, path: &str) -> Result<Vec<String>> {
+        self.list(path)
+            .map_err(|source| self.error("list", path, source))
+    }
+
+    /// Like [`Folder::exists`], with the store's error type.
+    pub(crate) fn has(&self, path: &str) -> Result<bool> {
+        self.exists(path)
+            .map_err(|source| self.error("look for", path, source))
+    }
+
+    /// Like [`Folder::sync`], with the store's error type.
+    pub(crate) fn sync_folder(&self, path: &str) -> Result<()> {
+        self.sync(path)
+            .map_err(|source| self.error(SYNC, path, source))
+    }
+
+    pub(crate) fn remove_if_exists(&self, path: &str) -> Result<()> {
+        match self.remove(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed.map_err(|source| self.error("remove", path, source)),
+        }
+    }
+}
+
+/// Visits `path` and all entries below it, each folder after its contents. It follows no symbolic link.
+pub(super) fn walk<F: Folder + ?Sized>(
+    folder: &F,
+    path: &str,
+    visit: &mut dyn FnMut(&str, EntryKind) -> io::Result<()>,
+) -> io::Result<()> {
+    let Some(kind) = folder.kind(path)? else {
+        return Ok(());
+    };
+    if kind == EntryKind::Folder {
+        for name in folder.list(path)? {
+            walk(folder, &join(path, &name), visit)?;
+        }
+    }
+    visit(path, kind)
+}

@@ -1,0 +1,26 @@
+//! The differences between operating systems. `unix` and `windows` define the same functions.
+
+mod names;
+#[cfg(unix)]
+mod unix;
+#[cfg(windows)]
+mod windows;
+
+use std::path::{self, Path, PathBuf};
+
+pub use self::names::is_portable_name;
+#[cfg(unix)]
+pub(crate) use self::unix::*;
+#[cfg(windows)]
+pub(crate) use self::windows::*;
+
+/// Returns the absolute path, with symbolic links resolved in the part that exists.
+pub fn resolve(path: &Path) -> PathBuf {
+    let path = path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let found = path.ancestors().find_map(|folder| {
+        let rest = path.strip_prefix(folder).ok()?;
+        Some(folder.canonicalize().ok()?.join(rest))
+    });
+    // Drop a trailing slash.
+    found.unwrap_or(path).components().collect()
+}
