@@ -1,10 +1,15 @@
-//! The conformance suite on blocking embedded connections: in memory, on disk, and on cluster nodes.
+//! The conformance suite on blocking embedded connections: in memory, on disk, on the strict file system, and on cluster nodes.
+
+use std::sync::Arc;
 
 use bonsaidb::core::permissions::Permissions;
 use bonsaidb::core::schema::Schema;
 use bonsaidb::local::argon2::ParamsBuilder;
 use bonsaidb::local::config::{ArgonParams, Builder, StorageConfiguration};
 use bonsaidb::local::{Database, Storage};
+use bonsaidb_testkit::disk::FaultyFolder;
+use bonsaidb_testkit::seeds::seeds;
+use bonsaidb_testkit::strict::StrictFolder;
 use bonsaidb_testkit::suite::{Fixture, Registry, Schemas};
 use tempfile::TempDir;
 
@@ -16,6 +21,7 @@ struct Local {
     cluster: Option<Cluster>,
     folder: TempDir,
     is_in_memory: bool,
+    strict: Option<StrictFolder>,
 }
 
 impl Local {
@@ -24,6 +30,7 @@ impl Local {
             cluster: None,
             folder: tempfile::tempdir().unwrap(),
             is_in_memory: true,
+            strict: None,
         }
     }
 
@@ -36,6 +43,9 @@ impl Local {
         if self.is_in_memory {
             configuration = configuration.memory_only();
         }
+        if let Some(strict) = &self.strict {
+            configuration = configuration.on_folder(Arc::new(strict.clone()));
+        }
         let Configuration(configuration) = schemas.register(Configuration(configuration));
         Storage::open(configuration).unwrap()
     }
@@ -44,6 +54,14 @@ impl Local {
         Self {
             is_in_memory: false,
             ..Self::in_memory()
+        }
+    }
+
+    fn strict() -> Self {
+        let disk = FaultyFolder::new(seeds(1).start);
+        Self {
+            strict: Some(StrictFolder::on_disk(&disk)),
+            ..Self::on_disk()
         }
     }
 
@@ -91,6 +109,11 @@ mod disk {
     fn every_type_of_key_is_sorted() {
         bonsaidb_testkit::suite::key_order::every_type_is_sorted(&super::Local::on_disk());
     }
+}
+
+mod strict {
+    bonsaidb_testkit::conformance!(blocking, crate::local_blocking::Local::strict());
+    bonsaidb_testkit::durability!(blocking, crate::local_blocking::Local::strict());
 }
 
 mod leader {

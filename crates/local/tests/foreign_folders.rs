@@ -1,9 +1,8 @@
 //! Tests that unrelated folders and files in a storage's path are neither opened as databases nor deleted.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::StorageConnection;
@@ -11,7 +10,7 @@ use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::Storage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_store::{Folder, MemoryFolder};
-use bonsaidb_testkit::hooked::{FolderHooks, HookedFolder};
+use bonsaidb_testkit::strict::StrictFolder;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -23,39 +22,15 @@ fn configuration(path: &Path) -> StorageConfiguration {
     configuration.with_schema::<Note>().unwrap()
 }
 
-/// A case-insensitive, case-preserving file system, as on macOS and Windows.
-#[derive(Debug, Default)]
-struct IgnoresCase {
-    spellings: Mutex<BTreeMap<String, String>>,
-}
-
-impl FolderHooks for IgnoresCase {
-    /// Returns the path in its original case.
-    fn resolve(&self, path: &str) -> String {
-        let mut spellings = self.spellings.lock().unwrap();
-        let mut found = String::new();
-        for part in path.split('/') {
-            let given = format!("{found}{part}");
-            let first = spellings.entry(given.to_lowercase()).or_insert(given);
-            found = format!("{first}/");
-        }
-        found.pop();
-        found
-    }
-}
-
 /// Regression: creating `_Admin` found the file of `_admin`, and removed it as a leftover.
 #[test]
 fn names_that_differ_only_in_case_conflict() {
     let path = tempfile::tempdir().unwrap();
-    let open = |folder: &Arc<HookedFolder<MemoryFolder, IgnoresCase>>| {
+    let open = |folder: &Arc<StrictFolder>| {
         let folder = Arc::clone(folder) as Arc<dyn Folder>;
         Storage::open(configuration(path.path()).on_folder(folder)).unwrap()
     };
-    let folder = Arc::new(HookedFolder {
-        inner: MemoryFolder::default(),
-        hooks: IgnoresCase::default(),
-    });
+    let folder = Arc::new(StrictFolder::new(MemoryFolder::new()));
     let storage = open(&folder);
     let notes = storage.create_database::<Note>("Notes", false).unwrap();
     Note.push_into(&notes).unwrap();

@@ -2,7 +2,7 @@
 //!
 //! Each seed runs transactions and queries until the power fails at some sync, restarts the disk
 //! with a random part of what was pending, opens the database (losing power once more in half of
-//! the seeds) and compares.
+//! the seeds) and compares. The disk has the rules of the strict file system.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,6 +20,7 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 use bonsaidb_testkit::seeds::{effort, fault_points, with_seeds};
+use bonsaidb_testkit::strict::StrictFolder;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
@@ -71,10 +72,14 @@ impl CollectionMapReduce for ByName {
 
 type Model = BTreeMap<u64, (Revision, Item)>;
 
+fn strict(disk: &FaultyFolder) -> Arc<StrictFolder> {
+    Arc::new(StrictFolder::on_disk(disk))
+}
+
 fn open(disk: &FaultyFolder, path: &Path) -> Result<Database, bonsaidb_local::Error> {
     let configuration = StorageConfiguration::new(path)
         .with_schema::<Item>()?
-        .on_folder(Arc::new(disk.clone()));
+        .on_folder(strict(disk));
     Ok(Storage::open(configuration)?.create_database::<Item>("items", true)?)
 }
 
@@ -373,7 +378,7 @@ fn database_creation_and_deletion_are_atomic() {
         let configuration = StorageConfiguration::new(folder.path())
             .with_schema::<Item>()
             .unwrap()
-            .on_folder(Arc::new(disk.clone()));
+            .on_folder(strict(&disk));
         let storage = Storage::open(configuration)
             .unwrap_or_else(|error| panic!("call {call}, {reached:?}: {error}"));
         let is_listed = storage.list_databases().unwrap().len() == 2;

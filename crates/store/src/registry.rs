@@ -37,6 +37,7 @@ pub(crate) struct Registry {
     is_closed: AtomicBool,
     pub(crate) process: Process,
     pub(crate) journals: JournalFiles,
+    swap_lock: Arc<Mutex<()>>,
     /// The folder lock. Its mutex is held during closing.
     lock: Mutex<Option<Lock>>,
 }
@@ -60,6 +61,7 @@ impl Registry {
             folder
                 .create_folder("")
                 .map_err(|source| folder.error("create", "", source))?;
+            folder.empty_idle_trash(WAL_FOLDER)?;
         }
         let wal = if folder.is_durable() {
             let wal = Wal::open(&folder, options.log_segment_bytes, options.group_bytes_max)?;
@@ -81,6 +83,7 @@ impl Registry {
             databases: Mutex::new(BTreeMap::new()),
             open,
             commits: Arc::default(),
+            swap_lock: Arc::default(),
             wal_writer: Arc::default(),
             is_closed: AtomicBool::new(false),
             lock,
@@ -129,7 +132,9 @@ impl Registry {
 
     pub(crate) fn files(&self, name: &str) -> DatabaseFiles {
         let (folder, memory) = (Arc::clone(&self.folder), Arc::clone(&self.open.memory));
-        DatabaseFiles::new(folder, name, memory, self.options.master_keys.clone())
+        let mut files = DatabaseFiles::new(folder, name, memory, self.options.master_keys.clone());
+        files.swap_lock = Arc::clone(&self.swap_lock);
+        files
     }
 
     pub(crate) fn slot(&self, name: &str) -> Result<Arc<Slot>> {

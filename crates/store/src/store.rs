@@ -220,7 +220,7 @@ impl Store {
     pub fn database_exists(&self, name: &str) -> Result<bool> {
         self.registry.check_open()?;
         check_name(name)?;
-        self.registry.folder.has(&format!("{name}/{DATA_FILE}"))
+        self.registry.files(name).has_data_file()
     }
 
     /// Returns whether a database has a file that is not encrypted. Reads its first bytes, without opening the database.
@@ -230,8 +230,7 @@ impl Store {
     /// Those of [`database_exists`](Self::database_exists).
     #[cfg(feature = "encryption")]
     pub fn is_plain_database(&self, name: &str) -> Result<bool> {
-        Ok(self.database_exists(name)?
-            && !crate::encryption::has_encrypted_file(&*self.registry.folder, name)?)
+        Ok(self.database_exists(name)? && self.registry.files(name).has_plain_file()?)
     }
 
     /// Returns the names of all databases, sorted. Scans every folder.
@@ -337,6 +336,7 @@ impl Store {
     }
 
     /// Resolves deletions that a crash interrupted: restores each database that `is_listed`, and removes the others.
+    /// It also removes replaced files, such as the plaintext of a database that was just encrypted.
     ///
     /// # Errors
     ///
@@ -349,6 +349,8 @@ impl Store {
         let mut was_any = false;
         for name in self.registry.folder_names()? {
             let files = self.registry.files(&name);
+            // The name may be that of a file, or of a foreign folder. Opening a database tries again.
+            let _ = self.registry.folder.empty_trash(&name);
             if !files.is_being_deleted()? {
                 continue;
             }

@@ -58,7 +58,7 @@ fn a_renamed_or_copied_folder_is_detected() {
         let error = store.database("copy").unwrap_err();
         let text = error.to_string();
         assert!(matches!(error, Error::OtherDatabase { database, .. } if database == "test"));
-        assert!(text.contains("copy/data.redb"), "{text}");
+        assert!(text.replace('\\', "/").contains("copy/data.redb"), "{text}");
         let database = store.database("test").unwrap();
         assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
         store.close().unwrap();
@@ -66,6 +66,7 @@ fn a_renamed_or_copied_folder_is_detected() {
 }
 
 /// Regression: checkpoints continued into the unlinked file, and the WAL purged their records.
+/// Windows may keep the name of an open file.
 #[cfg(unix)]
 #[test]
 fn removing_an_open_file_is_reported_and_its_wal_is_kept() {

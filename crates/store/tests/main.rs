@@ -20,6 +20,7 @@ mod power_loss;
 mod read_only;
 mod redb_files;
 mod replicas;
+mod sharing_violations;
 mod simulated_disk;
 mod statistics;
 mod strict_folder;

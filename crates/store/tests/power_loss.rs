@@ -2,7 +2,8 @@
 //!
 //! Strategy: a random workload runs on a disk that loses power at a chosen sync or call. A model records the contents
 //! after each transaction, and which ones were acknowledged. The disk restarts with an arbitrary subset of its unsynced
-//! writes. Some recoveries lose power again.
+//! writes. Some recoveries lose power again. All recoveries and two thirds of the workloads run on the strict file
+//! system, with its virus scanner.
 //!
 //! Invariants after each restart:
 //! 1. Every acknowledged transaction is present.
@@ -14,9 +15,10 @@
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use bonsaidb_store::{Database, Error, Import, LogIndex, Read, TableId};
+use bonsaidb_store::{Database, Error, Folder, Import, LogIndex, Read, TableId};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 use bonsaidb_testkit::seeds::fault_points;
+use bonsaidb_testkit::strict::StrictFolder;
 
 use crate::support::{ALL, Content, content, entries, get, open_in, open_with, tiny, with_seeds};
 
@@ -55,7 +57,7 @@ impl Workload {
     }
 
     /// Works until done, or until the power fails.
-    fn run(&mut self, folder: &Arc<FaultyFolder>, transactions: usize) -> Result<(), Error> {
+    fn run(&mut self, folder: &Arc<impl Folder>, transactions: usize) -> Result<(), Error> {
         let (mut store, mut database) = open_with(folder, tiny(&mut self.limits))?;
         let mut other = store.database("other")?;
         let table = database.table("things")?;
@@ -171,8 +173,8 @@ impl Workload {
 
     /// Recovers the database, and compares it with the model.
     fn check(&self, folder: &Arc<FaultyFolder>) {
-        let (store, database) =
-            open_with(folder, tiny(&mut self.limits.clone())).expect("opening needs no help");
+        let (store, database) = open_with(&strict(folder), tiny(&mut self.limits.clone()))
+            .expect("opening needs no help");
         let verification = database.verify().unwrap();
         assert!(verification.is_sound(), "3: {:?}", verification.problems);
         let table = database.table("things").unwrap();
@@ -220,7 +222,7 @@ impl Workload {
         };
         let mut found = vec![0; self.imported + 1];
         for (key, _) in content(database, table) {
-            let import = usize::from_be_bytes(key[8..].try_into().unwrap());
+            let import = usize::from_be_bytes(key[size_of::<usize>()..].try_into().unwrap());
             found[import] += 1;
         }
         let last = found.pop().unwrap();
@@ -235,12 +237,20 @@ impl Workload {
     }
 }
 
+fn strict(disk: &FaultyFolder) -> Arc<StrictFolder> {
+    Arc::new(StrictFolder::on_disk(disk))
+}
+
 /// Returns whether the power failed before all was done.
 fn run_and_lose_power(seed: u64, faults: Faults) -> bool {
     let folder = Arc::new(FaultyFolder::new(seed));
     let mut workload = Workload::new(seed);
     folder.set_faults(faults);
-    let result = workload.run(&folder, 25);
+    let result = if seed % 3 == 2 {
+        workload.run(&folder, 25)
+    } else {
+        workload.run(&strict(&folder), 25)
+    };
     assert!(
         result.is_ok() || folder.is_off(),
         "failed by itself: {result:?}"
@@ -254,7 +264,7 @@ fn run_and_lose_power(seed: u64, faults: Faults) -> bool {
             power_off_at_call: Some(1 + random.number() % 80),
             ..Faults::default()
         });
-        drop(open_with(&found, tiny(&mut random)));
+        drop(open_with(&strict(&found), tiny(&mut random)));
         found = Arc::new(found.restart(random.number()));
     }
     workload.check(&found);

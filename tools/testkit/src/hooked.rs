@@ -20,44 +20,38 @@ pub struct HookedFolder<F, H> {
 
 /// The overrides of a [`HookedFolder`]. The defaults change nothing.
 pub trait FolderHooks: Debug + Send + Sync + 'static {
-    /// Returns the path that the inner folder gets, in all calls but `sync` and `locate`.
-    fn resolve(&self, path: &str) -> String {
-        path.to_owned()
-    }
-
     /// Runs before a folder is removed, and may block.
     fn before_remove_folder(&self) {}
 }
 
 impl<F: Folder, H: FolderHooks> Folder for HookedFolder<F, H> {
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>> {
-        self.inner.open(&self.hooks.resolve(path), mode)
+        self.inner.open(path, mode)
     }
 
     fn kind(&self, path: &str) -> io::Result<Option<EntryKind>> {
-        self.inner.kind(&self.hooks.resolve(path))
+        self.inner.kind(path)
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {
-        self.inner.list(&self.hooks.resolve(path))
+        self.inner.list(path)
     }
 
     fn create_folder(&self, path: &str) -> io::Result<()> {
-        self.inner.create_folder(&self.hooks.resolve(path))
+        self.inner.create_folder(path)
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        self.inner.remove(&self.hooks.resolve(path))
+        self.inner.remove(path)
     }
 
     fn remove_folder(&self, path: &str) -> io::Result<()> {
         self.hooks.before_remove_folder();
-        self.inner.remove_folder(&self.hooks.resolve(path))
+        self.inner.remove_folder(path)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let (from, to) = (self.hooks.resolve(from), self.hooks.resolve(to));
-        self.inner.rename(&from, &to)
+        self.inner.rename(from, to)
     }
 
     fn sync(&self, path: &str) -> io::Result<()> {

@@ -94,15 +94,17 @@ fn a_spill_file_has_no_name_and_is_encrypted_with_its_database() {
         let folder = tempfile::tempdir().unwrap();
         let mut configuration = StorageConfiguration::new(folder.path());
         configuration.default_encryption_key.clone_from(&key);
-        let (db, unlinked) = (
-            open(configuration, 900),
-            folder.path().join("default/data.redb.spill (deleted)"),
-        );
+        let (db, parent) = (open(configuration, 900), folder.path().join("default"));
         let spill_file = || {
             let mut descriptors = std::fs::read_dir("/proc/self/fd")
                 .unwrap()
                 .map(|entry| entry.unwrap().path());
-            descriptors.find(|path| path.read_link().is_ok_and(|target| target == unlinked))
+            descriptors.find(|path| {
+                path.read_link().is_ok_and(|target| {
+                    target.starts_with(&parent)
+                        && target.to_string_lossy().ends_with(".tmp (deleted)")
+                })
+            })
         };
         let stream = Line::find(&db).order_by(|line| line.text).stream().unwrap();
         let bytes = std::fs::read(spill_file().unwrap()).unwrap();

@@ -10,7 +10,7 @@ use super::header::Header;
 use super::keys::MasterKeys;
 use super::xts::{BLOCK_BYTES, Xts};
 use crate::error::Result;
-use crate::fs::{Backing, DATA_FILE, Folder, OpenMode};
+use crate::fs::{Backing, Folder, OpenMode};
 
 /// The maximum size of one encrypted write.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -150,18 +150,17 @@ pub fn find_encrypted(
     wanted: impl Fn(&str) -> bool,
 ) -> Result<Option<PathBuf>> {
     for name in folder.names("")?.iter().filter(|name| wanted(name)) {
-        if has_encrypted_file(folder, name)? {
-            return Ok(Some(folder.locate(&format!("{name}/{DATA_FILE}"))));
+        let Some(path) = folder.find_data_file(name)? else {
+            continue;
+        };
+        let is_encrypted = folder
+            .open(&path, OpenMode::Read)
+            .and_then(|file| super::is_encrypted(&*file));
+        if is_encrypted.map_err(|source| folder.error("read", &path, source))? {
+            return Ok(Some(folder.locate(&path)));
         }
     }
     Ok(None)
-}
-
-pub(crate) fn has_encrypted_file(folder: &dyn Folder, database: &str) -> Result<bool> {
-    let path = format!("{database}/{DATA_FILE}");
-    let io = |source| folder.error("read", &path, source);
-    Ok(folder.exists(&path).map_err(io)?
-        && super::is_encrypted(&*folder.open(&path, OpenMode::Read).map_err(io)?).map_err(io)?)
 }
 
 #[cfg(test)]

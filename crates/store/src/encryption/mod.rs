@@ -29,8 +29,6 @@ use std::io;
 #[cfg(not(feature = "encryption"))]
 pub(crate) use self::disabled::MasterKeys;
 #[cfg(feature = "encryption")]
-pub(crate) use self::file::has_encrypted_file;
-#[cfg(feature = "encryption")]
 pub use self::{
     file::find_encrypted,
     keys::{DecryptError, MasterKeys},

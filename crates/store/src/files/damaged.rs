@@ -33,6 +33,7 @@ impl DatabaseFiles {
 
     /// Opens a file that may be damaged. Rolls back an interrupted swap first.
     pub(crate) fn open_damaged(&self) -> Result<Arc<dyn Backing>> {
+        self.settle_swap()?;
         if self.is_being_salvaged()?
             && let Some(last) = self.damaged_names()?.1
         {

@@ -9,7 +9,8 @@ use super::{DELETED_FILE, DatabaseFiles};
 use crate::encryption;
 use crate::encryption::MasterKeys;
 use crate::error::{Error, Result};
-use crate::fs::{Backing, DATA_FILE, OpenMode};
+use crate::fs::{Backing, DATA_FILE, NEXT_FILE, OpenMode};
+use crate::sync::lock;
 use crate::wal::Record;
 
 impl DatabaseFiles {
@@ -75,28 +76,35 @@ impl DatabaseFiles {
     /// Rewraps the data keys with the current master key. The caller holds the `file_lock` of an open database, or the
     /// registry slot of a closed one.
     pub(crate) fn renew_keys(&self) -> Result<()> {
-        // A pending deletion may still be rolled back.
-        self.rewrap_keys_of(&[DATA_FILE, DELETED_FILE])
+        let _is_deleted = lock(&self.is_deleted);
+        // A pending swap may still be completed, and a pending deletion rolled back.
+        [DATA_FILE, NEXT_FILE, DELETED_FILE]
+            .into_iter()
+            .try_for_each(|name| self.rewrap_key_of(name))
     }
 
-    pub(crate) fn rewrap_keys_of(&self, names: &[&str]) -> Result<()> {
-        for name in names {
-            // The database's name may belong to an unrelated file.
-            if !self.exists(name)? {
-                continue;
-            }
-            let path = self.path(name);
-            let file = match self.folder.open(&path, OpenMode::Write) {
-                // It was deleted meanwhile.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                opened => self.io("open", &path, opened)?,
-            };
-            if self.io("read", &path, encryption::is_encrypted(&*file))? {
-                let renewed = self.keys()?.rewrap_file_key(&*file);
-                renewed.map_err(|source| self.key_error("write", &path, source))?;
-            }
+    pub(crate) fn rewrap_key_of(&self, name: &str) -> Result<()> {
+        let path = self.path(name);
+        if let Some(file) = self.open_if_exists(name, OpenMode::Write)?
+            && self.io("read", &path, encryption::is_encrypted(&*file))?
+        {
+            let renewed = self.keys()?.rewrap_file_key(&*file);
+            renewed.map_err(|source| self.key_error("write", &path, source))?;
         }
         Ok(())
+    }
+
+    /// Returns whether the database has a file that is not encrypted.
+    #[cfg(feature = "encryption")]
+    pub(crate) fn has_plain_file(&self) -> Result<bool> {
+        let Some(file) = self.open_data_file(OpenMode::Read)? else {
+            return Ok(false);
+        };
+        Ok(!self.io(
+            "read",
+            &self.path(DATA_FILE),
+            encryption::is_encrypted(&*file),
+        )?)
     }
 
     /// Returns false if one of the two copies of the data key is damaged.
@@ -105,7 +113,8 @@ impl DatabaseFiles {
             return Ok(true);
         }
         let path = self.path(DATA_FILE);
-        let file = self.open_file(DATA_FILE, OpenMode::Read)?;
+        let file = self.open_data_file(OpenMode::Read)?;
+        let file = file.ok_or_else(|| Error::DatabaseNotFound(self.database.clone()))?;
         let is_intact = self.keys()?.has_intact_key(&*file);
         is_intact.map_err(|source| self.key_error("read", &path, source))
     }

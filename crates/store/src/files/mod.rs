@@ -5,11 +5,13 @@
 //! 2. Every open B+ tree file is listed here.
 //! 3. Only this crate's temporary names are removed. `data.redb` is renamed before its deletion.
 //! 4. The replacement of an encrypted file is encrypted.
+//! 5. No file is renamed over one that this crate has open.
 
 mod damaged;
 mod encrypted;
 mod snapshot;
 mod spill;
+mod swap;
 
 use std::io;
 use std::path::PathBuf;
@@ -17,6 +19,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 pub use self::spill::SpillFile;
+use self::swap::Replaced;
+pub(crate) use self::swap::SwapError;
 use crate::btree::{BTreeFile, FileInfo, was_closed};
 use crate::encryption::MasterKeys;
 use crate::error::{Error, Result};
@@ -33,7 +37,7 @@ pub(crate) const SNAPSHOT_FILE: &str = "data.redb.copy";
 /// A database that is being deleted.
 const DELETED_FILE: &str = "data.redb.deleted";
 
-/// A [`SpillFile`] that is being created. It is always empty.
+/// An empty [`SpillFile`] that a crash of an earlier version has left.
 const SPILL_FILE: &str = "data.redb.spill";
 /// The buffer size for copying.
 const CHUNK_BYTES: usize = 16 << 10;
@@ -48,8 +52,10 @@ pub(crate) struct DatabaseFiles {
     is_encrypted: AtomicBool,
     /// Every file opened and, perhaps, still in use by a snapshot.
     btrees: Mutex<Vec<Weak<BTreeFile>>>,
-    /// Whether the database is deleted. Held while its file is replaced or deleted.
+    /// Whether the database is deleted, or replaced by a Raft snapshot. Held while its file is replaced or deleted.
     is_deleted: Mutex<bool>,
+    /// Held during step 3 of a [swap], so that a search cannot miss both names. The store shares it.
+    pub(crate) swap_lock: Arc<Mutex<()>>,
 }
 
 impl DatabaseFiles {
@@ -67,6 +73,7 @@ impl DatabaseFiles {
             is_encrypted: AtomicBool::new(false),
             btrees: Mutex::new(Vec::new()),
             is_deleted: Mutex::new(false),
+            swap_lock: Arc::default(),
         }
     }
 
@@ -96,9 +103,8 @@ impl DatabaseFiles {
 
     fn open_existing(&self, mode: OpenMode) -> Result<Option<Arc<dyn Backing>>> {
         let path = self.path(DATA_FILE);
-        let file = match self.folder.open(&path, mode) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            opened => self.io("open", &path, opened)?,
+        let Some(file) = self.open_data_file(mode)? else {
+            return Ok(None);
         };
         let file = self.decrypted(&path, file)?;
         // The B+ tree would treat an empty file as a new database, and hide the loss.
@@ -176,12 +182,10 @@ impl DatabaseFiles {
 
     /// Returns the length of the database file.
     pub(crate) fn bytes(&self) -> Result<u64> {
-        if !self.exists(DATA_FILE)? {
+        let Some(file) = self.open_data_file(OpenMode::Read)? else {
             return Ok(0); // The file is not created yet, or was deleted.
-        }
-        let path = self.path(DATA_FILE);
-        let file = self.io("read", &path, self.folder.open(&path, OpenMode::Read))?;
-        self.io("read", &path, file.length())
+        };
+        self.io("read", &self.path(DATA_FILE), file.length())
     }
 
     /// Fails if another process has unlinked the file. Writes to it would succeed, and be lost on close.
@@ -190,7 +194,7 @@ impl DatabaseFiles {
         let Ok(is_deleted) = self.is_deleted.try_lock() else {
             return Ok(());
         };
-        if *is_deleted || self.exists(DATA_FILE)? || self.is_being_deleted()? {
+        if *is_deleted || self.has_data_file()? || self.is_being_deleted()? {
             return Ok(());
         }
         let source = io::Error::new(io::ErrorKind::NotFound, "it was removed while in use");
@@ -205,12 +209,13 @@ impl DatabaseFiles {
         self.folder.remove_if_exists(&self.path(name))
     }
 
-    /// Removes temporary files that cannot be resumed.
+    /// Settles an interrupted swap, and removes temporary files that cannot be resumed.
     pub(crate) fn remove_temp_files(&self) -> Result<()> {
+        self.settle_swap()?;
         for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE, SPILL_FILE] {
             self.remove_if_exists(leftover)?;
         }
-        Ok(())
+        self.folder.empty_idle_trash(&self.database)
     }
 
     /// Renames the file durably for deletion, then runs `unregister`. [`remove`](Self::remove) unlinks it later. A failure
@@ -221,6 +226,8 @@ impl DatabaseFiles {
         is_undecided: impl FnOnce() -> bool,
     ) -> Result<(), E> {
         let mut is_deleted = lock(&self.is_deleted);
+        // A leftover replacement would take the place of the file.
+        self.settle_swap()?;
         let renamed = self.rename(DATA_FILE, DELETED_FILE);
         if let Err(error) = renamed.map_err(E::from).and_then(|()| unregister()) {
             if !is_undecided() && matches!(self.exists(DATA_FILE), Ok(false)) {
@@ -247,6 +254,9 @@ impl DatabaseFiles {
     pub(crate) fn remove(&self) -> Result<()> {
         self.remove_if_exists(SNAPSHOT_FILE)?;
         let deleted = self.folder.open(&self.path(DELETED_FILE), OpenMode::Write);
+        self.remove_if_exists(DELETED_FILE)?;
+        // Where deletes are delayed, this handle would keep the folder from being empty.
+        let deleted = deleted.ok().filter(|file| file.is_unlinked());
         self.remove_temp_files()?;
         match self.folder.remove_folder(&self.database) {
             Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => return Ok(()),
@@ -254,31 +264,23 @@ impl DatabaseFiles {
         }
         let parent = parent(&self.database);
         self.folder.sync_folder(parent)?;
-        if let Ok(deleted) = deleted {
+        if let Some(deleted) = deleted {
             crate::fs::reclaim(deleted);
         }
         Ok(())
     }
 
-    /// Replaces the database file by the compacted one.
-    pub(crate) fn install_compacted(&self, is_encrypted: bool) -> Result<()> {
+    /// Replaces the database file by the compacted one. [`finish_swap`](Self::finish_swap) must follow.
+    pub(crate) fn install_compacted(&self, is_encrypted: bool) -> Result<Replaced, SwapError> {
         let is_deleted = lock(&self.is_deleted);
-        if *is_deleted {
-            return Err(Error::DatabaseDeleted(self.database.clone()));
-        }
-        self.rename(COMPACT_FILE, DATA_FILE)?;
+        let old = self.swap(COMPACT_FILE, *is_deleted)?;
         self.is_encrypted.store(is_encrypted, Ordering::Release);
-        Ok(())
+        Ok(old)
     }
 
     /// Removes the temporary file `name`. A failure is ignored: the next open removes the file.
     pub(crate) fn discard(&self, name: &str) {
         let _ = self.remove_if_exists(name);
-    }
-
-    /// Opens the raw database file for reading.
-    pub(crate) fn handle(&self) -> Option<Arc<dyn Backing>> {
-        self.folder.open(&self.path(DATA_FILE), OpenMode::Read).ok()
     }
 
     /// Returns the number of open B+ tree files. A snapshot from before a compaction holds the old one.

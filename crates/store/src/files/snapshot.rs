@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use super::{DatabaseFiles, SNAPSHOT_FILE};
+use super::{DatabaseFiles, Replaced, SNAPSHOT_FILE, SwapError};
 use crate::btree::BTreeFile;
 use crate::encryption;
 use crate::error::Result;
-use crate::fs::{DATA_FILE, IncrementalSync, OpenMode, reclaim};
+use crate::fs::{IncrementalSync, OpenMode, reclaim};
+use crate::sync::lock;
 
 impl DatabaseFiles {
     /// Creates an empty snapshot file.
@@ -38,13 +39,22 @@ impl DatabaseFiles {
         self.exists(SNAPSHOT_FILE)
     }
 
-    /// Replaces the database file by the snapshot. Both must be closed.
-    pub(crate) fn install_snapshot(&self) -> Result<()> {
-        let old = self.folder.open(&self.path(DATA_FILE), OpenMode::Write);
-        self.rename(SNAPSHOT_FILE, DATA_FILE)?;
-        if let Ok(old) = old {
-            reclaim(old);
+    /// Replaces the database file by the closed snapshot. Unless that is refused, the caller must close the database.
+    pub(crate) fn install_snapshot(&self) -> Result<Replaced, SwapError> {
+        let mut is_deleted = lock(&self.is_deleted);
+        let swapped = self.swap(SNAPSHOT_FILE, *is_deleted);
+        // A running compaction must not bring the old rows back.
+        *is_deleted |= !matches!(swapped, Err(SwapError::Refused(_)));
+        swapped
+    }
+
+    /// Finishes the swap once the old file is closed. If that fails, the next opening does it.
+    pub(crate) fn finish_install(&self, old: &Replaced) {
+        let file = self.folder.open(&old.0, OpenMode::Write);
+        if self.finish_swap(old).is_ok()
+            && let Ok(file) = file
+        {
+            reclaim(file);
         }
-        Ok(())
     }
 }

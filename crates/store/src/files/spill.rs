@@ -1,6 +1,6 @@
 //! Spill files: anonymous temporary files for the runs of an external sort.
 //!
-//! 1. A file is unlinked before its first write, so a crash leaves no data behind.
+//! 1. A file is removed before its first write. Only a loss of power during a delayed delete leaves it behind, as trash.
 //! 2. The file of an encrypted database is encrypted, with a key of its own.
 //! 3. A read-only store writes nothing to its folder, and uses the temporary folder of the system.
 
@@ -8,10 +8,9 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::{DatabaseFiles, SPILL_FILE};
+use super::DatabaseFiles;
 use crate::error::{Error, Result};
-use crate::fs::{Backing, DiskFolder, Folder, OpenMode};
-use crate::sync::lock;
+use crate::fs::{Backing, DiskFolder, Folder};
 
 /// The size of a block's header: its length and its CRC-32, little-endian.
 const HEADER_BYTES: usize = 8 + 4;
@@ -81,7 +80,6 @@ impl SpillFile {
 
 impl DatabaseFiles {
     pub(crate) fn spill_file(&self, read_only: bool) -> Result<SpillFile> {
-        let name = self.path(SPILL_FILE);
         let (file, path) = if read_only && self.folder.is_durable() {
             let folder = std::env::temp_dir();
             (
@@ -89,10 +87,7 @@ impl DatabaseFiles {
                 folder,
             )
         } else {
-            // The lock reserves the name.
-            let _reserved = lock(&self.is_deleted);
-            let file = self.folder.open(&name, OpenMode::Create);
-            let file = file.and_then(|file| self.folder.remove(&name).map(|()| file));
+            let file = self.folder.anonymous_file(&self.database);
             (file, self.folder.locate(&self.database))
         };
         let file = file.map_err(|source| Error::Io {
@@ -100,7 +95,7 @@ impl DatabaseFiles {
             path: path.clone(),
             source,
         })?;
-        let file = self.init_encryption(&name, file, self.is_encrypted())?;
+        let file = self.init_encryption(&self.database, file, self.is_encrypted())?;
         Ok(SpillFile { file, path, end: 0 })
     }
 }

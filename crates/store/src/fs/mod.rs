@@ -24,7 +24,9 @@ pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;
 use self::operations::walk;
 pub(crate) use self::reclaim::reclaim;
+pub(crate) use self::retry::is_busy;
 pub use self::retry::retry_while_busy;
+pub(crate) use self::trash::trash_path;
 
 /// The access mode of [`Folder::open`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -278,3 +280,6 @@ pub(crate) const WAL_FOLDER: &str = "_log";
 
 /// The file of a database.
 pub(crate) const DATA_FILE: &str = "data.redb";
+
+/// The complete replacement of [`DATA_FILE`]. It is the file of the database while that one is missing.
+pub(crate) const NEXT_FILE: &str = "data.redb.next";

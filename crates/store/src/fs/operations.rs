@@ -3,7 +3,9 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use super::{EntryKind, FileCursor, Folder, OpenMode, join, parent, retry_while_busy};
+use super::{
+    DATA_FILE, EntryKind, FileCursor, Folder, NEXT_FILE, OpenMode, join, parent, retry_while_busy,
+};
 use crate::error::{Error, Result, SYNC};
 
 impl dyn Folder {
@@ -105,17 +107,21 @@ impl dyn Folder {
             .map_err(|source| self.error("look for", path, source))
     }
 
+    /// Returns the path of a database's file, if it has one.
+    pub(crate) fn find_data_file(&self, database: &str) -> Result<Option<String>> {
+        for name in [DATA_FILE, NEXT_FILE] {
+            let path = join(database, name);
+            if self.has(&path)? {
+                return Ok(Some(path));
+            }
+        }
+        Ok(None)
+    }
+
     /// Like [`Folder::sync`], with the store's error type.
     pub(crate) fn sync_folder(&self, path: &str) -> Result<()> {
         self.sync(path)
             .map_err(|source| self.error(SYNC, path, source))
-    }
-
-    pub(crate) fn remove_if_exists(&self, path: &str) -> Result<()> {
-        match self.remove(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.map_err(|source| self.error("remove", path, source)),
-        }
     }
 }
 

@@ -17,7 +17,7 @@ use super::OnProgress;
 use super::import::Import;
 use crate::btree::{BTreeFile, PackedTables};
 use crate::error::{Error, Result};
-use crate::files::COMPACT_FILE;
+use crate::files::{COMPACT_FILE, SwapError};
 use crate::ids::StreamId;
 use crate::instance::Instance;
 use crate::metadata::progress_rows;
@@ -71,12 +71,18 @@ fn copy_and_swap(inner: &Instance, is_encrypted: bool, progress: OnProgress<'_>)
     }
 
     let rows = compaction.target.tree()?;
-    if let Err(error) = inner.files.install_compacted(is_encrypted) {
-        // The rename may or may not have happened. Both files are equal as long as nothing more is written.
-        return Err(inner.pipeline.poison(error));
-    }
+    let old = inner
+        .files
+        .install_compacted(is_encrypted)
+        .map_err(|error| match error {
+            SwapError::Refused(error) => error,
+            // Both files are equal as long as nothing more is written.
+            SwapError::Undecided(error) => inner.pipeline.poison(error),
+        })?;
     inner.checkpointer.publish_tree(rows, &compaction.target);
-    Ok(())
+    // Cached snapshots would delay the delete.
+    inner.file.release_snapshots();
+    inner.files.finish_swap(&old)
 }
 
 struct Compaction {

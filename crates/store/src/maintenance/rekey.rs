@@ -17,6 +17,10 @@ use crate::wal::WalClient;
 /// The WAL comes first, because a retry is triggered only by a plaintext file. Segments that busy or unopenable
 /// databases retain are removed after their next checkpoint.
 pub(crate) fn encrypt(inner: &Instance, store: &Registry, progress: OnProgress<'_>) -> Result<()> {
+    if inner.files.is_encrypted() {
+        // An earlier attempt may have failed to remove the plaintext file.
+        store.folder.empty_trash(&inner.name)?;
+    }
     inner.encrypt_streams()?;
     rotate_wal(store, |inner| {
         if let Ok(_file_lock) = inner.checkpointer.file_lock.try_lock() {

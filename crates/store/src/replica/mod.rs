@@ -23,6 +23,7 @@ pub use self::snapshot_format::BlockHash;
 pub use self::snapshot_receiver::SnapshotReceiver;
 pub use self::snapshot_sender::{RaftSnapshot, RaftSnapshotMeta};
 use crate::error::{Error, Result};
+use crate::fs::OpenMode;
 use crate::ids::LogIndex;
 use crate::instance::Instance;
 use crate::raft_log::{
@@ -97,7 +98,12 @@ impl Replica {
     /// Estimates the size of the database in bytes: its file and its memtables. It does not resume a suspended
     /// database.
     pub fn bytes(&self) -> u64 {
-        let file = self.inner.files.handle();
+        let file = self
+            .inner
+            .files
+            .open_data_file(OpenMode::Read)
+            .ok()
+            .flatten();
         let stored = file.and_then(|file| file.allocated_bytes().ok());
         stored.unwrap_or(0) + self.inner.pipeline.last_published().memtable_bytes() as u64
     }

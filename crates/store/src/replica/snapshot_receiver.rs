@@ -10,7 +10,7 @@ use super::snapshot_format::{BlockHash, Chunk, push_pair};
 use super::{RaftSnapshotMeta, Replica};
 use crate::btree::{BTreeFile, Cursor, PackedTables};
 use crate::error::{Error, Result};
-use crate::files::{DatabaseFiles, SNAPSHOT_FILE};
+use crate::files::{DatabaseFiles, SNAPSHOT_FILE, SwapError};
 use crate::ids::{Progress, StreamId, TableId};
 use crate::metadata::{NAME_KEY, RAFT_LOG_KEY, progress_rows};
 use crate::raft_log::{EntryId, IncomingSnapshot, RaftLog};
@@ -215,12 +215,19 @@ impl Store {
             write_metadata(target, &name, receiver.state, &raft_log.saved())?;
         }
         receiver.files.close(false, true)?;
-        receiver.files.rewrap_keys_of(&[SNAPSHOT_FILE])?;
+        receiver.files.rewrap_key_of(SNAPSHOT_FILE)?;
+        // A suspended database would resume with the new file.
+        let _in_use = inner.file.published()?;
+        let swapped = match inner.files.install_snapshot() {
+            Err(SwapError::Refused(error)) => return Err(error),
+            Err(SwapError::Undecided(error)) => Err(error),
+            Ok(old) => Ok(old),
+        };
         receiver.target = None;
         raft_log.close();
         // The old file is obsolete, so a failure to close it on a full disk is harmless.
         let _ = inner.close(StopReason::Closed);
-        receiver.files.install_snapshot()?;
+        inner.files.finish_install(&swapped?);
         inner.forget_streams();
         *slot = None;
         Ok(())

@@ -59,6 +59,8 @@ pub(crate) struct Wal {
     /// Held by the thread that writes.
     writer: Mutex<Writer>,
     retention: Arc<Mutex<Retention>>,
+    /// The purged segments whose removal has failed. Held during removals.
+    obsolete: Mutex<Vec<u64>>,
     /// Sync latencies.
     pub(crate) syncs: Arc<Histogram>,
     /// Whether the last group failed on a full disk.
@@ -106,6 +108,7 @@ impl Wal {
             folder: Arc::clone(folder),
             group_bytes,
             queue: Mutex::default(),
+            obsolete: Mutex::default(),
             durable: AtomicU64::new(0),
             is_tail_missing: recovered.is_tail_missing,
             recovered: Mutex::new(recovered.streams),
@@ -125,7 +128,7 @@ impl Wal {
     /// Removes the segments before this one, durably, unless some database needs them. Returns whether they were
     /// removed.
     pub(crate) fn remove_before(&self, segment: u64) -> Result<bool> {
-        self.remove_obsolete();
+        self.remove_segments(true)?;
         self.folder.sync_folder(WAL_FOLDER)?;
         Ok(lock(&self.retention).first() >= segment)
     }
@@ -456,14 +459,33 @@ impl Wal {
         self.remove_obsolete();
     }
 
-    /// Removes obsolete segments. A failed removal is retried after the next opening.
+    /// Removes obsolete segments. A failure only costs space for a while.
     fn remove_obsolete(&self) {
-        let mut retention = lock(&self.retention);
-        for id in retention.purge() {
-            if self.folder.remove(&path_of(id)).is_err() {
-                break;
+        let _ = self.remove_segments(false);
+    }
+
+    /// Removes obsolete segments, without blocking writers. Failed removals are retried with the next segment, or if
+    /// `is_thorough`.
+    fn remove_segments(&self, is_thorough: bool) -> Result<()> {
+        let mut obsolete = lock(&self.obsolete);
+        let purged = lock(&self.retention).purge();
+        if purged.is_empty() && !is_thorough {
+            return Ok(());
+        }
+        let may_have_trash = is_thorough || !obsolete.is_empty();
+        obsolete.extend(purged);
+        // Recovery ignores a segment before a gap, so one that is in use need not retain the others.
+        let mut result = Ok(());
+        for id in std::mem::take(&mut *obsolete) {
+            if let Err(error) = self.folder.remove_if_exists(&path_of(id)) {
+                obsolete.push(id);
+                result = Err(error);
             }
         }
+        if may_have_trash {
+            self.folder.empty_trash(WAL_FOLDER)?;
+        }
+        result
     }
 
     /// Stops writing. If all records are checkpointed, only the last header remains, to preserve the segment number.

@@ -267,7 +267,8 @@ impl Replay<'_> {
         let reader = &mut segment.reader;
         let mut offset = self.at.offset;
         while offset < reader.length {
-            let block = BLOCK_BYTES.min(usize::try_from(reader.length - offset).unwrap_or(0));
+            let block =
+                BLOCK_BYTES.min(usize::try_from(reader.length - offset).unwrap_or(BLOCK_BYTES));
             let bytes = reader.bytes(offset, block).map_err(io)?;
             if bytes.is_some_and(|bytes| bytes != &[0; BLOCK_BYTES][..block]) {
                 // A frame may start with zeros in the previous block.

@@ -17,7 +17,8 @@
 //! 4. A segment announces a stream before its first record, unless that record's group began in an earlier segment. The
 //!    first group of a segment also announces all streams that need earlier segments, so that recovery detects their
 //!    loss.
-//! 5. When a group is durable, the header of each segment before the last names the next one.
+//! 5. When a group is durable, the header of each segment before the last names the next one, unless another program
+//!    has kept it from being written.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -31,7 +32,7 @@ use super::record;
 use super::retention::{PreviousMark, Retention};
 use super::segment::{HEADER_BYTES, Header, NEXT, Position, STEP_BYTES, path_of};
 use crate::error::SYNC;
-use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER};
+use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER, is_busy};
 use crate::histogram::Histogram;
 use crate::ids::{StreamId, WalTime};
 use crate::sync::lock;
@@ -190,6 +191,8 @@ impl Writer {
             let file = match self.folder.open(&path, OpenMode::Write) {
                 // It was fully checkpointed and removed.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                // The link only detects a lost segment, which is not worth failing all writes.
+                Err(error) if is_busy(&error) => continue,
                 file => file.map_err(|source| self.failed_at(&path, "open", source))?,
             };
             let written = file.write(NEXT.start as u64, &Header::encode_next(id));
@@ -341,7 +344,7 @@ impl Writer {
         });
         if let Err((action, source)) = initialized {
             // Recovery ignores a file without a header.
-            let _ = self.folder.remove(&path);
+            let _ = self.folder.remove_if_exists(&path);
             return Err(self.failed_at(&path, action, source));
         }
         let synced = file.sync().and_then(|()| self.folder.sync(WAL_FOLDER));
@@ -384,7 +387,7 @@ impl Writer {
                 // Remove the newest first, since each links to its predecessor. Truncating is unsafe: a crash could
                 // reorder it with pending writes.
                 for id in (0..begun.len() as u64).map(|nth| self.last_id - nth) {
-                    if self.folder.remove(&path_of(id)).is_err() {
+                    if self.folder.remove_if_exists(&path_of(id)).is_err() {
                         break;
                     }
                     self.unlinked.retain(|(_, begun)| *begun != id);

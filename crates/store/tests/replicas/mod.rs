@@ -8,8 +8,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use bonsaidb_store::{
-    Content, Database, Direction, Entry, EntryId, Error, Import, LogIndex, Pending, Plan, Proposal,
-    RaftLog, Read, Replica, Scope, Step, Store,
+    Content, Database, Direction, Entry, EntryId, Error, Folder, Import, LogIndex, Pending, Plan,
+    Proposal, RaftLog, Read, Replica, Scope, Step, Store,
 };
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
@@ -82,7 +82,7 @@ fn send_snapshot(from: &Replica, to: &Store) -> Result<(), Error> {
 }
 
 impl RunningNode {
-    fn open(folder: &Arc<FaultyFolder>, random: &mut Random) -> Self {
+    fn open(folder: &Arc<impl Folder>, random: &mut Random) -> Self {
         // The memtables must hold all pending transactions, or back-pressure would block this single thread.
         let room = [20_000, 60_000][random.below(2)];
         let options = tiny(random).memtable_bytes_max(room);
@@ -152,7 +152,7 @@ impl RunningNode {
 }
 
 /// Returns a single-node group with the given number of transactions.
-fn single_node(folder: &Arc<FaultyFolder>, transactions: u64) -> RunningNode {
+fn single_node(folder: &Arc<impl Folder>, transactions: u64) -> RunningNode {
     let up = RunningNode::open(folder, &mut Random::new(1));
     let entries = up.replica.entries();
     let append = |step| {

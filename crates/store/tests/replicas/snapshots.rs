@@ -7,8 +7,9 @@ use bonsaidb_store::{
     Step, Store,
 };
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
+use bonsaidb_testkit::strict::StrictFolder;
 
-use super::{RunningNode, append_empty, local_effects, send_snapshot, single_node};
+use super::{RunningNode, append_empty, local_effects, marks, send_snapshot, single_node};
 use crate::support::{open_with, small};
 
 const FILE: &str = "test/data.redb.copy";
@@ -196,4 +197,46 @@ fn an_old_snapshot_counts_as_a_reader_of_the_replica() {
     assert!(up.replica.has_readers());
     drop(snapshot);
     assert!(!up.replica.has_readers());
+}
+
+#[test]
+fn a_refused_rename_fails_the_install_alone() {
+    let folder = Arc::new(StrictFolder::new(FaultyFolder::new(0)).without_retries());
+    let (source, up) = (source(3), single_node(&folder, 2));
+    for held in [FILE, "test/data.redb"] {
+        let _hold = folder.hold(held);
+        send_snapshot(&source.replica, &up.store).unwrap_err();
+        set(&up, 0..1, Some(2));
+        assert_eq!(marks(&up.database, "marks"), [0, 1]);
+    }
+    let _old = up.database.snapshot().unwrap();
+    send_snapshot(&source.replica, &up.store).unwrap();
+    assert_equal(&source, &RunningNode::of(up.store));
+    assert_eq!(folder.list("test").unwrap(), ["data.redb"]);
+}
+
+#[test]
+fn an_install_is_atomic_at_any_power_loss() {
+    let source = source(3);
+    for call in 1.. {
+        let disk = FaultyFolder::new(call);
+        let up = single_node(
+            &Arc::new(StrictFolder::new(disk.clone()).with_scanner(call)),
+            2,
+        );
+        up.replica.complete_file().unwrap();
+        let (received, _) = transfer(&source.replica, &up.store, usize::MAX).unwrap();
+        disk.set_faults(Faults {
+            power_off_at_call: Some(call),
+            ..Faults::default()
+        });
+        let is_installed = up.store.install(received).is_ok();
+        let found = RunningNode::open(&Arc::new(disk.crash_image(call)), &mut Random::new(1));
+        if is_installed || marks(&found.database, "marks") != [0, 1] {
+            assert_equal(&source, &found);
+        }
+        if !disk.is_off() {
+            return assert!(is_installed);
+        }
+    }
 }

@@ -29,6 +29,7 @@ pub(super) struct Disk {
     pub counts: Counts,
     pub failed_call: Option<FailedCall>,
     pub is_off: bool,
+    pub seed: u64,
     random: Random,
 }
 
@@ -56,6 +57,7 @@ impl Disk {
             counts: Counts::default(),
             failed_call: None,
             is_off: false,
+            seed,
             random: Random::new(seed),
         }
     }

@@ -148,6 +148,10 @@ impl FaultyFolder {
         self.disk().counts
     }
 
+    pub(crate) fn seed(&self) -> u64 {
+        self.disk().seed
+    }
+
     /// Whether the power has failed.
     pub fn is_off(&self) -> bool {
         self.disk().is_off

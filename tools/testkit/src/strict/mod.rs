@@ -22,6 +22,8 @@ use bonsaidb_store::{Backing, EntryKind, Folder, OpenMode, retry_while_busy};
 use self::handles::Handles;
 pub use self::handles::Sharing;
 use self::names::Names;
+use crate::disk::{FaultyFolder, Random};
+use crate::files::entries;
 
 /// A folder that enforces the rules on top of another one. Clones are the same folder.
 ///
@@ -42,8 +44,17 @@ struct State {
 impl StrictFolder {
     /// Wraps a folder. This lists its entries, so set the faults of a simulated disk afterwards.
     pub fn new(inner: impl Folder) -> Self {
+        Self::with_entries(entries(&inner), inner)
+    }
+
+    /// Wraps a simulated disk without a call to it, and starts the scanner with the disk's seed.
+    pub fn on_disk(disk: &FaultyFolder) -> Self {
+        Self::with_entries(entries(&disk.fork()), disk.clone()).with_scanner(disk.seed())
+    }
+
+    fn with_entries(entries: Vec<(String, EntryKind)>, inner: impl Folder) -> Self {
         let mut state = State::default();
-        for (path, _) in crate::files::entries(&inner) {
+        for (path, _) in entries {
             state.names.insert(&path);
         }
         Self {
@@ -56,7 +67,7 @@ impl StrictFolder {
     /// Starts the virus scanner. Retries always outlast its handles.
     #[must_use]
     pub fn with_scanner(self, seed: u64) -> Self {
-        self.state().handles.scanner = Some(crate::disk::Random::new(seed));
+        self.state().handles.scanner = Some(Random::new(seed));
         self
     }
 
