@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::document::{CollectionDocument, Emit, KeyId};
@@ -17,7 +18,10 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::vault::{self, LocalVaultKeyStorage};
 use bonsaidb_local::{Database, Error, Storage};
 use bonsaidb_store::DiskFolder;
+use bonsaidb_testkit::disk::FaultyFolder;
 use bonsaidb_testkit::files::{contents, files_with};
+use bonsaidb_testkit::seeds::with_seeds;
+use bonsaidb_testkit::strict::StrictFolder;
 use serde::{Deserialize, Serialize};
 
 /// The plaintext to search for in files. Every stored item contains it.
@@ -125,6 +129,29 @@ fn existing_data_is_encrypted_on_open() {
     let db = storage.database::<Letter>("letters").unwrap();
     assert_eq!(readable(path), [""; 0]);
     check(&db, 1);
+}
+
+/// Any handle of an old file would delay its delete.
+#[test]
+fn encryption_after_a_crash_leaves_no_plaintext_where_deletes_are_delayed() {
+    with_seeds(2, |seed| {
+        let folder = tempfile::tempdir().unwrap();
+        let on =
+            |disk| configuration(folder.path()).on_folder(Arc::new(StrictFolder::on_disk(disk)));
+        let disk = FaultyFolder::new(seed);
+        let storage = Storage::open(on(&disk)).unwrap();
+        write(
+            &storage.create_database::<Letter>("letters", true).unwrap(),
+            0,
+        );
+        let crashed = disk.fork();
+        let storage = Storage::open(on(&crashed).default_encryption_key(KeyId::Master)).unwrap();
+        assert_eq!(files_with(&crashed.crash_image(seed), MARKER), [""; 0]);
+        let db = storage.database::<Letter>("letters").unwrap();
+        check(&db, 1);
+        db.compact().unwrap();
+        check(&db, 1);
+    });
 }
 
 #[test]

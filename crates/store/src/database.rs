@@ -310,7 +310,8 @@ impl Database {
     ///
     /// # Errors
     ///
-    /// Those of [`transact`](Self::transact), and read errors. The old file then stays in use.
+    /// Those of [`transact`](Self::transact), and read errors. [`Error::Io`] if another program keeps a file from
+    /// being renamed or removed. The database stays usable, unless a sync has failed.
     pub fn compact(&self) -> Result<()> {
         self.compact_with(&mut |_| ControlFlow::Continue(()))
     }

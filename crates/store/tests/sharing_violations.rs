@@ -298,3 +298,31 @@ fn a_salvage_follows_an_interrupted_swap() {
         assert_eq!(get(&database, it.table, b"first").unwrap(), SECRET);
     });
 }
+
+/// Only Windows has real share modes.
+#[cfg(windows)]
+#[test]
+fn a_compaction_outlasts_a_brief_foreign_handle_but_not_a_lasting_one() {
+    use std::os::windows::fs::OpenOptionsExt;
+
+    const SHARE_READ_WRITE: u32 = 3;
+    let root = tempfile::tempdir().unwrap();
+    let folder = Arc::new(bonsaidb_store::DiskFolder::new(root.path()));
+    let (_store, database) = open_with(&folder, small()).unwrap();
+    let _old = database.snapshot().unwrap();
+    let hold = std::fs::File::options()
+        .read(true)
+        .share_mode(SHARE_READ_WRITE)
+        .open(folder.locate(FILE))
+        .unwrap();
+    assert!(matches!(database.compact(), Err(Error::Io { .. })));
+    thread::scope(|scope| {
+        let compaction = scope.spawn(|| database.compact().unwrap());
+        while !compaction.is_finished() && !folder.exists(NEXT).unwrap() {
+            thread::yield_now();
+        }
+        thread::sleep(std::time::Duration::from_millis(50));
+        drop(hold);
+    });
+    database.table("things").unwrap();
+}

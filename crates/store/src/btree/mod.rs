@@ -120,6 +120,14 @@ impl BTreeFile {
         Ok(())
     }
 
+    /// Clears the dirty flag durably. All commits must be in the file.
+    pub(crate) fn mark_clean(&self) -> Result<()> {
+        let mut writer = lock(&self.writer);
+        // After a failure, the next write restores the header.
+        self.is_dirty.store(false, Ordering::Release);
+        writer.mark_dirty(&*self.file.backing()?, false)
+    }
+
     /// Makes the last commit durable, before the WAL or the free list rely on it.
     pub(crate) fn sync_header(&self) -> Result<()> {
         lock(&self.writer).sync_header(&*self.file.backing()?)

@@ -149,6 +149,10 @@ pub(super) fn read_page(
         return Err(ErrorKind::UnexpectedEof.into());
     }
     let length = usize::try_from(length).map_err(io::Error::other)?;
+    if length as u64 > UNCHECKED_BYTES {
+        // A damaged pointer may ask for more than a 32-bit program can allocate.
+        Vec::<u8>::new().try_reserve_exact(length)?;
+    }
     let mut page = buffer.unwrap_or_else(|| std::iter::repeat_n(0, length).collect());
     file.read(offset_of(blocks.start), Arc::make_mut(&mut page))?;
     Ok(page)

@@ -22,7 +22,7 @@ pub fn retry_while_busy<T>(mut operation: impl FnMut() -> io::Result<T>) -> io::
     loop {
         match operation() {
             Err(error) if pauses < PAUSES && is_busy(&error) => {
-                thread::sleep(FIRST_PAUSE * (1 << pauses))
+                thread::sleep(FIRST_PAUSE * (1 << pauses));
             }
             result => return result,
         }

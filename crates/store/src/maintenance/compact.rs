@@ -80,8 +80,7 @@ fn copy_and_swap(inner: &Instance, is_encrypted: bool, progress: OnProgress<'_>)
             SwapError::Undecided(error) => inner.pipeline.poison(error),
         })?;
     inner.checkpointer.publish_tree(rows, &compaction.target);
-    // Cached snapshots would delay the delete.
-    inner.file.release_snapshots();
+
     inner.files.finish_swap(&old)
 }
 

@@ -15,6 +15,7 @@ use crate::error::{Error, Result};
 use crate::ids::{Scope, TableId};
 use crate::instance::Instance;
 use crate::mvcc::Layer;
+use crate::platform;
 use crate::rows::{Direction, DuplicateKey, Row, TABLE_BYTES, check_size};
 use crate::sync::lock;
 
@@ -180,7 +181,7 @@ impl Import {
 #[inline]
 fn reserve_mapped<T>(buffer: &mut Vec<T>) -> &mut Vec<T> {
     const MAPPED_BYTES: usize = 32 << 20;
-    if cfg!(target_env = "gnu")
+    if platform::IS_GLIBC_64
         && (384 << 10..MAPPED_BYTES).contains(&(buffer.capacity() * size_of::<T>()))
     {
         // Without it, the buffer grows as usual.

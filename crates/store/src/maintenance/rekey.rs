@@ -20,6 +20,7 @@ pub(crate) fn encrypt(inner: &Instance, store: &Registry, progress: OnProgress<'
     if inner.files.is_encrypted() {
         // An earlier attempt may have failed to remove the plaintext file.
         store.folder.empty_trash(&inner.name)?;
+        store.folder.sync_folder(&inner.name)?;
     }
     inner.encrypt_streams()?;
     rotate_wal(store, |inner| {

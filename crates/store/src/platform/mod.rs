@@ -14,6 +14,13 @@ pub(crate) use self::unix::*;
 #[cfg(windows)]
 pub(crate) use self::windows::*;
 
+/// Whether the allocator is glibc's, with ample address space, in which untouched pages cost nothing.
+pub(crate) const IS_GLIBC_64: bool = cfg!(all(
+    target_os = "linux",
+    target_env = "gnu",
+    target_pointer_width = "64"
+));
+
 /// Returns the absolute path, with symbolic links resolved in the part that exists.
 pub fn resolve(path: &Path) -> PathBuf {
     let path = path::absolute(path).unwrap_or_else(|_| path.to_owned());

@@ -57,7 +57,10 @@ pub(crate) fn create_private_folder(path: &Path) -> io::Result<()> {
     let restricted = options
         .open(path)
         .and_then(|folder| restrict(folder, "OICI"));
-    restricted.inspect_err(|_| drop(fs::remove_dir(path)))
+    match restricted {
+        Err(error) if is_refused_by_share(&error, path) => Ok(()),
+        restricted => restricted.inspect_err(|_| drop(fs::remove_dir(path))),
+    }
 }
 
 pub(crate) fn create_private_file(path: &Path) -> io::Result<File> {
@@ -68,8 +71,22 @@ pub(crate) fn create_private_file(path: &Path) -> io::Result<File> {
         .create_new(true)
         .access_mode(GENERIC_READ | WRITE_DAC)
         .share_mode(0);
-    restrict(options.open(path)?, "").inspect_err(|_| drop(fs::remove_file(path)))?;
-    File::options().read(true).write(true).open(path)
+    let restricted = options
+        .open(path)
+        .and_then(|file| restrict(file, "").inspect_err(|_| drop(fs::remove_file(path))));
+    match restricted {
+        Ok(()) => File::options().read(true).write(true).open(path),
+        Err(error) if is_refused_by_share(&error, path) => File::create_new(path),
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns whether a network share may have reserved permissions to its administrator. Its own permissions apply then.
+fn is_refused_by_share(error: &io::Error, path: &Path) -> bool {
+    error.raw_os_error() == Some(ERROR_ACCESS_DENIED)
+        && super::resolve(path)
+            .to_string_lossy()
+            .starts_with(r"\\?\UNC\")
 }
 
 /// Replaces the inherited access control list. The new one admits the user, the file's owner (who may differ on a
@@ -208,4 +225,29 @@ pub(crate) fn flush(file: &Path) -> io::Result<()> {
 
 pub(crate) fn finish_flushes(folder: &Path) -> io::Result<()> {
     sync_folder(folder)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn private_entries_admit_no_other_user() {
+        let root = tempfile::tempdir().unwrap();
+        let [folder, file] = ["folder", "file"].map(|name| root.path().join(name));
+        let (object, dacl) = (SeObjectType::SE_FILE_OBJECT, SecurityInformation::Dacl);
+        let public: LocalBox<SecurityDescriptor> = "D:(A;OICI;FA;;;WD)".parse().unwrap();
+        wrappers::SetNamedSecurityInfo(root.path(), object, dacl, None, None, public.dacl(), None)
+            .unwrap();
+        let admits_everyone = |path: &Path| {
+            let found = wrappers::GetNamedSecurityInfo(path, object, dacl).unwrap();
+            let text = wrappers::ConvertSecurityDescriptorToStringSecurityDescriptor(&found, dacl);
+            text.unwrap().to_string_lossy().contains(";WD)")
+        };
+        fs::write(root.path().join("plain"), "").unwrap();
+        assert!(admits_everyone(&root.path().join("plain")));
+        create_private_folder(&folder).unwrap();
+        create_private_file(&file).unwrap();
+        assert!(!admits_everyone(&folder) && !admits_everyone(&file));
+    }
 }

@@ -189,7 +189,7 @@ impl Replica {
         applied
     }
 
-    /// Checkpoints the applied state, so that the file needs no WAL. Rolls back queued writes, so the Raft group must
+    /// Checkpoints the applied state, so that a copy of the file needs no WAL. Rolls back queued writes, so the Raft group must
     /// have stopped permanently.
     ///
     /// # Errors
@@ -203,7 +203,13 @@ impl Replica {
             &Arc::new(Error::Undecided { database }),
         );
         let _file_lock = self.inner.file.lock_file()?;
-        self.inner.checkpointer.flush_locked()
+        self.inner.checkpointer.flush_locked()?;
+        self.inner
+            .pipeline
+            .last_published()
+            .stored
+            .btree
+            .mark_clean()
     }
 
     /// Returns whether `entry` is this node's own queued proposal.

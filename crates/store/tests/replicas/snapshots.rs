@@ -240,3 +240,15 @@ fn an_install_is_atomic_at_any_power_loss() {
         }
     }
 }
+
+/// A quarantine copies the file where there are no hard links.
+#[test]
+fn a_copy_of_a_completed_file_opens_without_the_wal() {
+    let [folder, copy] = [0, 1].map(|seed| Arc::new(FaultyFolder::new(seed)));
+    let up = single_node(&folder, 2);
+    up.replica.complete_file().unwrap();
+    copy.create_folder("test").unwrap();
+    copy.set_content("test/data.redb", folder.content("test/data.redb").unwrap());
+    let (_store, database) = open_with(&copy, small().read_only(true)).unwrap();
+    assert_eq!(marks(&database, "marks"), [0, 1]);
+}
