@@ -102,6 +102,8 @@ macro_rules! behaviour_tests {
 macro_rules! conformance {
     ($how:ident, $fixture:expr) => {
         $crate::documents! { $how, $fixture }
+        $crate::updates! { $how, $fixture }
+        $crate::lists! { $how, $fixture }
         $crate::transactions! { $how, $fixture }
         $crate::transact! { $how, $fixture }
         $crate::versions! { $how, $fixture }
@@ -138,7 +140,8 @@ macro_rules! conformance {
 macro_rules! sample {
     ($how:ident, $fixture:expr) => {
         $crate::sample! { $how, $fixture,
-            documents: pushed_documents_are_read_back documents_may_be_empty_or_large concurrent_modifications_lose_no_update;
+            documents: pushed_documents_are_read_back documents_may_be_empty_or_large;
+            updates: concurrent_modifications_lose_no_update;
             transactions: a_conflict_carries_the_stored_header many_operations_fit compaction_keeps_everything;
             transact: a_phantom_causes_another_attempt;
             versions: a_migration_converts_each_document_once;

@@ -33,6 +33,7 @@ pub mod ids;
 pub mod key_order;
 pub mod key_value;
 pub mod lazy_views;
+pub mod lists;
 pub mod live_queries;
 pub mod logins;
 pub mod permission_matrix;
@@ -48,6 +49,7 @@ pub mod transact;
 pub mod transaction_log;
 pub mod transactions;
 pub mod unique_views;
+pub mod updates;
 pub mod versions;
 
 pub use fixture::{AsyncFixture, Fixture, Registry, Schemas};
