@@ -250,6 +250,12 @@ fn documents(page: &mut Page, path: &Path) {
         Tool::get("rake", &db)
     });
     page.record(
+        "A write would replace such a document.",
+        Tool { price: 4 }
+            .overwrite_into("rake", &db)
+            .map_err(|refused| refused.error),
+    );
+    page.record(
         "A continuation token is invalid.",
         Plant::all(&db).after("page 2").query(),
     );

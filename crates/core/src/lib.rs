@@ -75,7 +75,7 @@ pub use any_error::AnyError;
 pub use bonsaidb_macros::{Inject, boxed};
 #[doc(hidden)]
 pub use error::display;
-pub use error::{BrokenReference, Error, IncompleteView, Result, StorageErrorKind};
+pub use error::{BrokenReference, Error, IncompleteView, NewerDocument, Result, StorageErrorKind};
 
 /// True if this build can encrypt at rest: with the feature `encryption`.
 pub const ENCRYPTION_ENABLED: bool = cfg!(feature = "encryption");

@@ -25,6 +25,9 @@ pub struct Description {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "documents")]
     pub document_version: Option<u16>,
+    /// The greatest version that a collection ever had, if that is greater than its current one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub newest: Option<u16>,
     /// The presentation of a view's values. `None` for plain values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shape: Option<Shape>,
@@ -36,8 +39,14 @@ impl Description {
             key: view.key_layout(),
             format: view.value_format().map(str::to_owned),
             document_version: nondefault_version(schematic, &view.collection()),
+            newest: None,
             shape: Some(view.value_shape()).filter(|shape| *shape != Shape::Plain),
         }
+    }
+
+    /// Returns the greatest version that a collection ever had.
+    pub fn newest_version(&self) -> u16 {
+        self.newest.or(self.document_version).unwrap_or(1)
     }
 
     /// Reads the description of a collection.
@@ -92,6 +101,7 @@ fn descriptions(schematic: &Schematic) -> impl Iterator<Item = (&CollectionName,
             key,
             format,
             document_version,
+            newest: None,
             shape: None,
         };
         Some((name, description))
@@ -103,8 +113,7 @@ fn nondefault_version(schematic: &Schematic, collection: &CollectionName) -> Opt
     version.filter(|version| *version > 1)
 }
 
-/// Fails if stored documents have another key type than the schema, and warns if their version is newer than the
-/// program's.
+/// Fails if stored documents have another key type than the schema.
 pub fn check_key_types(database: &str, snapshot: &Snapshot, schematic: &Schematic) -> Result<()> {
     for (collection, wanted) in descriptions(schematic) {
         let documents = table_name(collection);
@@ -113,13 +122,6 @@ pub fn check_key_types(database: &str, snapshot: &Snapshot, schematic: &Schemati
         let (Some(documents), Some(stored)) = (documents, stored) else {
             continue;
         };
-        let [version, newest] = [&wanted, &stored].map(|found| found.document_version.unwrap_or(1));
-        if version < newest {
-            tracing::warn!(
-                db.namespace = database, db.collection.name = %collection, version, newest,
-                "a program with a newer document version has opened this database: this one reads and writes only older versions. If types were removed from `previous`, put them or `_` in their places"
-            );
-        }
         if !wanted.key.reads(&stored.key) && has_rows(snapshot, documents)? {
             return Err(Error::ChangedPrimaryKey {
                 database: database.to_owned(),
@@ -134,9 +136,11 @@ pub fn check_key_types(database: &str, snapshot: &Snapshot, schematic: &Schemati
 
 /// Describes the collections of a schema, whose [keys were checked](check_key_types).
 pub fn update(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Result<()> {
-    for (collection, wanted) in descriptions(schematic) {
+    for (collection, mut wanted) in descriptions(schematic) {
         let row = collection_row(collection);
         let former = Description::read(plan, meta, &row)?;
+        let newest = former.as_ref().map(Description::newest_version);
+        wanted.newest = newest.filter(|newest| *newest > wanted.newest_version());
         if former.is_some_and(|former| !wanted.key.reads(&former.key)) {
             // The collection is empty, but its id counters may hold ids of the old key type.
             for key in id_keys(collection) {

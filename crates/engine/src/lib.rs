@@ -54,7 +54,7 @@ pub use context::Context;
 #[cfg(feature = "replication")]
 pub use database::follower::apply_remote_entry;
 pub use database::kinds::{drop_indexes, is_index_table, stored_indexes};
-pub use database::{Engine, described, recovery_marker, stored_schema, update_tables};
+pub use database::{Engine, UnknownItem, described, recovery_marker, stored_schema, update_tables};
 use error::Result;
 #[cfg(feature = "encryption")]
 pub use error::VaultError;

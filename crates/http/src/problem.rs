@@ -174,6 +174,7 @@ const fn classify(error: &Error) -> (u16, &'static str) {
         Error::UniqueKeyViolation { .. } => (409, "unique-key-violation"),
         Error::ReferenceNotFound(_) => (409, "reference-not-found"),
         Error::DocumentReferenced(_) => (409, "document-referenced"),
+        Error::NewerDocument(_) => (409, "newer-document"),
         Error::IncompleteView(_) => (409, "incomplete-view"),
         Error::DatabaseNameAlreadyTaken(_) => (409, "database-name-already-taken"),
         Error::SchemaMismatch { .. } => (409, "schema-mismatch"),

@@ -94,7 +94,7 @@ pub use bonsaidb_core as core;
 /// # }
 /// ```
 pub use bonsaidb_engine::Watch;
-pub use bonsaidb_engine::{Error, Position};
+pub use bonsaidb_engine::{Error, Position, UnknownItem};
 #[doc(hidden)]
 pub use bonsaidb_store::write_secret;
 pub use database::{Database, DatabaseNonBlocking, Subscriber};

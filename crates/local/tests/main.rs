@@ -27,6 +27,10 @@ mod damaged_documents;
 #[cfg(feature = "full")]
 mod damaged_pages;
 #[cfg(feature = "full")]
+mod desktop;
+#[cfg(feature = "full")]
+mod downgrade;
+#[cfg(feature = "full")]
 mod encryption;
 #[cfg(feature = "full")]
 mod executed_transactions;

@@ -176,6 +176,11 @@ impl Dictionary {
         self.as_bytes().get(self.parts(shape)?.first()?.clone())
     }
 
+    /// Returns the [head](Self::head) of a stripped value.
+    pub fn head_of(&self, stripped: &[u8]) -> Option<&[u8]> {
+        self.head(Header::split(stripped)?.0.argument.try_into().ok()?)
+    }
+
     /// Returns the names of a shape's fields, if it is a struct that this crate has written from byte `start` on. A name is
     /// `None` if it refers to one in an earlier field.
     pub fn field_names(&self, shape: usize, start: usize) -> Option<Vec<Option<&[u8]>>> {

@@ -171,6 +171,13 @@ mod tests {
                 collection: reference().collection,
                 attempts: 64,
             },
+            Error::NewerDocument(Box::new(bonsaidb_core::NewerDocument {
+                collection: reference().collection,
+                id: reference().target_id,
+                stored_version: 2,
+                known_version: 2,
+                unknown_fields: vec![text()],
+            })),
         ]
     }
 

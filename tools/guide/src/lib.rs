@@ -48,6 +48,7 @@ chapters! {
     Clients "clients.md"
     Concepts "concepts.md"
     CustomApis "custom-apis.md"
+    Desktop "desktop.md"
     Expiry "expiry.md"
     Encryption "../operations/encryption.md"
     Files "files.md"

@@ -18,6 +18,7 @@ pub mod reference_field;
 mod schema;
 mod schematic;
 mod summary;
+pub(crate) mod unknown_fields;
 mod update_policy;
 pub mod upgrade;
 pub mod versions;

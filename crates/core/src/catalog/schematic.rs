@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use crate::catalog::evaluation::source;
 use crate::catalog::foreign_key::ForeignKey;
+use crate::catalog::unknown_fields::FindUnknownFields;
 use crate::catalog::upgrade::BeginUpgrade;
 use crate::catalog::{Collection, Decode, JsonDocuments, Schema, Serialized, View};
 use crate::evaluate::{Evaluator, Source};
@@ -43,6 +44,8 @@ struct CollectionDefinition {
     decode: Option<Decode>,
     decode_id: fn(&DocumentId) -> Result<()>,
     has_natural_id: bool,
+    /// Set if the collection protects unknown fields.
+    unknown_fields: Option<FindUnknownFields>,
 }
 
 /// The functions of a collection's type. As constant data, they cost a program less build time than calls do.
@@ -120,6 +123,7 @@ impl Schematic {
                 decode: None,
                 decode_id: |_| Ok(()),
                 has_natural_id: false,
+                unknown_fields: None,
             };
             (described.name, definition)
         });
@@ -205,6 +209,7 @@ impl Schematic {
             decode: (of.decode)(),
             decode_id: of.decode_id,
             has_natural_id: (of.has_natural_id)(),
+            unknown_fields: None,
         };
         if self.collections.contains_key(&name) {
             return Err(Error::CollectionAlreadyDefined);
@@ -313,6 +318,25 @@ impl Schematic {
     pub fn natural_id_function(&self, collection: &CollectionName) -> Option<Decode> {
         let definition = self.collections.get(collection)?;
         definition.decode.filter(|_| definition.has_natural_id)
+    }
+
+    pub(crate) fn set_unknown_fields_function(
+        &mut self,
+        collection: &CollectionName,
+        find: FindUnknownFields,
+    ) -> Result<()> {
+        let definition = self.collections.get_mut(collection);
+        definition.ok_or(Error::CollectionNotFound)?.unknown_fields = Some(find);
+        Ok(())
+    }
+
+    /// Returns the function that finds unknown fields, if the collection protects them.
+    #[doc(hidden)]
+    pub fn unknown_fields_function(
+        &self,
+        collection: &CollectionName,
+    ) -> Option<FindUnknownFields> {
+        self.collections.get(collection)?.unknown_fields
     }
 
     /// Fails if `id` or `contents` do not decode as the types of the collection, as far as these are known.

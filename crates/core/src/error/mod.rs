@@ -5,6 +5,7 @@ mod broken_reference;
 pub mod display;
 mod incomplete_view;
 mod insert;
+mod newer_document;
 
 use std::fmt::Display;
 
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 pub use self::broken_reference::BrokenReference;
 pub use self::incomplete_view::IncompleteView;
 pub use self::insert::InsertError;
+pub use self::newer_document::NewerDocument;
 use crate::actionable::PermissionDenied;
 use crate::key::NextValueError;
 use crate::key::time::TimeError;
@@ -235,6 +237,9 @@ pub enum Error {
         /// The number of failed attempts.
         attempts: u32,
     },
+    /// A write would replace a document that a newer program wrote, and lose a part of it.
+    #[error("{0}: update the program to change it")]
+    NewerDocument(Box<NewerDocument>),
 }
 
 /// The class of an [`Error::Storage`].
@@ -367,6 +372,7 @@ impl Error {
             Self::ReferenceNotFound(..) => 43,
             Self::DocumentReferenced(..) => 44,
             Self::TransactionConflict { .. } => 45,
+            Self::NewerDocument(..) => 46,
         }
     }
 

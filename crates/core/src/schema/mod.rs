@@ -11,10 +11,14 @@ mod migration;
 mod named;
 mod operations;
 mod serialized;
+mod unknown_fields;
 pub mod view;
 
 #[cfg(feature = "async")]
-pub use self::{entry::AsyncEntry, list::AsyncList, migration::AsyncMigration};
+pub use self::{
+    entry::AsyncEntry, list::AsyncList, migration::AsyncMigration,
+    unknown_fields::unknown_fields_async,
+};
 #[doc(hidden)]
 pub use crate::catalog::reference_field;
 pub use crate::catalog::{
@@ -22,7 +26,7 @@ pub use crate::catalog::{
     ViewSummary, index, reductions, versions,
 };
 #[doc(hidden)]
-pub use crate::catalog::{DescribedCollection, NextId, upgrade};
+pub use crate::catalog::{DescribedCollection, NextId, unknown_fields::FindUnknownFields, upgrade};
 pub use crate::catalog::{ExpiryTime, Ref, reference_field::Reference};
 pub use crate::error::InsertError;
 pub use crate::mapping::{Map, MappedValue};
@@ -39,6 +43,7 @@ pub use list::List;
 pub use migration::{Migrated, Migration};
 pub use named::NamedCollection;
 pub use serialized::SerializedCollection;
+pub use unknown_fields::unknown_fields;
 /// A former name of [`DefaultViewSerialization`].
 #[doc(no_inline)]
 pub use view::DefaultViewSerialization as DefaultSerializedView;

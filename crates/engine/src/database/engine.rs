@@ -16,6 +16,7 @@ use bonsaidb_store::{self as store, Scope};
 use super::kinds::KINDS;
 use super::recovery_marker;
 use super::table_setup::{plan_replicated_tables, update_local_tables, update_tables};
+use super::unknown_schema::{self, UnknownItem};
 use crate::context::Context;
 use crate::documents::{self, Collection};
 use crate::find::Prepared;
@@ -50,6 +51,8 @@ pub struct Engine {
     pub housekeeper: Arc<Housekeeper>,
     /// The current engine of the database, shared with all predecessors and successors.
     pub current: Arc<Mutex<Weak<Self>>>,
+    /// The items that the schema lacked when the first engine opened. A failure to list them does not fail the opening.
+    pub unknown_schema: core::Result<Vec<UnknownItem>>,
 }
 
 impl Engine {
@@ -63,6 +66,10 @@ impl Engine {
     ) -> Result<Self> {
         recovery_marker::check_absent(name, &store.snapshot()?)?;
         description::check_key_types(name, &store.snapshot()?, &schematic)?;
+        let unknown_schema = match outdated {
+            Some(old) => old.unknown_schema.clone(),
+            None => unknown_schema::find(name, &store.snapshot()?, &schematic).map_err(Into::into),
+        };
         let is_replica = store.is_replicated() && !options.read_only;
         if !is_replica && !options.read_only {
             update_tables(&store, &schematic)?;
@@ -112,13 +119,14 @@ impl Engine {
             change_count: 0.into(),
             observer: OnceLock::new(),
         };
-        Self::assemble(Arc::new(context), &snapshot, outdated)
+        Self::assemble(Arc::new(context), &snapshot, outdated, unknown_schema)
     }
 
     fn assemble(
         context: Arc<Context>,
         snapshot: &store::Snapshot,
         outdated: Option<&Self>,
+        unknown_schema: core::Result<Vec<UnknownItem>>,
     ) -> Result<Self> {
         let previous = match outdated {
             // A Raft snapshot has replaced all tables.
@@ -148,6 +156,7 @@ impl Engine {
             indexes,
             views,
             key_value,
+            unknown_schema,
         })
     }
 

@@ -11,7 +11,9 @@ mod sweeper;
 mod table_setup;
 #[cfg(test)]
 mod tests;
+mod unknown_schema;
 
 pub use engine::Engine;
 pub use schema::stored_schema;
 pub use table_setup::update_tables;
+pub use unknown_schema::UnknownItem;

@@ -13,6 +13,7 @@ use bonsaidb_core::schema::contents::Decode;
 use bonsaidb_core::schema::{CollectionName, Schematic};
 use bonsaidb_store::{LogIndex, Plan, Scope, Snapshot, TableId};
 
+use super::downgrade::DowngradeGuard;
 use super::id_allocator::IdAllocator;
 use super::id_allocator::IdFilter;
 use crate::Result;
@@ -92,6 +93,7 @@ pub struct Collection {
     /// The key that the documents are to be encrypted with.
     pub encryption_key: KeyId,
     pub(crate) ids: IdAllocator,
+    pub(crate) downgrade_guard: Option<DowngradeGuard>,
     /// Whether new ids are independent of earlier ones, and so need no reservation or high-water mark.
     pub(super) generates_ids: bool,
     /// Finds the natural id in contents, if the collection has one.
@@ -136,6 +138,7 @@ impl Collection {
             gap_key,
             free_id_key,
             ids: IdAllocator::new(schematic.next_id_function(name)?).with_filter(id_filter),
+            downgrade_guard: DowngradeGuard::open(snapshot, name, schematic)?,
             generates_ids: schematic.generates_ids(name),
             natural_id: schematic.natural_id_function(name),
             natural_ids_match: OnceLock::new(),

@@ -95,6 +95,11 @@ impl FieldNames {
         Ok(is_restored || self.load(reader)?.restore(stripped, length, contents))
     }
 
+    /// Returns the version of stripped contents, if their shape is cached.
+    pub fn version(&self, stripped: &[u8]) -> Option<u16> {
+        Some(versions::split(read(&self.cached).head_of(stripped)?).0)
+    }
+
     /// Returns the contents without field names, or `None` if they must be stored verbatim. `uncommitted` is the plan's private
     /// dictionary, created at the first unknown name.
     pub fn strip(

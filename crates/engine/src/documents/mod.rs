@@ -3,6 +3,7 @@
 pub mod changes;
 mod collection;
 mod convert;
+mod downgrade;
 mod expiry_index;
 mod field_names;
 mod free_ids;

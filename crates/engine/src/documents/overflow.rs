@@ -15,7 +15,7 @@ use crate::Result;
 pub(crate) const INLINE_BYTES_MAX: usize = 32_000;
 
 /// The length of a piece, with which a row takes 16 pages of the file unless the id is long.
-const PIECE_BYTES: usize = 65_000;
+pub(super) const PIECE_BYTES: usize = 65_000;
 
 /// The most pieces for which memory is allocated before checking that they exist.
 const UNCHECKED_PIECES: usize = 16;

@@ -11,6 +11,7 @@
 
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_core::evaluate::Contents;
+use bonsaidb_core::schema::versions;
 use bonsaidb_pot::Dictionary;
 use bonsaidb_store::Read;
 
@@ -182,6 +183,38 @@ pub fn revision(bytes: &[u8], id: &[u8]) -> Result<Revision> {
 pub fn header(bytes: &[u8], id: DocumentId) -> Result<Header> {
     let revision = revision(bytes, &id)?;
     Ok(Header { id, revision })
+}
+
+/// Reads the [version](versions) of a stored document. It decodes at most one overflow piece.
+pub(crate) fn version(
+    reader: &impl Read,
+    packing: &Packing,
+    bytes: &[u8],
+    id: &DocumentId,
+) -> Result<u16> {
+    let parts = split(bytes, id)?;
+    let in_place = match (parts.inline, parts.encoding) {
+        (Some(stripped), PLAIN) if parts.is_stripped => packing.names.version(stripped),
+        (Some(plain), PLAIN) => Some(versions::split(plain).0),
+        (Some(_), _) => None,
+        (None, encoding) => {
+            let length = parts.length.min(overflow::PIECE_BYTES);
+            Some(
+                versions::split(&overflow::read(
+                    reader,
+                    packing.overflow,
+                    id,
+                    encoding,
+                    length,
+                )?)
+                .0,
+            )
+        }
+    };
+    match in_place {
+        Some(version) => Ok(version),
+        None => Ok(versions::split(&document(reader, packing, bytes, id.clone())?.contents).0),
+    }
 }
 
 /// Decodes a document row.

@@ -269,6 +269,9 @@ impl<'a> CollectionPlanner<'a> {
                 revision: found,
             }));
         }
+        if let Some(guard) = &self.collection.downgrade_guard {
+            guard.check_replacement(plan, &self.collection.packing, &id, stored, contents)?;
+        }
         // The two greatest numbers are markers in view entries.
         let next = found.id.saturating_add(1);
         if next >= u32::MAX - 1 {

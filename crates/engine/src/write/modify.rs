@@ -186,6 +186,9 @@ fn update(
 ) -> Result<OperationResult> {
     let planner = &mut writes.collections[position as usize];
     let (collection, id) = (planner.collection, &document.header.id);
+    if let Some(guard) = &collection.downgrade_guard {
+        guard.check_known(id, &document.contents)?;
+    }
     let (contents, steps) = user_code::call("the update", || {
         updater.apply_to(&collection.name, document)
     })?;

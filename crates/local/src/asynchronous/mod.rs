@@ -309,6 +309,16 @@ impl AsyncDatabase {
         offload(&self.runtime, move || database.unreadable_documents()).await
     }
 
+    /// Returns the parts of the database that the schema lacks. See [`Database::unknown_schema`].
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Database::unknown_schema`].
+    pub async fn unknown_schema(&self) -> Result<Vec<crate::UnknownItem>> {
+        let database = self.database.clone();
+        offload(&self.runtime, move || database.unknown_schema()).await
+    }
+
     /// Returns a receiver that fires at the next key-value change, or when the database closes. Subscribe first and
     /// then read, to miss no change.
     #[doc(hidden)]

@@ -11,12 +11,12 @@ use bonsaidb_core::connection::{HasSchema, HasSession, Session, StorageConnectio
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_core::permissions::bonsai::DocumentAction;
-use bonsaidb_core::request::Needs;
+use bonsaidb_core::permissions::bonsai::{DocumentAction, ServerAction};
+use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{CollectionName, Schema, Schematic};
 use bonsaidb_engine::Access;
-use bonsaidb_engine::Policy;
 use bonsaidb_engine::limits::Budget;
+use bonsaidb_engine::{Policy, UnknownItem};
 pub use pubsub::Subscriber;
 
 use crate::config::{Builder, StorageConfiguration};
@@ -121,6 +121,30 @@ impl Database {
     /// Returns the definition of the database's schema.
     pub fn schematic(&self) -> &Schematic {
         &self.state.schematic
+    }
+
+    /// Returns the collections, document versions and indexes that the database had when this process opened it, and that the
+    /// schema lacks. A program can show them to its user after a downgrade. It reads no document;
+    /// [`unknown_fields`](bonsaidb_core::schema::unknown_fields) does.
+    ///
+    /// # Errors
+    ///
+    /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list schemas, and
+    /// [`core::Error::Storage`](bonsaidb_core::Error) if the metadata is damaged.
+    pub fn unknown_schema(&self) -> Result<Vec<UnknownItem>> {
+        self.check(Needs::storage(
+            ServerAction::ListAvailableSchemas,
+            Resource::Storage,
+        ))?;
+        let mut items = self.state.unknown_schema.clone()?;
+        for shard in self.each_shard() {
+            for item in shard?.state.unknown_schema.clone()? {
+                if !items.contains(&item) {
+                    items.push(item);
+                }
+            }
+        }
+        Ok(items)
     }
 
     /// Returns a handle limited to `effective_permissions`, or `None` if this one already acts

@@ -196,6 +196,15 @@ fn redact(database: &Database, mut error: Error) -> Error {
                 }
             }
         }
+        Error::NewerDocument(newer)
+            if newer
+                .id
+                .as_ref()
+                .is_some_and(|id| !may_get(&newer.collection, id)) =>
+        {
+            // A path can hold the keys of maps.
+            (newer.id, newer.unknown_fields) = (None, Vec::new());
+        }
         Error::ReferenceNotFound(broken) | Error::DocumentReferenced(broken) => {
             let broken = &mut **broken;
             broken.id.take_if(|id| !may_get(&broken.collection, id));

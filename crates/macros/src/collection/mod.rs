@@ -28,6 +28,7 @@ arguments! {
     views: Vec<Unit>,
     serialization: Once<TypePath>,
     previous: Vec<Type>,
+    protect_unknown_fields: Flag,
     encryption_key: Once<Expr>,
     encryption_required: Flag,
     encryption_optional: Flag,
@@ -97,9 +98,14 @@ fn collection(
         .required("name", "collection(name = \"my-collection\")")?;
     let name_type = parse_quote!(#core::schema::CollectionName);
     let name = qualified_name(core, &name_type, arguments.authority.get(), name);
+    let protection = arguments
+        .protect_unknown_fields
+        .is_set()
+        .then(|| quote!(#core::schema::Schematic::protect_unknown_fields::<Self>(schema)?;));
     let constraints = [
         expires::expand(input, core),
         references::expand(input, core),
+        Vec::from_iter(protection),
     ]
     .concat();
     let schema = schema_parameter(

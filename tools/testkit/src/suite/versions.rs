@@ -16,6 +16,7 @@ behaviours! { $ versions:
     a_migration_may_end_after_any_step,
     a_migration_with_concurrent_writers_loses_no_update,
     newer_versions_are_rejected_and_unchanged,
+    an_older_type_replaces_no_newer_document,
 }
 
 #[twin]
@@ -169,6 +170,20 @@ mod behaviours_async {
         for memo in Memo::all_async(&db).query().await.unwrap() {
             assert_eq!(memo.contents.reads, 3);
         }
+    }
+
+    pub async fn an_older_type_replaces_no_newer_document<F: AsyncFixture>(fixture: &F) {
+        let db = memos_async(fixture).await;
+        let first = || First(String::from("x"));
+        first().overwrite_into_async(&1, &db).await.unwrap();
+        for version in [2, 3] {
+            let refused = first()
+                .overwrite_into_async(&u64::from(version), &db)
+                .await
+                .map_err(Error::from);
+            assert_error!(refused, Error::NewerDocument(newer) if (newer.stored_version, newer.known_version) == (version, 1));
+        }
+        assert_eq!(stored_async(&db).await, [1, 2, 3]);
     }
 
     pub async fn newer_versions_are_rejected_and_unchanged<F: AsyncFixture>(fixture: &F) {

@@ -1,0 +1,49 @@
+//! The details of a write that was refused because it would destroy data of a newer program.
+
+use std::fmt::{self, Display};
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::display;
+use crate::names::CollectionName;
+use crate::record::DocumentId;
+
+/// A stored document that the writer's type cannot represent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewerDocument {
+    /// The collection of the document.
+    pub collection: CollectionName,
+    /// Its id, or `None` if the session may not get it.
+    pub id: Option<DocumentId>,
+    /// Its [version](crate::schema::versions).
+    pub stored_version: u16,
+    /// The version of the writer's type. If the two are equal, the collection has `protect_unknown_fields`.
+    pub known_version: u16,
+    /// The paths of the fields that the write would drop. Empty if the type cannot read the document at all, or the session
+    /// may not get it.
+    pub unknown_fields: Vec<String>,
+}
+
+impl Display for NewerDocument {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.id {
+            Some(id) => display::Document(&self.collection, id).fmt(f)?,
+            None => write!(f, "a document of `{}`", self.collection)?,
+        }
+        let (stored, known) = (self.stored_version, self.known_version);
+        if stored > known {
+            write!(
+                f,
+                " has version {stored}, and this program writes version {known}"
+            )
+        } else if self.unknown_fields.is_empty() {
+            f.write_str(" has contents that this program does not know")
+        } else {
+            write!(
+                f,
+                " has fields that this program would drop (`{}`)",
+                self.unknown_fields.join("`, `")
+            )
+        }
+    }
+}
