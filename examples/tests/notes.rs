@@ -464,12 +464,12 @@ fn an_import_names_the_first_bad_line_and_continues_from_there() {
     let (status, error) = folder.error(&["import", "notes", "notes.jsonl"], "");
     assert_eq!(status, 1);
     let expected = "error: line 1204: color: invalid type: integer `5`, expected a string\n\
-        1,000 documents are stored. Resume with --from-line 1001\n";
+        1,000 documents are stored. Continue with --resume\n";
     assert_eq!(error, expected);
 
     lines[1_203] = line(1_204);
     fs::write(&file, lines.join("\n")).unwrap();
-    folder.text(&["import", "notes", "notes.jsonl", "--from-line", "1001"]);
+    folder.text(&["import", "notes", "notes.jsonl", "--resume"]);
     let listed = folder.json(&["list", "notes"]);
     let texts = listed
         .iter()
@@ -804,6 +804,50 @@ fn an_import_reads_arrays_and_byte_order_marks_and_keeps_ids() {
     );
     folder.text_of(&["import", "notes", "--renumber"], foreign);
     assert_eq!(folder.json(&["get", "notes", "8"])[0]["text"], "c");
+}
+
+#[test]
+fn a_killed_import_of_csv_resumes_on_a_folder_and_through_a_server() {
+    const ROWS: usize = 9_000;
+    let rows = (0..ROWS)
+        .map(|number| format!("{number:0200};red"))
+        .collect::<Vec<_>>();
+    let csv = format!("text;colour\n{}\n", rows.join("\n"));
+    let import = [
+        "import",
+        "notes",
+        "--csv",
+        "--delimiter",
+        ";",
+        "--rename",
+        "colour=color",
+        "--resume",
+    ];
+    for has_server in [false, true] {
+        let folder = Folder::new();
+        let _server = has_server.then(|| Server::start(&folder));
+        let mut process = folder.command(&import).spawn().unwrap();
+        // The pipe and the pipeline hold fewer rows than these, and the last batch waits for the end of the input.
+        let mut input = process.stdin.take().unwrap();
+        input.write_all(csv.as_bytes()).unwrap();
+        process.kill().unwrap();
+        process.wait().unwrap();
+        let (status, error) = folder.error(&import[..7], &csv);
+        assert!(
+            status == 4 && error.contains("continue it with `--resume`"),
+            "{error}"
+        );
+        // The server may still be storing the last batch that it received, which stops one run.
+        folder.run(&import, &csv);
+        folder.text_of(&import, &csv);
+        let notes = folder.json(&["export", "notes"]);
+        assert!(
+            notes
+                .iter()
+                .map(|note| note["doc"]["text"].as_str().unwrap())
+                .eq(rows.iter().map(|row| &row[..200]))
+        );
+    }
 }
 
 #[test]

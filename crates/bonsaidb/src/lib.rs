@@ -50,6 +50,7 @@
 //! | `async` | the async traits, and async handles of `local` and `files`, on Tokio |
 //! | `backup` | `Storage::backup` and `restore`: full backups |
 //! | `maintenance` | the module `maintenance`: incremental backups, point-in-time restore, recovery of damaged databases, inspection. Turns on `backup` |
+//! | `transfer` | the module `transfer`: import and export, without the command line |
 //! | `shards` | sharded databases. Turns on `async` |
 //! | `compression` | LZ4 for stored values |
 //! | `encryption` | encryption at rest |
@@ -112,6 +113,8 @@ pub use bonsaidb_local as local;
 pub use bonsaidb_maintenance as maintenance;
 #[cfg(feature = "server")]
 pub use bonsaidb_server as server;
+#[cfg(feature = "transfer")]
+pub use bonsaidb_transfer as transfer;
 
 /// Remote storage for vault keys and backups.
 #[cfg(feature = "keystorage-s3")]

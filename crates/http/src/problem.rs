@@ -3,6 +3,7 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::filter::ParseError;
 use bonsaidb_local as local;
+use bonsaidb_transfer as transfer;
 use serde::{Deserialize, Serialize};
 
 use crate::message::{Body, Response};
@@ -90,8 +91,8 @@ impl Problem {
         }
     }
 
-    pub(crate) fn at_line(self, line: usize) -> Self {
-        let line = Some(line);
+    pub(crate) fn at_line(self, line: impl TryInto<usize>) -> Self {
+        let line = line.try_into().ok();
         Self { line, ..self }
     }
 }
@@ -129,6 +130,17 @@ impl From<ParseError> for Problem {
 impl From<local::Error> for Problem {
     fn from(error: local::Error) -> Self {
         Error::from(error).into()
+    }
+}
+
+impl From<transfer::Error> for Problem {
+    fn from(error: transfer::Error) -> Self {
+        match error {
+            transfer::Error::Row { number, cause, .. } => Self::from(cause).at_line(number),
+            transfer::Error::Database(error) => error.into(),
+            transfer::Error::Checkpoint(detail) => Self::new(409, "checkpoint-conflict", detail),
+            error => Self::new(422, "invalid-body", error.to_string()),
+        }
     }
 }
 

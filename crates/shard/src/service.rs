@@ -8,9 +8,10 @@ use async_trait::async_trait;
 use bonsaidb_core::connection::{AsyncPages, Selection};
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 use bonsaidb_core::find::{BoundIncludes, Include, Projection, Query};
+use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::request::{AsyncService, CompactionTarget, Request, Response};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::{Command, Transaction};
+use bonsaidb_core::transaction::{Command, Operation, Transaction};
 use bonsaidb_core::{Error, Result};
 use bonsaidb_engine::user_code;
 
@@ -61,13 +62,12 @@ impl AsyncService for Sharded<'_> {
                 .into()),
             Request::Include(query, includes) => self.include(*query, includes).await,
             Request::CountShards => Ok(shards.count().into()),
-            Request::TransactionWithKeys(..) if !request.operations().is_empty() => {
-                Err(Error::unsupported(format!(
-                    "database `{name}` keeps its key-value entries apart from its shards, so they cannot commit together with documents: use two transactions"
-                )))
+            Request::TransactionWithKeys(ref documents, ref keys) => {
+                shards
+                    .call(self.shard_with_keys(documents, keys)?, request)
+                    .await
             }
-            Request::TransactionWithKeys(..)
-            | Request::KeyOperation(_)
+            Request::KeyOperation(_)
             | Request::KeyTransaction(_)
             | Request::ListKeys(_)
             | Request::KeyExpiration(..)
@@ -129,6 +129,34 @@ impl Sharded<'_> {
              give documents that change together the same id, or apply the parts of `Transaction::split_by_shard` one by one",
             self.0.name()
         ))))
+    }
+
+    /// Returns the part that executes a transaction with key-value entries. These are in part 0, except for import checkpoints.
+    fn shard_with_keys(&self, documents: &Transaction, keys: &KeyTransaction) -> Result<u16> {
+        let (name, count) = (self.0.name(), self.0.count());
+        let belongs_to = |shard, operation: &Operation| match &operation.command {
+            Command::Insert { id: None, .. } | Command::SkipReferenceChecks => true,
+            _ => operation
+                .document_id()
+                .is_some_and(|id| id.shard(count) == shard),
+        };
+        match keys
+            .checkpoint_shard()
+            .filter(|shard| (1..=count).contains(shard))
+        {
+            Some(shard)
+                if documents
+                    .operations
+                    .iter()
+                    .all(|operation| belongs_to(shard, operation)) =>
+            {
+                Ok(shard)
+            }
+            _ if documents.operations.is_empty() => Ok(0),
+            _ => Err(Error::unsupported(format!(
+                "database `{name}` keeps its key-value entries apart from its shards, so they cannot commit together with documents: use two transactions"
+            ))),
+        }
     }
 
     /// Returns an id that picks the shard for a transaction without ids. Only one shard records the idempotency token,

@@ -9,7 +9,7 @@ use crate::Finding;
 use crate::workspace::Package;
 
 /// (package, rank, forbidden dependencies of a lower rank)
-const RANKS: [(&str, u8, &[&str]); 26] = [
+const RANKS: [(&str, u8, &[&str]); 27] = [
     ("bonsaidb-macros", 0, &[]),
     ("bonsaidb-pot", 0, &[]),
     ("bonsaidb-store", 0, &[]),
@@ -18,6 +18,11 @@ const RANKS: [(&str, u8, &[&str]); 26] = [
     ("bonsaidb-shard", 3, &["bonsaidb-store"]),
     ("bonsaidb-local", 4, &[]),
     ("bonsaidb-wire", 4, &["bonsaidb-engine", "bonsaidb-store"]),
+    (
+        "bonsaidb-transfer",
+        4,
+        &["bonsaidb-engine", "bonsaidb-store"],
+    ),
     ("bonsaidb-files", 4, &["bonsaidb-engine", "bonsaidb-store"]),
     (
         "bonsaidb-client",

@@ -1,35 +1,55 @@
-//! The `import` command: stores the documents of a file in batches.
+//! The `import` command: its arguments, its connection to the import pipeline, and its messages.
 
-use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, IsTerminal, Read};
-use std::path::PathBuf;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::io::{self, Read};
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use bonsaidb_http::gateway::{Method, NDJSON, Request};
+use bonsaidb_http::gateway::{Method, NDJSON, Problem, Request};
+use bonsaidb_transfer::import::remote::MEDIA_TYPE;
+use bonsaidb_transfer::import::{self, Csv, JsonLines, Report, Source};
+use bonsaidb_transfer::{self as transfer, Error};
 use clap::{Args, ValueEnum};
-use indicatif::{HumanCount, ProgressBar, ProgressStyle};
-use tokio::sync::mpsc;
+use indicatif::HumanCount;
+use tokio::sync::{mpsc, oneshot};
 
-use super::import_input;
-use crate::failure::ApiError;
-use crate::target::{Target, items};
+use super::progress::Progress;
+use crate::failure::{ApiError, USAGE, failure};
+use crate::target::{Target, collect_body};
 
-/// The number of batches that are read ahead.
-const READ_AHEAD: usize = 2;
-/// The interval of progress lines without a terminal.
-const REPORT_INTERVAL: Duration = Duration::from_secs(10);
-
-/// Adds a document for each line.
+/// Adds a document for each line or row.
 #[derive(Args, Clone, Debug)]
+#[allow(clippy::struct_excessive_bools)] // They are flags.
 pub(super) struct Import {
     /// The collection
     collection: String,
-    /// The file; defaults to standard input. Each line is {"id": 42, "doc": {...}}, as `list` and `export` print, or a
+    /// The file; defaults to standard input. In JSON, each line is {"id": 42, "doc": {...}}, as `list` and `export` print, or a
     /// document whose field "id" or "_id" becomes its id. A JSON array of documents also works
     file: Option<PathBuf>,
+    /// Read CSV; the default for files that end in .csv or .tsv
+    #[arg(long)]
+    csv: bool,
+    /// The character between the cells of CSV, or `tab`
+    #[arg(long, value_parser = parse_delimiter, value_name = "CHARACTER")]
+    delimiter: Option<u8>,
+    /// The columns of CSV that has no header
+    #[arg(long, value_delimiter = ',', value_name = "NAMES")]
+    columns: Vec<String>,
+    /// The column with the ids, or several for a composite id
+    #[arg(
+        long,
+        value_delimiter = ',',
+        value_name = "COLUMNS",
+        conflicts_with = "renumber"
+    )]
+    id: Vec<String>,
+    /// Store a column in a field of another name
+    #[arg(long, value_parser = parse_rename, value_name = "COLUMN=FIELD")]
+    rename: Vec<(String, String)>,
+    /// Leave a column out
+    #[arg(long, value_name = "COLUMN")]
+    ignore: Vec<String>,
     /// The action for documents that already exist
     #[arg(long, value_enum, default_value_t)]
     existing: Existing,
@@ -39,9 +59,18 @@ pub(super) struct Import {
     /// Store documents whose references have no target yet. Run `verify` after the last import
     #[arg(long)]
     skip_reference_checks: bool,
-    /// Begin with this line
+    /// Continue an interrupted import of the same input
+    #[arg(long)]
+    resume: bool,
+    /// Begin again, although an import of this input is unfinished. Its documents stay
+    #[arg(long, conflicts_with = "resume")]
+    restart: bool,
+    /// The name under which progress is recorded; defaults to the name of the file
+    #[arg(long)]
+    name: Option<String>,
+    /// Leave out the rows before this line
     #[arg(long, default_value_t = 1, value_name = "LINE")]
-    from_line: usize,
+    from_line: u64,
 }
 
 #[derive(ValueEnum, Clone, Copy, Debug, Default)]
@@ -55,169 +84,246 @@ enum Existing {
     Replace,
 }
 
+fn parse_delimiter(text: &str) -> Result<u8, &'static str> {
+    match text.as_bytes() {
+        b"tab" | b"\\t" => Ok(b'\t'),
+        [byte] => Ok(*byte),
+        _ => Err("expected one ASCII character, or `tab`"),
+    }
+}
+
+fn parse_rename(text: &str) -> Result<(String, String), &'static str> {
+    let (column, field) = text.rsplit_once('=').ok_or("expected COLUMN=FIELD")?;
+    Ok((column.to_owned(), field.to_owned()))
+}
+
 impl Import {
     pub async fn execute(self, target: &Target, database: &str) -> Result<()> {
-        let (input, length) = self.open()?;
-        let (sender, mut batches) = mpsc::channel(READ_AHEAD);
-        let from_line = self.from_line.max(1);
-        let reading = thread::spawn(move || import_input::read(input, from_line, sender));
-        let mut existing = match self.existing {
-            Existing::Fail => "fail",
-            Existing::Skip => "skip",
-            Existing::Replace => "replace",
+        let path = self.file.as_deref().filter(|path| path.as_os_str() != "-");
+        let ends_in = |wanted| {
+            path.and_then(Path::extension)
+                .is_some_and(|found| found.eq_ignore_ascii_case(wanted))
         };
-        let request = Request::new(Method::Post, ["db", database, "docs", &self.collection]);
+        let is_csv = self.csv || ends_in("csv") || ends_in("tsv");
+        if !is_csv && (self.delimiter.is_some() || !self.columns.is_empty()) {
+            return Err(failure(USAGE, "`--delimiter` and `--columns` need `--csv`"));
+        }
+        let delimiter = self
+            .delimiter
+            .unwrap_or(if ends_in("tsv") { b'\t' } else { b',' });
+        let name = path
+            .and_then(Path::file_name)
+            .map_or("stdin".into(), |name| name.to_string_lossy().into_owned());
+        let ((input, length), columns) = (open(path)?, self.columns.clone());
+        self.run(target, database, &self.collection, length, move || {
+            let columns = columns.iter().map(String::as_str).collect::<Vec<_>>();
+            Ok(if is_csv {
+                Box::new(Csv::with_format(name, input, delimiter, &columns)?)
+            } else {
+                Box::new(JsonLines::new(name, input))
+            })
+        })
+        .await
+    }
 
-        let request = request.with_query("renumber", &self.renumber.to_string());
-        let request = request.with_query(
-            "skip_reference_checks",
-            &self.skip_reference_checks.to_string(),
-        );
-        let request = request.with_header("content-type", NDJSON);
-        let mut progress = Progress::new(&self.collection, length);
-        let (mut stored, mut skipped, mut ignored) = (0, 0, BTreeSet::new());
-        let mut has_assigned_ids = false;
-        while let Some(batch) = batches.recv().await {
-            let (first, lines, end) = (batch.first, batch.lines, batch.end);
-            let batch = request
-                .clone()
-                .with_query("existing", existing)
-                .with_body(batch.text);
-            let response = target.request_json(batch).await.map_err(|error| {
-                progress.end();
-                at_line(error, first, lines, stored, has_assigned_ids)
-            })?;
-            // From here on, a document that exists may be an earlier line of this file.
-            if response["numbered"].is_number() {
-                (existing, has_assigned_ids) = ("fail", true);
-            }
-            stored += response["stored"].as_u64().unwrap_or_default();
-            skipped += response["skipped"].as_u64().unwrap_or_default();
-            ignored.extend(items(&response["ignored"]).map(ToString::to_string));
-            progress.report(stored + skipped, end, first + lines - 1);
-        }
-        progress.end();
-        let read = reading
-            .join()
-            .map_err(|_| anyhow::anyhow!("the reader has panicked"))?;
-        read.with_context(|| format!("{} documents are stored", HumanCount(stored)))?;
-        let stored = HumanCount(stored);
-        match skipped {
-            0 => eprintln!("{stored} documents are stored"),
-            _ => eprintln!(
-                "{stored} documents are stored, {} were there",
-                HumanCount(skipped)
+    fn options(&self) -> import::Import {
+        let mut options =
+            import::Import::new()
+                .first_row(self.from_line)
+                .existing(match self.existing {
+                    Existing::Fail => import::Existing::Fail,
+                    Existing::Skip => import::Existing::Skip,
+                    Existing::Replace => import::Existing::Replace,
+                });
+        for (is_set, set) in [
+            (self.renumber, import::Import::renumber as fn(_) -> _),
+            (
+                self.skip_reference_checks,
+                import::Import::skip_reference_checks,
             ),
+            (self.resume, import::Import::resume),
+            (self.restart, import::Import::restart),
+        ] {
+            if is_set {
+                options = set(options);
+            }
         }
-        if !ignored.is_empty() {
-            let names = Vec::from_iter(ignored).join(", ");
-            eprintln!(
-                "warning: these fields were left out, since the type of the collection does not have them: {names}"
-            );
-        }
+        options = self.name.iter().fold(options, import::Import::name);
+        options = self.id.iter().fold(options, import::Import::id);
+        options = self.ignore.iter().fold(options, import::Import::ignore);
+        self.rename
+            .iter()
+            .fold(options, |options, (column, field)| {
+                options.rename(column, field)
+            })
+    }
+
+    /// Imports one source, and prints the result. `length` is its size, unless it knows that itself.
+    async fn run(
+        &self,
+        target: &Target,
+        database: &str,
+        collection: &str,
+        length: Option<u64>,
+        open: impl FnOnce() -> transfer::Result<Box<dyn Source>> + Send + 'static,
+    ) -> Result<()> {
+        let request = Request::new(Method::Post, ["db", database, "docs", collection]);
+        let local = match target {
+            Target::Local(storage) => {
+                // An import of no lines gives the API's errors for a wrong name.
+                target
+                    .request(request.clone().with_header("content-type", NDJSON))
+                    .await?;
+                Some(storage.database_by_name(database).await?.into_blocking())
+            }
+            Target::Remote { .. } => None,
+        };
+        let (options, collection) = (self.options(), collection.to_owned());
+        let (sender, calls) = mpsc::channel(1);
+        let importing = tokio::task::spawn_blocking(move || {
+            let mut source = open()?;
+            let mut progress = Progress::new(&collection, source.describe().size.or(length));
+            let mut observe = |report: &Report| {
+                progress.report(
+                    report.stored + report.skipped + report.resumed,
+                    report.progress,
+                );
+                ControlFlow::Continue(())
+            };
+            let result = match local {
+                Some(database) => {
+                    options.run_with_progress(&mut *source, &database, &collection, observe)
+                }
+                None => options.run_remote(&mut *source, &|call| send(&sender, call), &mut observe),
+            };
+            progress.end();
+            result
+        });
+        let forwarded = forward(
+            target,
+            request.with_header("content-type", MEDIA_TYPE),
+            calls,
+        )
+        .await;
+        print(
+            &importing
+                .await?
+                .map_err(|error| explain(error, forwarded.err()))?,
+        );
         Ok(())
     }
+}
 
-    fn open(&self) -> Result<(Box<dyn Read + Send>, Option<u64>)> {
-        let Some(path) = self.file.as_ref().filter(|path| path.as_os_str() != "-") else {
-            return Ok((Box::new(io::stdin()), None));
-        };
-        let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
-        let length = file.metadata().ok().map(|metadata| metadata.len());
-        Ok((Box::new(file), length))
+fn open(path: Option<&Path>) -> Result<(Box<dyn Read + Send>, Option<u64>)> {
+    let Some(path) = path else {
+        return Ok((Box::new(io::stdin()), None));
+    };
+    let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let length = file.metadata().ok().map(|metadata| metadata.len());
+    Ok((Box::new(file), length.filter(|length| *length > 0)))
+}
+
+/// A call of the pipeline's threads, and the channel for its response.
+type Call = (Vec<u8>, oneshot::Sender<Vec<u8>>);
+
+fn send(calls: &mpsc::Sender<Call>, call: Vec<u8>) -> transfer::Result<Vec<u8>> {
+    let (sender, response) = oneshot::channel();
+    calls
+        .blocking_send((call, sender))
+        .map_err(|_| Error::Cancelled)?;
+    response.blocking_recv().map_err(|_| Error::Cancelled)
+}
+
+/// Sends calls to the server until the import ends. A failure cancels the import.
+async fn forward(target: &Target, request: Request, mut calls: mpsc::Receiver<Call>) -> Result<()> {
+    while let Some((call, sender)) = calls.recv().await {
+        let response = target.request(request.clone().with_body(call)).await?;
+        let _ = sender.send(collect_body(response.body).await?);
+    }
+    Ok(())
+}
+
+fn print(report: &Report) {
+    let counts = [
+        (report.skipped, "were there"),
+        (report.resumed, "were imported before"),
+    ];
+    let counts = counts.map(|(count, text)| {
+        if count > 0 {
+            format!(", {} {text}", HumanCount(count))
+        } else {
+            String::new()
+        }
+    });
+    eprintln!(
+        "{} documents are stored{}",
+        HumanCount(report.stored),
+        counts.concat()
+    );
+    print_warnings(report);
+}
+
+fn print_warnings(report: &Report) {
+    if !report.ignored.is_empty() {
+        let names = report
+            .ignored
+            .iter()
+            .map(|name| format!("{name:?}"))
+            .collect::<Vec<_>>()
+            .join(", ");
+        eprintln!(
+            "warning: these fields were left out, since the type of the collection does not have them: {names}"
+        );
+    }
+    for error in &report.index_errors {
+        eprintln!("warning: {error}");
     }
 }
 
-/// Adds the line number to an error, and the way to resume.
-fn at_line(
-    error: anyhow::Error,
-    first: usize,
-    lines: usize,
-    stored: u64,
-    has_assigned_ids: bool,
-) -> anyhow::Error {
-    let stored = HumanCount(stored);
-    let next = format!("{stored} documents are stored. Resume with --from-line {first}");
-    match error.downcast::<ApiError>() {
-        Ok(ApiError(mut problem)) => {
-            let location = match problem.line {
-                Some(line) => format!("line {}", first + line - 1),
-                None => format!("from line {first} on"),
-            };
-            let mut detail = problem.detail.replace("`renumber`", "`--renumber`");
-            if has_assigned_ids && problem.status == 409 {
-                detail += ". An earlier line without an id may have been given this one, so nothing is skipped or replaced: put the lines with ids first";
-            }
-            problem.detail = format!("{location}: {detail}\n{next}");
-            ApiError(problem).into()
-        }
-        Err(error) => {
-            let last = first + lines - 1;
-            error.context(format!(
-                "{stored} documents are stored, and it is not known whether those of lines {first} to {last} are: check, and resume with --from-line {first} or {}",
-                last + 1
-            ))
-        }
+/// Adds the stored part and the way to resume to an error. `failed_request` is the cause of a cancellation.
+fn explain(error: Error, failed_request: Option<anyhow::Error>) -> anyhow::Error {
+    let (cause, report) = match error {
+        Error::Partial { cause, report } => (*cause, Some(report)),
+        cause => (cause, None),
+    };
+    let mut problem = match failed_request.map(anyhow::Error::downcast) {
+        Some(Ok(ApiError(problem))) => problem,
+        Some(Err(error)) => Problem::new(503, "unavailable", format!("{error:#}")),
+        None => Problem {
+            detail: cause.to_string(),
+            ..cause.into()
+        },
+    };
+    for option in ["renumber", "resume", "restart"] {
+        problem.detail = problem
+            .detail
+            .replace(&format!("`{option}`"), &format!("`--{option}`"));
     }
-}
-
-/// A progress bar on a terminal, and periodic lines otherwise.
-struct Progress {
-    bar: Option<ProgressBar>,
-    name: String,
-    length: Option<u64>,
-    begun: Instant,
-    reported_at: Instant,
-}
-
-impl Progress {
-    fn new(name: &str, length: Option<u64>) -> Self {
-        let bar = io::stderr().is_terminal().then(|| {
-            let bar = length.map_or_else(ProgressBar::new_spinner, ProgressBar::new);
-            let template = match length {
-                Some(_) => "{prefix}  {bar:14}  {percent:>3} %   {msg}   {eta} left",
-                None => "{prefix}  {msg}",
-            };
-            if let Ok(style) = ProgressStyle::with_template(template) {
-                bar.set_style(style.progress_chars("##-"));
-            }
-            bar.set_prefix(name.to_owned());
-            bar
-        });
-        let now = Instant::now();
-        Self {
-            bar,
-            name: name.to_owned(),
-            length,
-            begun: now,
-            reported_at: now,
-        }
+    for (api, command) in [
+        ("`rename` or `ignore`", "`--rename` or `--ignore`"),
+        ("its `name`", "its `--name`"),
+        ("own `name`", "own `--name`"),
+    ] {
+        problem.detail = problem.detail.replace(api, command);
     }
-
-    fn report(&mut self, documents: u64, bytes: u64, line: usize) {
-        let seconds = self.begun.elapsed().as_secs_f64().max(0.001);
-        #[allow(
-            clippy::cast_possible_truncation,
-            clippy::cast_precision_loss,
-            clippy::cast_sign_loss
-        )]
-        let speed = (documents as f64 / seconds) as u64;
-        let (documents, speed) = (HumanCount(documents), HumanCount(speed));
-        let text = format!("{documents} documents   {speed}/s");
-        if let Some(bar) = &self.bar {
-            bar.set_message(text);
-            bar.set_position(bytes);
-        } else if self.reported_at.elapsed() >= REPORT_INTERVAL {
-            self.reported_at = Instant::now();
-            let percent = self.length.map(|length| 100 * bytes / length.max(1));
-            let percent = percent.map_or_else(String::new, |percent| format!("{percent} %   "));
-            eprintln!("{}  {percent}line {line}   {text}", self.name);
-        }
-    }
-
-    fn end(&self) {
-        if let Some(bar) = &self.bar {
-            bar.finish_and_clear();
-        }
-    }
+    let doubt = if problem.status >= 500 {
+        ", and perhaps one more batch"
+    } else {
+        ""
+    };
+    let advice = match report.inspect(|report| print_warnings(report)) {
+        Some(report) if report.is_resumable => format!(
+            "{} documents are stored{doubt}. Continue with --resume",
+            HumanCount(report.stored)
+        ),
+        Some(report) => format!(
+            "{} documents are stored{doubt}. The rest begins at --from-line {}",
+            HumanCount(report.stored),
+            report.last_row + 1
+        ),
+        None if doubt.is_empty() => "This run has stored no documents".to_owned(),
+        None => "The first batch may be stored. Continue with --resume".to_owned(),
+    };
+    problem.detail = format!("{}\n{advice}", problem.detail);
+    ApiError(problem).into()
 }

@@ -3,11 +3,11 @@
 mod change;
 mod export;
 mod import;
-mod import_input;
 mod input;
 mod kv;
 mod overview;
 mod print;
+mod progress;
 mod query;
 mod reindex;
 mod selection;
@@ -131,7 +131,7 @@ enum Action {
         /// The request in JSON; defaults to standard input
         request: Option<String>,
     },
-    /// Import documents from JSON lines or a JSON array
+    /// Import documents from JSON or CSV
     Import(Import),
     /// Export collections as JSON lines
     Export(Export),

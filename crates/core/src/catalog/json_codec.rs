@@ -62,6 +62,12 @@ impl JsonDocuments {
     ///
     /// [`Error::InvalidJson`](crate::Error::InvalidJson) if it is no value of the collection's type. It names the field at fault.
     pub fn read(self, json: &[u8]) -> Result<FromJson> {
+        self.read_parsed(json::Json::parse(json)?.into())
+    }
+
+    /// Like [`read`](Self::read), without checking the syntax again.
+    #[doc(hidden)]
+    pub fn read_parsed(self, json: json::Parsed<'_>) -> Result<FromJson> {
         self.lend(|new| {
             Ok(FromJson {
                 ignored: json::read_erased(json, new.slot())?,
@@ -86,9 +92,12 @@ impl JsonDocuments {
     }
 
     /// Calls `user` with an empty slot.
-    fn lend<T>(self, mut user: impl FnMut(&mut dyn ContentsSlot) -> Result<T>) -> Result<T> {
-        let mut output = None;
-        (self.with_slot)(&mut |slot| user(slot).map(|value| output = Some(value)))?;
+    fn lend<T>(self, user: impl FnOnce(&mut dyn ContentsSlot) -> Result<T>) -> Result<T> {
+        let (mut user, mut output) = (Some(user), None);
+        (self.with_slot)(&mut |slot| {
+            output = user.take().map(|user| user(slot)).transpose()?;
+            Ok(())
+        })?;
         Ok(output.expect("`with_slot` calls its argument"))
     }
 }

@@ -28,6 +28,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use self::node::Json;
+use self::node::Node;
 use self::patch::Absent;
 use self::read::{Mode, Reading};
 pub(crate) use self::slot::{Slot, Writable};
@@ -43,6 +44,24 @@ pub struct Read<T> {
     pub value: T,
     /// The paths of the fields that its type does not have, such as `address.zip`.
     pub ignored: Vec<String>,
+}
+
+/// Valid JSON, and its outermost level if that is parsed already.
+#[doc(hidden)]
+pub struct Parsed<'a>(Json<'a>, Option<Node<'a>>);
+
+impl<'a> Parsed<'a> {
+    /// Wraps an object that the caller has written, without white space. `marks` are the offsets of its own braces, colons and commas.
+    pub fn object(text: &'a str, marks: &[usize]) -> Self {
+        let (json, outermost) = Json::split(text, marks);
+        Self(json, Some(outermost))
+    }
+}
+
+impl<'a> From<Json<'a>> for Parsed<'a> {
+    fn from(json: Json<'a>) -> Self {
+        Self(json, None)
+    }
 }
 
 /// Appends the JSON of `value` to `json`.
@@ -65,7 +84,7 @@ pub(crate) fn write_erased(
     // Within an untagged enum or a flattened struct, serde does not read the key `"1"` as a number, nor a list as bytes.
     let ambiguous = writer.ambiguous;
     let mut comes_back = |json| {
-        let read = Json::parse(json).and_then(|json| read_in(json, scratch));
+        let read = Json::parse(json).and_then(|json| read_in(json, None, scratch));
         read.is_ok() && rewrite(scratch).is_some_and(|again| again.ambiguous == ambiguous)
     };
     if ambiguous > 0 && !comes_back(&json[start..]) {
@@ -83,14 +102,16 @@ pub(crate) fn write_erased(
 /// [`Error::InvalidJson`], which names the field at fault.
 pub fn read<T: Serialize + DeserializeOwned>(json: &[u8]) -> Result<Read<T>> {
     let mut slot = None;
-    let ignored = read_erased(json, &mut slot)?;
+    let ignored = read_erased(Json::parse(json)?.into(), &mut slot)?;
     let value = slot.expect("a successful read fills the slot");
     Ok(Read { value, ignored })
 }
 
-pub(crate) fn read_erased(json: &[u8], slot: &mut dyn Slot) -> Result<Vec<String>> {
-    let json = Json::parse(json)?;
-    let reading = read_in(json, slot)?;
+pub(crate) fn read_erased(
+    Parsed(json, outermost): Parsed<'_>,
+    slot: &mut dyn Slot,
+) -> Result<Vec<String>> {
+    let reading = read_in(json, outermost, slot)?;
     reading.find_dropped(json, slot);
     Ok(reading.ignored(|_| true))
 }
@@ -150,8 +171,13 @@ pub(crate) fn patch_erased(value: &dyn Writable, patch: &[u8], slot: &mut dyn Sl
 }
 
 /// Interprets the forms in `json` if the type can hold their values, and otherwise reads them as plain objects.
-fn read_in<'de>(json: Json<'de>, slot: &mut dyn Slot) -> Result<Reading<'de>> {
+fn read_in<'de>(
+    json: Json<'de>,
+    outermost: Option<Node<'de>>,
+    slot: &mut dyn Slot,
+) -> Result<Reading<'de>> {
     let reading = Reading::new(Mode::Forms);
+    reading.outermost.set(outermost);
     let result = slot.read(&reading, json);
     if reading.has_forms.get() && !(result.is_ok() && holds_forms(slot, &reading)) {
         let literal = Reading::new(Mode::Literal);

@@ -72,6 +72,19 @@ impl<'a> Json<'a> {
         Ok(Self { text, depth: 0 })
     }
 
+    /// Returns an object that is known to be valid, and its outermost level. `marks` are the offsets of that level's braces, colons and commas.
+    pub(super) fn split(text: &'a str, marks: &[usize]) -> (Self, Node<'a>) {
+        let part = |from: usize, to| Self {
+            text: text.get(from + 1..to).unwrap_or_default(),
+            depth: 1,
+        };
+        let entries = marks
+            .windows(3)
+            .step_by(2)
+            .map(|at| (part(at[0], at[1]), part(at[1], at[2])));
+        (Self { text, depth: 0 }, Node::Object(entries.collect()))
+    }
+
     /// Returns the text.
     #[must_use]
     pub const fn as_str(self) -> &'a str {
@@ -122,12 +135,16 @@ impl<'a> Json<'a> {
 
     /// Returns the contents of a string.
     pub(crate) fn name(self) -> Option<Cow<'a, str>> {
-        let quoted = self.text.strip_prefix('"')?.strip_suffix('"')?;
-        if quoted.contains('\\') {
-            from_str(self.text).ok().map(Cow::Owned)
-        } else {
-            Some(Cow::Borrowed(quoted))
+        match self.unescaped() {
+            None if self.text.starts_with('"') => from_str(self.text).ok().map(Cow::Owned),
+            text => text.map(Cow::Borrowed),
         }
+    }
+
+    /// Returns the contents of a string that has no escapes.
+    pub(super) fn unescaped(self) -> Option<&'a str> {
+        let quoted = self.text.strip_prefix('"')?.strip_suffix('"')?;
+        (!quoted.as_bytes().contains(&b'\\')).then_some(quoted)
     }
 
     /// Parses the outermost level, and treats forms as plain objects.

@@ -48,6 +48,8 @@ pub(super) struct Reading<'de> {
     pub has_maps: Cell<bool>,
     pub has_forms: Cell<bool>,
     pub value_forms: Cell<usize>,
+    /// The parsed outermost level, if the caller has it. A struct takes it.
+    pub outermost: Cell<Option<Node<'de>>>,
 }
 
 impl<'de> Reading<'de> {
@@ -131,6 +133,9 @@ impl<'r, 'de> Reader<'r, 'de> {
 
     /// Parses a number or `bool` from its digits, so that it is rounded once at most.
     fn scalar<T: FromStr>(self) -> Result<Result<(T, bool), Node<'de>>> {
+        if let Ok(value) = self.json.as_str().parse() {
+            return Ok(Ok((value, true)));
+        }
         let node = self.node()?;
         let text = match &node {
             Node::Number(text) => text,
@@ -161,6 +166,13 @@ impl<'r, 'de> Reader<'r, 'de> {
 
     /// Returns the entries of a struct.
     fn struct_entries(self, expected: &dyn Expected) -> Result<Vec<Entry<'de>>> {
+        // An object with several fields is no form.
+        if self.depth == 0
+            && let Some(Node::Object(entries)) = self.reading.outermost.take()
+            && entries.len() > 1
+        {
+            return Ok(entries);
+        }
         match self.node()? {
             Node::Object(entries) => Ok(entries),
             Node::Array(_) => Err(Error::invalid_type(Unexpected::Other("a list"), expected)),
@@ -271,6 +283,9 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
+        if let Some(text) = self.json.unescaped() {
+            return visitor.visit_borrowed_str(text);
+        }
         let node = self.node()?;
         if matches!(node, Node::Object(_)) {
             self.reading.has_maps.set(true);

@@ -45,6 +45,9 @@ pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Respo
         return import::add(&database, collection, context.request, query).await;
     }
     query.finish()?;
+    if import::is_call(context.request) {
+        return import::call(&database, &collection, context.request).await;
+    }
     let document = collection.read(&context.request.body)?;
     let insert = Operation::insert(collection.name.clone(), document.id, document.contents);
     apply(&database, &collection, insert, 201, &document.ignored).await

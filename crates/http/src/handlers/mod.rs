@@ -7,7 +7,6 @@ pub mod events;
 pub mod find;
 pub mod groups;
 mod import;
-mod import_line;
 pub mod kv;
 mod lists;
 pub mod login;

@@ -25,7 +25,8 @@ mod error;
 mod jiff;
 pub mod limited;
 mod standard;
-pub(crate) mod text;
+#[doc(hidden)]
+pub mod text;
 #[cfg(feature = "time")]
 mod time_crate;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-pub(crate) const NANOS_PER_SECOND: i128 = 1_000_000_000;
+pub const NANOS_PER_SECOND: i128 = 1_000_000_000;
 const SECONDS_PER_DAY: i128 = 24 * 60 * 60;
 const DAYS_IN_400_YEARS: i128 = 146_097;
 const FROM_MARCH_OF_YEAR_0_TO_1970: i128 = 719_468;
@@ -28,7 +28,7 @@ pub(crate) fn rfc3339(nanos: i128) -> String {
 }
 
 /// Formats seconds since 1970 and nanoseconds without a zone, such as `2031-03-20T04:31:47`.
-pub(crate) fn date_time_text(seconds: i128, nanos: i128) -> String {
+pub fn date_time_text(seconds: i128, nanos: i128) -> String {
     let date = date_text(seconds.div_euclid(SECONDS_PER_DAY));
     format!(
         "{date}T{}",
@@ -94,7 +94,7 @@ pub(crate) fn parse_timestamp(text: &str) -> Option<i128> {
 
 /// Parses a time of RFC 3339, or a date in UTC, into seconds since 1970 and nanoseconds. The name of a zone may follow
 /// the offset, in brackets (RFC 9557).
-pub(crate) fn parse_instant(text: &str) -> Option<(i128, i128)> {
+pub fn parse_instant(text: &str) -> Option<(i128, i128)> {
     if !text.contains(':') {
         return parse_date_time(text);
     }
@@ -112,7 +112,7 @@ pub(crate) fn parse_instant(text: &str) -> Option<(i128, i128)> {
 }
 
 /// Parses the output of [`date_time_text`], or a date.
-pub(crate) fn parse_date_time(text: &str) -> Option<(i128, i128)> {
+pub fn parse_date_time(text: &str) -> Option<(i128, i128)> {
     let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00:00"));
     let (seconds, nanos) = parse_time(time)?;
     Some((parse_date(date)? * SECONDS_PER_DAY + seconds, nanos))
@@ -126,7 +126,7 @@ pub(crate) fn parse_date(text: &str) -> Option<i128> {
 }
 
 /// Parses the output of [`time_text`].
-pub(crate) fn parse_time(text: &str) -> Option<(i128, i128)> {
+pub fn parse_time(text: &str) -> Option<(i128, i128)> {
     let (hour_and_minute, second) = text.rsplit_once(':')?;
     let [hour, minute] = numbers(hour_and_minute, ':')?;
     let nanos = parse_seconds(second)?;

@@ -1,0 +1,162 @@
+//! Checkpoints: the key-value entries that record how many rows of an input are imported.
+//!
+//! 1. A checkpoint commits in the transaction of its rows, so no crash separates them. Each shard has its own.
+//! 2. That transaction requires the previous checkpoint (compare-and-swap), so two runs never both store a batch.
+//! 3. A finished import keeps its checkpoint, so resuming it stores nothing.
+
+use bonsaidb_core as core;
+use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Output, Value};
+use bonsaidb_core::request::{Request, Service};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::transaction::Transaction;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::{Error, Result};
+
+/// A position in an input.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Checkpoint {
+    /// The number of times that an import of this name has begun at its first row.
+    pub generation: u64,
+    /// The number of rows before the position.
+    pub rows: u64,
+    /// Their [fingerprint](super::batch::Fingerprint).
+    pub hash: u128,
+    pub is_finished: bool,
+    /// Whether one of them was given a new id.
+    pub has_numbered: bool,
+}
+
+impl Checkpoint {
+    /// Returns whether this is at or after `other`.
+    pub fn covers(&self, other: &Self) -> bool {
+        self.generation == other.generation
+            && (self.rows, self.is_finished) >= (other.rows, other.is_finished)
+    }
+}
+
+/// The treatment of an existing checkpoint.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Start {
+    /// Begin at the first row, but refuse if the last import is unfinished.
+    #[default]
+    New,
+    Resume,
+    Restart,
+}
+
+/// The stored checkpoints of one input.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Checkpoints {
+    pub name: String,
+    pub shards: Vec<Option<Checkpoint>>,
+    /// The name of the collection's last import, if that is unfinished.
+    unfinished: Option<String>,
+}
+
+impl Checkpoints {
+    /// Reads them. Returns `None` if the session may not.
+    pub fn read(
+        database: &dyn Service,
+        collection: &CollectionName,
+        name: &str,
+    ) -> core::Result<Option<Self>> {
+        let mut this = Self {
+            name: name.to_owned(),
+            shards: Vec::new(),
+            unfinished: None,
+        };
+        for shard in 1..=u16::try_from(database.call(Request::CountShards)?)? {
+            let keys = KeyTransaction::new()
+                .in_checkpoints_of(shard)
+                .get(this.key(collection))
+                .get(collection.to_string());
+            let read = match database.call(Request::TransactionWithKeys(Transaction::new(), keys)) {
+                Err(core::Error::PermissionDenied(_)) => return Ok(None),
+                read => Option::<AppliedWithKeys>::try_from(read?)?,
+            };
+            let mut outputs = read.into_iter().flat_map(|read| read.keys);
+            this.shards.push(decode(outputs.next())?);
+            this.unfinished = this.unfinished.or(decode(outputs.next())?);
+        }
+        Ok(Some(this))
+    }
+
+    /// Returns the position from which each shard continues.
+    pub fn positions(&self, start: Start) -> Result<Vec<Checkpoint>> {
+        let name = &self.name;
+        let generation = self
+            .shards
+            .iter()
+            .flatten()
+            .map(|one| one.generation)
+            .max()
+            .unwrap_or_default();
+        let first = |generation| Checkpoint {
+            generation,
+            ..Checkpoint::default()
+        };
+        let current = |stored: &Option<Checkpoint>| {
+            stored
+                .filter(|one| one.generation == generation)
+                .unwrap_or(first(generation))
+        };
+        let current = self.shards.iter().map(current).collect::<Vec<_>>();
+        match (start, &self.unfinished) {
+            (Start::Resume, _) if generation > 0 => Ok(current),
+            (Start::Resume, Some(other)) => Err(Error::Checkpoint(format!(
+                "`{name}` has no checkpoint, but the import of `{other}` is unfinished: to continue that one, pass its `name`"
+            ))),
+            (Start::New, _) if generation > 0 && current.iter().any(|one| !one.is_finished) => {
+                Err(Error::Checkpoint(format!(
+                    "an import of `{name}` is unfinished after {} rows: continue it with `resume`, or import all rows again with `restart`",
+                    current[0].rows
+                )))
+            }
+            _ => Ok(vec![first(generation.saturating_add(1)); current.len()]),
+        }
+    }
+
+    /// Moves the checkpoint of a shard, and returns the transaction that stores this. Returns `None` if it is there already.
+    pub fn advance(
+        &mut self,
+        collection: &CollectionName,
+        shard: u16,
+        next: Checkpoint,
+    ) -> core::Result<Option<KeyTransaction>> {
+        let key = self.key(collection);
+        let stored = self
+            .shards
+            .get_mut(usize::from(shard) - 1)
+            .ok_or_else(|| core::Error::invalid_request("a shard has no checkpoint"))?;
+        if stored.is_some_and(|stored| stored.covers(&next)) {
+            return Ok(None);
+        }
+        let previous = stored
+            .replace(next)
+            .as_ref()
+            .map(Value::serialized)
+            .transpose()?;
+        let keys = KeyTransaction::new()
+            .in_checkpoints_of(shard)
+            .only_if(&key, previous)
+            .set(key, Value::serialized(&next)?);
+        Ok(Some(if next.is_finished {
+            keys.delete(collection.to_string())
+        } else {
+            keys.set(collection.to_string(), Value::serialized(&self.name)?)
+        }))
+    }
+
+    fn key(&self, collection: &CollectionName) -> String {
+        format!("{collection}/{}", self.name)
+    }
+}
+
+fn decode<T: DeserializeOwned>(output: Option<Output>) -> core::Result<Option<T>> {
+    match output {
+        Some(Output::Value(Some(value))) => value.deserialize().map(Some),
+        _ => Ok(None),
+    }
+}

@@ -1,0 +1,276 @@
+//! The last stage of an import: it stores a batch of documents with its checkpoint, in one transaction for each shard.
+
+use std::collections::{BTreeSet, HashSet};
+use std::mem::discriminant;
+
+use bonsaidb_core::document::OwnedDocument;
+use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction};
+use bonsaidb_core::request::{Request, Service};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_core::{Error, Result};
+use serde::{Deserialize, Serialize};
+
+use super::batch::BATCH_ROWS;
+use super::checkpoint::{Checkpoint, Checkpoints};
+use super::convert::{Converted, Document};
+
+/// The most attempts while other writers insert the same ids.
+const ATTEMPTS_MAX: usize = 16;
+
+/// The action for a row whose id exists, in the collection or in an earlier row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Existing {
+    /// Stop with an error.
+    #[default]
+    Fail,
+    /// Keep the existing document.
+    Skip,
+    /// Overwrite it.
+    Replace,
+}
+
+/// The settings for storing one batch.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Commit {
+    pub existing: Existing,
+    pub skips_reference_checks: bool,
+    /// The checkpoints before the batch, if there are any.
+    pub checkpoints: Option<Checkpoints>,
+    /// The position after the batch.
+    pub end: Checkpoint,
+}
+
+/// The result of storing a batch.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Outcome {
+    /// The number of stored documents. After a refusal, they are those of other shards.
+    pub stored: u64,
+    /// The number of rows whose id existed.
+    pub skipped: u64,
+    /// The number of rows without an id.
+    pub numbered: u64,
+    /// The paths of fields that the type does not have.
+    pub ignored: BTreeSet<String>,
+    /// The reason why the batch is not stored.
+    pub refusal: Option<Refusal>,
+    pub(super) checkpoints: Option<Checkpoints>,
+}
+
+/// The reason why a batch is not stored.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Refusal {
+    /// The row with this number is at fault.
+    Row(u64, Error),
+    /// No single row is known to be at fault.
+    Batch(Error),
+    /// Another run has moved the checkpoint.
+    Overtaken,
+}
+
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Self {
+        Self::Batch(error)
+    }
+}
+
+/// The writer of one batch.
+pub(super) struct Committer<'a> {
+    pub database: &'a dyn Service,
+    pub collection: &'a CollectionName,
+    pub commit: Commit,
+}
+
+impl Committer<'_> {
+    pub fn store(mut self, converted: Converted) -> Outcome {
+        let mut outcome = Outcome {
+            ignored: converted.ignored,
+            ..Outcome::default()
+        };
+        outcome.refusal = match converted.bad_row {
+            Some((number, error)) => Some(Refusal::Row(number, error)),
+            None => self.store_all(&converted.documents, &mut outcome).err(),
+        };
+        Outcome {
+            checkpoints: self.commit.checkpoints,
+            ..outcome
+        }
+    }
+
+    fn store_all(&mut self, documents: &[Document], outcome: &mut Outcome) -> Result<(), Refusal> {
+        outcome.numbered = documents
+            .iter()
+            .filter(|document| document.id.is_none())
+            .count() as u64;
+        self.commit.end.has_numbered |= outcome.numbered > 0;
+        let shards = u16::try_from(self.database.call(Request::CountShards)?)?;
+        for (shard, part) in (1..=shards).zip(self.split(documents, shards)) {
+            let keys = match &mut self.commit.checkpoints {
+                Some(checkpoints) => {
+                    match checkpoints.advance(self.collection, shard, self.commit.end)? {
+                        None => continue,
+                        keys => keys,
+                    }
+                }
+                None if part.is_empty() => continue,
+                None => None,
+            };
+            let rows = part.len() as u64;
+            let stored = self.store_part(part, shard, keys.as_ref())?;
+            outcome.stored += stored;
+            outcome.skipped += rows - stored;
+        }
+        Ok(())
+    }
+
+    /// Returns the documents of each shard. Those without an id come last, so that they take no id of another row.
+    fn split<'d>(&self, documents: &'d [Document], shards: u16) -> Vec<Vec<&'d Document>> {
+        let mut parts = vec![Vec::new(); shards.into()];
+        for document in documents {
+            if let Some(id) = &document.id {
+                parts[usize::from(id.shard(shards)) - 1].push(document);
+            }
+        }
+        // A resumed import must choose the same shard for a row.
+        let turn = |index: u64| {
+            usize::try_from(index / BATCH_ROWS as u64 % u64::from(shards)).unwrap_or_default()
+        };
+        let last_used = parts
+            .iter()
+            .rposition(|part| !part.is_empty())
+            .unwrap_or_default();
+        let first = self.commit.end.rows.saturating_sub(documents.len() as u64);
+        for (document, offset) in documents
+            .iter()
+            .zip(0..)
+            .filter(|(document, _)| document.id.is_none())
+        {
+            let shard = self
+                .commit
+                .checkpoints
+                .as_ref()
+                .map_or(last_used, |_| turn(first + offset));
+            parts[shard].push(document);
+        }
+        parts
+    }
+
+    /// Stores the documents of one shard, and returns the number of those that are not skipped.
+    fn store_part(
+        &self,
+        mut part: Vec<&Document>,
+        shard: u16,
+        keys: Option<&KeyTransaction>,
+    ) -> Result<u64, Refusal> {
+        let (skips, mut attempts) = (self.commit.existing == Existing::Skip, 1..ATTEMPTS_MAX);
+        loop {
+            if skips {
+                self.remove_existing(&mut part)?;
+            }
+            match self.apply(&part, keys.cloned()) {
+                Ok(true) => return Ok(part.len() as u64),
+                Ok(false) => return Err(Refusal::Overtaken),
+                // Another writer has just stored it.
+                Err(Error::DocumentConflict(..)) if skips && attempts.next().is_some() => {}
+                Err(error) => {
+                    return Err(match self.find_culprit(&part, shard, &error) {
+                        Some(document) => Refusal::Row(document.number, error),
+                        None => error.into(),
+                    });
+                }
+            }
+        }
+    }
+
+    /// Removes the documents whose id is stored, or is that of an earlier one.
+    fn remove_existing(&self, part: &mut Vec<&Document>) -> Result<()> {
+        let ids = part
+            .iter()
+            .filter_map(|document| document.id.clone())
+            .collect();
+        let found = Vec::<OwnedDocument>::try_from(
+            self.database
+                .call(Request::GetMultiple(self.collection.clone(), ids))?,
+        )?;
+        let mut seen = found
+            .iter()
+            .map(|found| &found.header.id)
+            .collect::<HashSet<_>>();
+        part.retain(|document| document.id.as_ref().is_none_or(|id| seen.insert(id)));
+        Ok(())
+    }
+
+    /// Applies one transaction. Returns whether the conditions of `keys` hold.
+    fn apply(&self, part: &[&Document], keys: Option<KeyTransaction>) -> Result<bool> {
+        let name = || self.collection.clone();
+        let operations = part.iter().map(|document| match document.id.clone() {
+            Some(id) if self.commit.existing == Existing::Replace => {
+                Operation::overwrite(name(), id, document.contents.clone())
+            }
+            id => Operation::insert(name(), id, document.contents.clone()),
+        });
+        let skip = self
+            .commit
+            .skips_reference_checks
+            .then(|| Operation::skip_reference_checks(name()));
+        let transaction = Transaction {
+            operations: operations.chain(skip).collect(),
+        };
+        match keys {
+            Some(keys) => Ok(Option::<AppliedWithKeys>::try_from(
+                self.database
+                    .call(Request::TransactionWithKeys(transaction, keys))?,
+            )?
+            .is_some()),
+            None if part.is_empty() => Ok(true),
+            None => self
+                .database
+                .call(Request::Transaction(transaction))
+                .map(|_| true),
+        }
+    }
+
+    /// Returns the document that has caused an error: by its id, or else by bisection with transactions that cannot commit.
+    fn find_culprit<'d>(
+        &self,
+        part: &[&'d Document],
+        shard: u16,
+        error: &Error,
+    ) -> Option<&'d Document> {
+        let id = match error {
+            Error::DocumentConflict(_, header)
+            | Error::UniqueKeyViolation {
+                conflicting_document: header,
+                ..
+            } => Some(&header.id),
+            Error::ReferenceNotFound(broken) => broken.id.as_ref(),
+            Error::InvalidDocument { .. }
+            | Error::DocumentPush(..)
+            | Error::LimitExceeded(_)
+            | Error::UserCode(_) => None,
+            _ => return None,
+        };
+        if let Some(named) = part
+            .iter()
+            .rfind(|document| id.is_some() && document.id.as_ref() == id)
+        {
+            return Some(named);
+        }
+        self.commit.checkpoints.as_ref()?;
+        let key = self.collection.to_string();
+        let never = KeyTransaction::new()
+            .in_checkpoints_of(shard)
+            .only_if(&key, Some(0_u64))
+            .only_if(&key, Some(1_u64));
+        let fails = |last| {
+            self.apply(&part[..=last], Some(never.clone()))
+                .is_err_and(|other| discriminant(&other) == discriminant(error))
+        };
+        part.get(
+            (0..part.len())
+                .collect::<Vec<_>>()
+                .partition_point(|last| !fails(*last)),
+        )
+        .copied()
+    }
+}

@@ -1,0 +1,77 @@
+//! The conversion of one JSON line: an envelope `{"id": 42, "doc": {...}}` from an export, or a bare document.
+//!
+//! A bare document keeps its natural id, or else its field `id` or `_id`, so that references between imported rows stay
+//! valid.
+
+use std::borrow::Cow;
+
+use bonsaidb_core::Result;
+use bonsaidb_core::json::Json;
+use bonsaidb_core::schema::json::FromJson;
+
+use super::types::Types;
+use crate::error::invalid;
+
+type Fields<'a> = [(Cow<'a, str>, Json<'a>)];
+type ReadDocument<'a> = &'a dyn Fn(&str) -> Result<FromJson>;
+
+/// The fields in which `mongoexport` wraps ids.
+const WRAPPERS: [&str; 4] = ["$oid", "$uuid", "$numberInt", "$numberLong"];
+
+/// Reads a line. With `renumber`, only natural ids are kept.
+pub(super) fn read(
+    types: Types<'_>,
+    read: ReadDocument<'_>,
+    line: &str,
+    renumber: bool,
+) -> Result<FromJson> {
+    let fields = Json::parse(line.as_bytes())?.fields().unwrap_or_default();
+    if has_only(&fields, &["id", "error"]) && fields.len() == 2 && !renumber {
+        return Err(invalid(
+            "this line is an export's placeholder for an unreadable document",
+        ));
+    }
+    let id = ["_id", "id"]
+        .into_iter()
+        .find_map(|name| Some((name, field(&fields, name)?)));
+    let mut document = if let Some(doc) = enveloped(read, line, &fields) {
+        read(doc.as_str())?
+    } else {
+        let mut document = read(line)?;
+        let is_id = |path: &mut String| id.is_some_and(|(name, _)| path == name);
+        let is_dropped = document.ignored.extract_if(.., is_id).count() > 0;
+        if document.id.is_some() && !is_dropped {
+            return Ok(document);
+        }
+        document
+    };
+    if let Some((name, id)) = id.filter(|(_, id)| !renumber && id.as_str() != "null") {
+        let id = match id.fields().as_deref() {
+            Some([(name, inner)]) if WRAPPERS.contains(&&**name) => *inner,
+            _ => id,
+        };
+        types.keep_id(&mut document, name, types.encode_id(id))?;
+    }
+    Ok(document)
+}
+
+/// Returns the document in a line that is an envelope. Without `rev`, the line may be a document with a field `doc`.
+fn enveloped<'a>(read: ReadDocument<'_>, line: &str, fields: &Fields<'a>) -> Option<Json<'a>> {
+    let doc = field(fields, "doc").filter(|_| has_only(fields, &["id", "rev", "doc"]))?;
+    let has_id = field(fields, "id").is_some();
+    let is_certain = has_id && field(fields, "rev").is_some();
+    let is_likely = || has_id && doc.as_str().starts_with('{') && read(doc.as_str()).is_ok();
+    let is_document =
+        || read(line).is_ok_and(|whole| whole.ignored.iter().all(|path| path != "doc"));
+    (is_certain || is_likely() || !is_document()).then_some(doc)
+}
+
+fn field<'a>(fields: &Fields<'a>, name: &str) -> Option<Json<'a>> {
+    fields
+        .iter()
+        .find_map(|(other, value)| (other == name).then_some(*value))
+}
+
+fn has_only(fields: &Fields<'_>, names: &[&str]) -> bool {
+    fields.iter().all(|(name, _)| names.contains(&&**name))
+}

@@ -1,0 +1,130 @@
+//! The types of a collection's documents and ids, and a bound on the work of trying values against them.
+
+use std::cell::Cell;
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::json::{Json, Parsed};
+use bonsaidb_core::key::KeyLayout;
+use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
+use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_core::serialization::Value;
+use bonsaidb_core::{Error, Result};
+
+use crate::error::{invalid, reason};
+
+/// The bytes of JSON that the attempts for a batch may read: a constant, and a multiple of the batch.
+const BUDGET_BYTES: usize = 512 << 20;
+const BUDGET_FACTOR: usize = 64;
+
+/// The types of one collection.
+#[derive(Clone, Copy)]
+pub(in crate::import) struct Types<'a> {
+    documents: JsonDocuments,
+    pub(super) id: &'a KeyLayout,
+}
+
+impl<'a> Types<'a> {
+    /// Returns `None` if the program lacks the type, or the type lacks serde's traits.
+    pub fn of(schematic: &'a Schematic, name: &CollectionName) -> Option<Self> {
+        Some(Self {
+            documents: schematic.json_documents(name)?,
+            id: schematic.collection_key_layout(name)?,
+        })
+    }
+
+    /// Encodes an id from JSON.
+    pub(super) fn encode_id(self, json: Json<'_>) -> Result<Vec<u8>> {
+        self.id
+            .encode(&Value::from_serialize(&json).map_err(invalid)?)
+    }
+
+    /// Gives a document the encoded id from the field or column `name`. It must equal a natural id.
+    pub(super) fn keep_id(
+        self,
+        document: &mut FromJson,
+        name: &str,
+        id: Result<Vec<u8>>,
+    ) -> Result<()> {
+        let why = match (
+            id.and_then(|id| DocumentId::try_from(&id[..])),
+            &document.id,
+        ) {
+            (Err(error), _) => reason(&error),
+            (Ok(id), Some(natural)) if id != *natural => format!(
+                "the document's natural id is `{}`",
+                self.id.decode(natural)?
+            ),
+            (Ok(id), _) => {
+                document.id = Some(id);
+                return Ok(());
+            }
+        };
+        Err(invalid(format_args!(
+            "`{name}` cannot be kept as the id: {why}. With `renumber`, documents get new ids, and references to the old ones break"
+        )))
+    }
+}
+
+/// The reader of one batch's documents.
+pub(super) struct Codec<'a> {
+    pub types: Types<'a>,
+    budget_bytes: Cell<usize>,
+}
+
+impl<'a> Codec<'a> {
+    pub fn new(types: Types<'a>, batch_bytes: usize) -> Self {
+        Self {
+            types,
+            budget_bytes: Cell::new(
+                batch_bytes
+                    .saturating_mul(BUDGET_FACTOR)
+                    .saturating_add(BUDGET_BYTES),
+            ),
+        }
+    }
+
+    pub fn read(&self, json: &str) -> Result<FromJson> {
+        self.spend(json)?;
+        self.types.documents.read(json.as_bytes())
+    }
+
+    /// Reads a valid object, given the [offsets of its punctuation](Parsed::object).
+    pub fn read_object(&self, json: &str, marks: &[usize]) -> Result<FromJson> {
+        self.spend(json)?;
+        self.types
+            .documents
+            .read_parsed(Parsed::object(json, marks))
+    }
+
+    /// Returns the message with which the type refuses `json`, or nothing.
+    pub fn refusal(&self, json: &str) -> String {
+        message(self.read(json))
+    }
+
+    pub fn check_budget(&self) -> Result<()> {
+        match self.budget_bytes.get() {
+            0 => Err(Error::limit_exceeded(
+                "too many values of the batch need a conversion",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    pub fn spend(&self, json: &str) -> Result<()> {
+        self.budget_bytes
+            .update(|left| left.saturating_sub(json.len()));
+        self.check_budget()
+    }
+}
+
+/// Returns the message of a failed attempt, or nothing.
+pub(super) fn message(attempt: Result<FromJson>) -> String {
+    attempt.err().as_ref().map(reason).unwrap_or_default()
+}
+
+/// Returns the rest of a message, if it is about the value at `path` or a part of it.
+pub(super) fn strip_path<'m>(message: &'m str, path: &str) -> Option<&'m str> {
+    message
+        .strip_prefix(path)
+        .filter(|rest| rest.starts_with([':', '.', '[']))
+}

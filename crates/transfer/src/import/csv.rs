@@ -1,0 +1,277 @@
+//! The source of CSV records (RFC 4180).
+//!
+//! `csv-core` splits the records. It accepts any input, so a stray quote would silently merge lines. Each record with a quote is
+//! therefore compared with its raw bytes, which also tell `""` from an empty cell.
+
+use std::io::{BufRead, Read};
+
+use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
+
+use super::source::{
+    COLUMNS_MAX, Column, Description, ROW_BYTES_MAX, Role, Row, Source, TextInput, text_input,
+};
+use crate::{Cell, Error, Result};
+
+/// A CSV file in UTF-8. The column `_id`, or else `id`, has the ids.
+#[derive(Debug)]
+pub struct Csv<R> {
+    name: String,
+    input: TextInput<R>,
+    columns: Vec<Column>,
+    parser: Parser,
+}
+
+impl<R: Read> Csv<R> {
+    /// Reads the header of a comma-separated input, which needs no buffer. `name` identifies it when an import is resumed.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`with_format`](Self::with_format).
+    pub fn new(name: impl Into<String>, input: R) -> Result<Self> {
+        Self::with_format(name, input, b',', &[])
+    }
+
+    /// Like [`new`](Self::new), with another delimiter. If there are `columns`, they name those of an input without a header.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`], [`Error::Row`] for a malformed header, and [`Error::Input`] for UTF-16 or an impossible delimiter.
+    pub fn with_format(
+        name: impl Into<String>,
+        input: R,
+        delimiter: u8,
+        columns: &[&str],
+    ) -> Result<Self> {
+        if !delimiter.is_ascii() || b"\"\r\n".contains(&delimiter) {
+            return Err(Error::Input(
+                "the delimiter must be an ASCII character other than a quote or line end"
+                    .to_owned(),
+            ));
+        }
+        let (mut input, mut parser) = (text_input(input)?, Parser::new(delimiter));
+        let mut names = columns.to_vec();
+        if names.is_empty() && parser.advance(&mut input)? {
+            let name = |cell| {
+                if let Cell::Untyped(name) = cell {
+                    name
+                } else {
+                    ""
+                }
+            };
+            names.extend(parser.cells(&[])?.into_iter().map(name));
+        }
+        let id = names
+            .iter()
+            .find(|name| **name == "_id")
+            .or_else(|| names.iter().find(|name| name.eq_ignore_ascii_case("id")));
+        let column = |name: &&str| Column {
+            name: (*name).to_owned(),
+            role: match *name {
+                "_doc" => Role::Document,
+                _ if Some(name) == id => Role::IdAndField,
+                _ => Role::Field,
+            },
+        };
+        Ok(Self {
+            name: name.into(),
+            input,
+            columns: names.iter().map(column).collect(),
+            parser,
+        })
+    }
+}
+
+impl<R: Read> Source for Csv<R> {
+    fn describe(&self) -> Description {
+        Description {
+            name: self.name.clone(),
+            unit: "line",
+            size: None,
+            columns: self.columns.clone(),
+        }
+    }
+
+    fn read(&mut self, push: &mut dyn FnMut(Row<'_>) -> Result<()>) -> Result<()> {
+        self.parser.read(&mut self.input, &self.columns, push)
+    }
+}
+
+/// The parser, with its current record.
+#[derive(Debug)]
+struct Parser {
+    reader: Reader,
+    delimiter: u8,
+    /// The record as the input has it, with its line end.
+    raw: Vec<u8>,
+    /// The unquoted cells, and the end of each. Only `count` are of this record.
+    text: Vec<u8>,
+    ends: Vec<usize>,
+    count: usize,
+    /// The number of the record's first line.
+    line: u64,
+    progress: u64,
+}
+
+impl Parser {
+    fn new(delimiter: u8) -> Self {
+        Self {
+            reader: ReaderBuilder::new().delimiter(delimiter).build(),
+            delimiter,
+            raw: Vec::new(),
+            text: vec![0; 1 << 10],
+            ends: vec![0; COLUMNS_MAX],
+            count: 0,
+            line: 1,
+            progress: 0,
+        }
+    }
+
+    fn read(
+        &mut self,
+        input: &mut dyn BufRead,
+        columns: &[Column],
+        push: &mut dyn FnMut(Row<'_>) -> Result<()>,
+    ) -> Result<()> {
+        let is_of_mongodb = columns.iter().any(|column| column.name == "_id");
+        while self.advance(input)? {
+            let mut cells = self.cells(columns)?;
+            // With one column, a blank line is a row whose cell is null.
+            if columns.len() > 1 && cells == [Cell::Untyped("")] {
+                continue;
+            }
+            if is_of_mongodb {
+                cells.iter_mut().for_each(unwrap_object_id);
+            }
+            push(Row {
+                number: self.line,
+                progress: self.progress,
+                cells: &cells,
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Reads the next record. Returns false at the end.
+    fn advance(&mut self, input: &mut dyn BufRead) -> Result<bool> {
+        if self.raw.last() == Some(&b'\r') {
+            self.reader.set_line(self.reader.line() + 1);
+            if input.fill_buf()?.first() == Some(&b'\n') {
+                input.consume(1);
+                self.progress += 1;
+            }
+        }
+        self.raw.clear();
+        (self.line, self.count) = (self.reader.line(), 0);
+        if let Some(&end @ (b'\r' | b'\n')) = input.fill_buf()?.first() {
+            // The reader would skip a blank line.
+            input.consume(1);
+            self.raw.push(end);
+            self.reader.set_line(self.line + u64::from(end == b'\n'));
+            (self.ends[0], self.count) = (0, 1);
+            return Ok(true);
+        }
+        let mut length = 0;
+        loop {
+            let buffer = input.fill_buf()?;
+            let (result, read, written, ended) = self.reader.read_record(
+                buffer,
+                &mut self.text[length..],
+                &mut self.ends[self.count..],
+            );
+            self.raw.extend_from_slice(&buffer[..read]);
+            input.consume(read);
+            self.progress += read as u64;
+            self.count += ended;
+            length += written;
+            match result {
+                ReadRecordResult::InputEmpty => {}
+                ReadRecordResult::OutputFull if length < ROW_BYTES_MAX => {
+                    self.text.resize(2 * length, 0)
+                }
+                ReadRecordResult::OutputFull => {
+                    return Err(
+                        self.malformed("the row has more than 256 MiB: a quote may not be closed")
+                    );
+                }
+                ReadRecordResult::OutputEndsFull => {
+                    return Err(self.malformed(&format!("there are more than {COLUMNS_MAX} cells")));
+                }
+                ReadRecordResult::Record => return Ok(true),
+                ReadRecordResult::End => return Ok(false),
+            }
+        }
+    }
+
+    /// Checks the quotes and the encoding of the record, and returns its cells. `columns` are for errors.
+    fn cells(&self, columns: &[Column]) -> Result<Vec<Cell<'_>>> {
+        let ends = &self.ends[..self.count];
+        let text = &self.text[..ends.last().copied().unwrap_or_default()];
+        let valid = str::from_utf8(text)
+            .unwrap_or_else(|_| text.utf8_chunks().next().map_or("", |chunk| chunk.valid()));
+        let (mut cells, mut start, mut raw) = (Vec::with_capacity(ends.len()), 0, &self.raw[..]);
+        for (index, &end) in ends.iter().enumerate() {
+            let malformed = |reason| {
+                let column = columns.get(index).map_or_else(
+                    || (index + 1).to_string(),
+                    |column| format!("`{}`", column.name),
+                );
+                let value = String::from_utf8_lossy(&text[start..end]);
+                self.malformed(&format!(
+                    "column {column} has {}: {reason}",
+                    Cell::Text(&value)
+                ))
+            };
+            let cell = valid
+                .get(start..end)
+                .ok_or_else(|| malformed("it is not UTF-8"))?;
+            let is_quoted = raw.first() == Some(&b'"');
+            let length = if is_quoted {
+                self.quoted_length(raw).map_err(malformed)?
+            } else {
+                cell.len()
+            };
+            cells.push(if is_quoted && cell.is_empty() {
+                Cell::Text("")
+            } else {
+                Cell::Untyped(cell)
+            });
+            (start, raw) = (end, raw.get(length + 1..).unwrap_or_default());
+        }
+        Ok(cells)
+    }
+
+    /// Returns the length of the quoted cell at the start of `raw`.
+    fn quoted_length(&self, raw: &[u8]) -> Result<usize, &'static str> {
+        let mut length = 1;
+        loop {
+            length += 1 + raw[length..]
+                .iter()
+                .position(|byte| *byte == b'"')
+                .ok_or("its quote is not closed")?;
+            match raw.get(length) {
+                Some(b'"') => length += 1,
+                Some(next) if ![self.delimiter, b'\r', b'\n'].contains(next) => {
+                    return Err("its quote is not closed, or a quote within it is not doubled");
+                }
+                _ => return Ok(length),
+            }
+        }
+    }
+
+    fn malformed(&self, reason: &str) -> Error {
+        Error::bad_row("line", self.line, reason)
+    }
+}
+
+/// Replaces `ObjectId(..)`, as `mongoexport` writes it, by its digits.
+fn unwrap_object_id(cell: &mut Cell<'_>) {
+    if let Cell::Untyped(text) = *cell
+        && let Some(digits) = text
+            .strip_prefix("ObjectId(")
+            .and_then(|rest| rest.strip_suffix(')'))
+        && digits.len() == 24
+        && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
+    {
+        *cell = Cell::Text(digits);
+    }
+}

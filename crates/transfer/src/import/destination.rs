@@ -1,0 +1,99 @@
+//! [`Destination`]: the collection that an import writes to, and its implementation for a program that has the types.
+
+use bonsaidb_core as core;
+use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
+use bonsaidb_core::request::{Request, Service};
+use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
+
+use super::batch::Batch;
+use super::checkpoint::Checkpoints;
+use super::commit::{Commit, Committer, Outcome};
+use super::convert::{Converted, Mapping, Types};
+use crate::{Error, Result};
+
+/// A collection in this process or on a server.
+pub(super) trait Destination: Sync {
+    type Prepared: Send;
+
+    fn checkpoints(&self, name: &str) -> Result<Option<Checkpoints>>;
+
+    /// Does the work that can overlap with the previous commit.
+    fn prepare(&self, mapping: &Mapping, batch: Batch) -> Self::Prepared;
+
+    fn store(&self, prepared: Self::Prepared, commit: Commit) -> Result<Outcome>;
+}
+
+/// A collection whose types this program has.
+pub(super) struct Typed<'a> {
+    database: &'a dyn Service,
+    schematic: &'a Schematic,
+    name: &'a CollectionName,
+    types: Types<'a>,
+}
+
+impl<'a> Typed<'a> {
+    /// Finds a collection. The authority `private` is optional.
+    pub fn find(
+        database: &'a dyn Service,
+        schematic: &'a Schematic,
+        collection: &str,
+    ) -> Result<Self> {
+        let private = CollectionName::private(collection.to_owned());
+        let name = schematic
+            .collections()
+            .find(|name| name.to_string() == collection || **name == private);
+        let name = name.ok_or(core::Error::CollectionNotFound)?;
+        let types = Types::of(schematic, name).ok_or_else(|| {
+            Error::Input(format!("documents of `{collection}` can be written only by a program that has their type, with serde's traits"))
+        })?;
+        Ok(Self {
+            database,
+            schematic,
+            name,
+            types,
+        })
+    }
+
+    /// Updates the lazy indexes that the session may query, and returns a sentence for each failure.
+    pub fn update_indexes(&self) -> Vec<String> {
+        let failures = self
+            .schematic
+            .views_in_collection(self.name)
+            .filter_map(|view| {
+                let query = ViewQuery::new(&view.view_name(), None, AccessPolicy::UpdateBefore);
+                match self.database.call(Request::Select(query.select(
+                    Sort::Ascending,
+                    Some(1),
+                    false,
+                ))) {
+                    Ok(_) | Err(core::Error::PermissionDenied(_)) => None,
+                    Err(error) => Some(format!(
+                        "index `{}` is not up to date: {error}",
+                        view.view_name()
+                    )),
+                }
+            });
+        failures.collect()
+    }
+}
+
+impl Destination for Typed<'_> {
+    type Prepared = Converted;
+
+    fn checkpoints(&self, name: &str) -> Result<Option<Checkpoints>> {
+        Ok(Checkpoints::read(self.database, self.name, name)?)
+    }
+
+    fn prepare(&self, mapping: &Mapping, batch: Batch) -> Converted {
+        Converted::new(self.types, mapping, &batch)
+    }
+
+    fn store(&self, converted: Converted, commit: Commit) -> Result<Outcome> {
+        Ok(Committer {
+            database: self.database,
+            collection: self.name,
+            commit,
+        }
+        .store(converted))
+    }
+}

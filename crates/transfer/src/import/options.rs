@@ -1,0 +1,179 @@
+//! [`Import`]: the options of an import, and its entry points.
+
+use std::ops::ControlFlow;
+
+use bonsaidb_core::connection::HasSchema;
+use bonsaidb_core::request::Service;
+
+use super::checkpoint::Start;
+use super::commit::Existing;
+use super::convert::Mapping;
+use super::destination::{Destination, Typed};
+use super::pipeline::{self, Observer, Settings};
+use super::remote::{Remote, Transport};
+use super::source::{Column, Role, Source};
+use crate::report::Report;
+use crate::{Error, Result};
+
+/// An import into one collection.
+///
+/// ```no_run
+/// # use bonsaidb_core::{connection::HasSchema, request::Service};
+/// use std::fs::File;
+///
+/// use bonsaidb_transfer::import::{Csv, Import};
+///
+/// # fn example(db: impl Service + HasSchema) -> bonsaidb_transfer::Result<()> {
+/// let mut rows = Csv::new("notes.csv", File::open("notes.csv")?)?;
+/// let report = Import::new().rename("colour", "color").resume().run(&mut rows, &db, "notes")?;
+/// println!("{} notes are stored", report.stored);
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug, Default)]
+pub struct Import {
+    settings: Settings,
+    renumbers: bool,
+    ids: Vec<String>,
+    renamed: Vec<(String, String)>,
+    ignored: Vec<String>,
+}
+
+impl Import {
+    /// Returns the default options: ids are kept, and an id that exists is an error.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    bonsaidb_core::setters! {
+        /// Sets the action for rows whose id exists.
+        pub fn existing(action: Existing) { settings.existing = action }
+        /// Assigns new ids, except for natural ones. This breaks references to the old ids.
+        pub fn renumber() { renumbers = true }
+        /// Stores documents whose references have no target yet. It needs the permission to compact the database.
+        pub fn skip_reference_checks() { settings.skips_reference_checks = true }
+        /// Skips the rows that earlier runs have imported from a source of this name, after checking that they are unchanged.
+        pub fn resume() { settings.start = Start::Resume }
+        /// Begins at the first row, even if an earlier run is unfinished. The documents of that run stay.
+        pub fn restart() { settings.start = Start::Restart }
+        /// Sets the name of the checkpoint, instead of the name of the source.
+        pub fn name(name: impl Into<String>) { settings.name = Some(name.into()) }
+        /// Leaves out the lines or rows before this number.
+        pub fn first_row(number: u64) { settings.first_row = number }
+        /// Takes the ids from a column. Several calls give the fields of a composite id.
+        pub fn id(column: impl Into<String>) { ids.push(column.into()) }
+        /// Stores a column in a field of another name.
+        pub fn rename(column: impl Into<String>, field: impl Into<String>) { renamed.push((column.into(), field.into())) }
+        /// Leaves a column out. Otherwise, a value that no field takes is an error.
+        pub fn ignore(column: impl Into<String>) { ignored.push(column.into()) }
+    }
+
+    /// Imports all rows into a collection of a blocking database, embedded or remote, and then updates its indexes.
+    ///
+    /// Each batch of rows is one durable transaction with a checkpoint. Memory does not grow with the input.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Row`] names a bad row. If this run has stored documents, any error comes within [`Error::Partial`].
+    pub fn run(
+        &self,
+        source: &mut dyn Source,
+        database: &(impl Service + HasSchema),
+        collection: &str,
+    ) -> Result<Report> {
+        self.run_with_progress(source, database, collection, |_| ControlFlow::Continue(()))
+    }
+
+    /// Like [`run`](Self::run), and calls `progress` on another thread after each batch.
+    ///
+    /// # Errors
+    ///
+    /// Those of `run`, and [`Error::Cancelled`] if `progress` breaks before the last batch.
+    pub fn run_with_progress(
+        &self,
+        source: &mut dyn Source,
+        database: &(impl Service + HasSchema),
+        collection: &str,
+        mut progress: impl FnMut(&Report) -> ControlFlow<()> + Send,
+    ) -> Result<Report> {
+        self.run_typed(
+            source,
+            &Typed::find(database, database.schematic(), collection)?,
+            &mut progress,
+        )
+    }
+
+    /// Imports through a server that has the types.
+    #[doc(hidden)]
+    pub fn run_remote(
+        &self,
+        source: &mut dyn Source,
+        transport: Transport<'_>,
+        progress: Observer<'_>,
+    ) -> Result<Report> {
+        self.run_into(source, &Remote(transport), progress)
+    }
+
+    fn run_typed(
+        &self,
+        source: &mut dyn Source,
+        typed: &Typed<'_>,
+        progress: Observer<'_>,
+    ) -> Result<Report> {
+        let report = self.run_into(source, typed, progress)?;
+        Ok(Report {
+            index_errors: typed.update_indexes(),
+            ..report
+        })
+    }
+
+    fn run_into(
+        &self,
+        source: &mut dyn Source,
+        destination: &impl Destination,
+        progress: Observer<'_>,
+    ) -> Result<Report> {
+        let mapping = self.mapping(&source.describe().columns)?;
+        pipeline::run(&self.settings, &mapping, source, destination, progress)
+    }
+
+    /// Applies the options to the columns of a source.
+    fn mapping(&self, original: &[Column]) -> Result<Mapping> {
+        let find = |name: &String| {
+            original
+                .iter()
+                .position(|column| column.name == *name)
+                .ok_or_else(|| Error::Input(format!("the input has no column `{name}`")))
+        };
+        if self.renumbers && !self.ids.is_empty() {
+            return Err(Error::Input(
+                "`renumber` assigns new ids, so it takes no id column".to_owned(),
+            ));
+        }
+        self.ignored
+            .iter()
+            .try_for_each(|name| find(name).map(drop))?;
+        let (mut columns, mut ids) = (
+            original.to_vec(),
+            self.ids.iter().map(find).collect::<Result<Vec<_>>>()?,
+        );
+        for (index, column) in columns.iter_mut().enumerate() {
+            match column.role {
+                _ if self.ignored.contains(&column.name) => column.role = Role::Ignored,
+                Role::Id | Role::IdAndField if self.ids.is_empty() => ids.push(index),
+                Role::Field if ids.contains(&index) => column.role = Role::IdAndField,
+                Role::IdAndField if !ids.contains(&index) => column.role = Role::Field,
+                _ => {}
+            }
+        }
+        for (column, field) in &self.renamed {
+            columns[find(column)?].name.clone_from(field);
+        }
+        let mapping = Mapping {
+            columns,
+            ids,
+            renumbers: self.renumbers,
+        };
+        mapping.check().map(|()| mapping)
+    }
+}

@@ -1,0 +1,284 @@
+//! The two threads of an import: the reader cuts rows into batches and verifies those of earlier runs, and the writer commits them.
+
+use std::ops::ControlFlow;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::{mem, panic, thread};
+
+use bonsaidb_core as core;
+
+use super::batch::{BATCH_BYTES, BATCH_ROWS, Batch, Fingerprint};
+use super::checkpoint::{Checkpoint, Start};
+use super::commit::{Commit, Existing, Refusal};
+use super::convert::{Mapping, record_ignored};
+use super::destination::Destination;
+use super::source::{Row, Source};
+use crate::error::invalid;
+use crate::report::Report;
+use crate::{Error, Result};
+
+/// The number of batches that wait for the writer.
+const READ_AHEAD: usize = 2;
+
+/// The progress callback.
+pub(super) type Observer<'a> = &'a mut (dyn FnMut(&Report) -> ControlFlow<()> + Send);
+
+/// The options that do not concern columns.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Settings {
+    pub existing: Existing,
+    pub skips_reference_checks: bool,
+    pub start: Start,
+    pub name: Option<String>,
+    pub first_row: u64,
+}
+
+/// A batch on its way to the writer.
+struct Job<P> {
+    /// `None` if an earlier run has stored it.
+    prepared: Option<P>,
+    end: Checkpoint,
+    last_row: u64,
+    progress: u64,
+}
+
+pub(super) fn run<D: Destination>(
+    settings: &Settings,
+    mapping: &Mapping,
+    source: &mut dyn Source,
+    destination: &D,
+    observer: Observer<'_>,
+) -> Result<Report> {
+    let description = source.describe();
+    let checkpoints =
+        destination.checkpoints(settings.name.as_ref().unwrap_or(&description.name))?;
+    let positions = match &checkpoints {
+        Some(checkpoints) => checkpoints.positions(settings.start)?,
+        None if settings.start == Start::Resume => {
+            return Err(Error::Checkpoint("`resume` needs the permission to use the key-value store, which holds the checkpoints".to_owned()));
+        }
+        None => vec![Checkpoint::default()],
+    };
+    let generation = positions
+        .first()
+        .ok_or_else(|| core::Error::protocol("the database has no shard"))?
+        .generation;
+    let mut writer = Writer {
+        unit: description.unit,
+        report: Report {
+            is_resumable: checkpoints.is_some(),
+            ..Report::default()
+        },
+        has_numbered: positions.iter().any(|position| position.has_numbered),
+        commit: Commit {
+            existing: settings.existing,
+            skips_reference_checks: settings.skips_reference_checks,
+            checkpoints,
+            end: Checkpoint::default(),
+        },
+    };
+    let (sender, jobs) = sync_channel(READ_AHEAD);
+    let reader = Reader {
+        destination,
+        mapping,
+        positions,
+        sender,
+        fingerprint: Fingerprint::new(&description.columns),
+        batch: Batch::default(),
+        end: Checkpoint {
+            generation,
+            ..Checkpoint::default()
+        },
+        progress: 0,
+    };
+    let result = thread::scope(|scope| {
+        let writing = thread::Builder::new().name("bonsaidb-import".to_owned());
+        let writing = writing.spawn_scoped(scope, || writer.run(destination, jobs, observer))?;
+        let read = reader.run(source, description.unit, settings.first_row);
+        // The writer's error concerns an earlier row.
+        writing
+            .join()
+            .unwrap_or_else(|payload| panic::resume_unwind(payload))
+            .and(read)
+    });
+    match result {
+        Err(cause) if writer.report.stored > 0 => Err(Error::Partial {
+            report: Box::new(writer.report),
+            cause: Box::new(cause),
+        }),
+        result => result.map(|()| writer.report),
+    }
+}
+
+struct Reader<'a, D: Destination> {
+    destination: &'a D,
+    mapping: &'a Mapping,
+    /// The position at which each shard continues.
+    positions: Vec<Checkpoint>,
+    sender: SyncSender<Job<D::Prepared>>,
+    fingerprint: Fingerprint,
+    batch: Batch,
+    /// The position after `batch`.
+    end: Checkpoint,
+    progress: u64,
+}
+
+impl<D: Destination> Reader<'_, D> {
+    fn run(mut self, source: &mut dyn Source, unit: &'static str, first_row: u64) -> Result<()> {
+        let (width, name_bytes) = (self.mapping.width(), self.mapping.name_bytes());
+        source.read(&mut |row: Row<'_>| {
+            if row.number < first_row {
+                return Ok(());
+            }
+            // A batch is sent when the next row arrives, so that the last one is known to be the last.
+            let rows = self.batch.numbers.len();
+            let is_full =
+                rows == BATCH_ROWS || self.batch.bytes() + rows * name_bytes >= BATCH_BYTES;
+            if is_full
+                || (rows > 0
+                    && self
+                        .positions
+                        .iter()
+                        .any(|position| position.rows == self.end.rows))
+            {
+                self.send()?;
+            }
+            if row.cells.len() != width {
+                return Err(Error::bad_row(
+                    unit,
+                    row.number,
+                    format_args!("expected {width} cells, found {}", row.cells.len()),
+                ));
+            }
+            self.batch.push(row);
+            self.end.rows += 1;
+            self.progress = row.progress;
+            Ok(())
+        })?;
+        self.end.is_finished = true;
+        self.send()
+    }
+
+    fn send(&mut self) -> Result<()> {
+        let batch = mem::take(&mut self.batch);
+        self.end.hash = self.fingerprint.add(&batch);
+        let end = self.end;
+        let differs = |stored: &&Checkpoint| {
+            (stored.rows == end.rows && stored.rows > 0 && stored.hash != end.hash)
+                || (end.is_finished && stored.rows > end.rows)
+        };
+        if let Some(stored) = self.positions.iter().find(differs) {
+            return Err(Error::Checkpoint(format!(
+                "the input has changed within the {} rows that are imported: restore them, or import all rows again with `restart`",
+                stored.rows
+            )));
+        }
+        let last_row = batch.numbers.last().copied().unwrap_or_default();
+        let is_stored = end.rows > 0 && self.positions.iter().all(|stored| stored.rows >= end.rows);
+        let prepared = (!is_stored).then(|| self.destination.prepare(self.mapping, batch));
+        // The input may now end at a checkpoint. Its rows must not be stored again, but the import must count as finished.
+        let ends_at_checkpoint = end.is_finished
+            && self
+                .positions
+                .iter()
+                .any(|stored| stored.rows == end.rows && !stored.is_finished);
+        let send = |prepared, is_finished| {
+            let job = Job {
+                prepared,
+                end: Checkpoint { is_finished, ..end },
+                last_row,
+                progress: self.progress,
+            };
+            self.sender.send(job).map_err(|_| Error::Cancelled)
+        };
+        send(prepared, end.is_finished && !ends_at_checkpoint)?;
+        if ends_at_checkpoint {
+            send(
+                Some(self.destination.prepare(self.mapping, Batch::default())),
+                true,
+            )?;
+        }
+        Ok(())
+    }
+}
+
+struct Writer {
+    unit: &'static str,
+    commit: Commit,
+    /// Whether an earlier row was given a new id. A later row with that id must not skip or replace it.
+    has_numbered: bool,
+    report: Report,
+}
+
+impl Writer {
+    fn run<D: Destination>(
+        &mut self,
+        destination: &D,
+        jobs: Receiver<Job<D::Prepared>>,
+        observer: Observer<'_>,
+    ) -> Result<()> {
+        for job in jobs {
+            match job.prepared {
+                Some(prepared) => self.store(destination, prepared, job.end)?,
+                None => self.report.resumed = job.end.rows,
+            }
+            (self.report.last_row, self.report.progress) = (job.last_row, job.progress);
+            if observer(&self.report).is_break() && !job.end.is_finished {
+                return Err(Error::Cancelled);
+            }
+        }
+        Ok(())
+    }
+
+    fn store<D: Destination>(
+        &mut self,
+        destination: &D,
+        prepared: D::Prepared,
+        end: Checkpoint,
+    ) -> Result<()> {
+        let commit = Commit {
+            existing: if self.has_numbered {
+                Existing::Fail
+            } else {
+                self.commit.existing
+            },
+            end: Checkpoint {
+                has_numbered: self.has_numbered,
+                ..end
+            },
+            checkpoints: self.commit.checkpoints.take(),
+            ..self.commit
+        };
+        let outcome = destination.store(prepared, commit)?;
+        self.report.stored += outcome.stored;
+        self.report.skipped += outcome.skipped;
+        record_ignored(&mut self.report.ignored, outcome.ignored);
+        if let Some(refusal) = outcome.refusal {
+            return Err(self.explain(refusal));
+        }
+        self.commit.checkpoints = outcome.checkpoints;
+        self.has_numbered |= outcome.numbered > 0;
+        Ok(())
+    }
+
+    fn explain(&self, refusal: Refusal) -> Error {
+        match refusal {
+            Refusal::Row(number, mut cause) => {
+                if self.has_numbered && matches!(cause, core::Error::DocumentConflict(..)) {
+                    cause = invalid(format_args!(
+                        "{cause}. An earlier row without an id may have been given this one, so nothing is skipped or replaced: put the rows with ids first"
+                    ));
+                }
+                Error::Row {
+                    unit: self.unit,
+                    number,
+                    cause,
+                }
+            }
+            Refusal::Batch(error) => error.into(),
+            Refusal::Overtaken => Error::Checkpoint(
+                "another import of the same name is running: give each input its own `name`"
+                    .to_owned(),
+            ),
+        }
+    }
+}

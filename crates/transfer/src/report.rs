@@ -1,0 +1,25 @@
+//! [`Report`]: the progress and the result of an import.
+
+use std::collections::BTreeSet;
+
+/// The durable work of an import so far.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Report {
+    /// The number of documents that this run has stored.
+    pub stored: u64,
+    /// The number of rows that were skipped because their id exists.
+    pub skipped: u64,
+    /// The number of rows that earlier runs have imported.
+    pub resumed: u64,
+    /// The number of the last imported line or row, or 0.
+    pub last_row: u64,
+    /// The [progress](crate::import::Row::progress) of that row.
+    pub progress: u64,
+    /// The paths of up to 20 fields in JSON values that the type does not have, and that were left out.
+    pub ignored: BTreeSet<String>,
+    /// Whether the database keeps a checkpoint. That needs the permission to use its key-value store.
+    pub is_resumable: bool,
+    /// A sentence for each index that could not be updated. The documents are stored nevertheless.
+    pub index_errors: Vec<String>,
+}

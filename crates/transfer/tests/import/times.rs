@@ -1,0 +1,136 @@
+//! The conversion of SQLite's representations of time to Rust's time types.
+
+use std::time::{Duration, SystemTime};
+
+use bonsaidb_transfer::Cell::{Integer, Real, Text, Untyped};
+
+use crate::support::{Cells, collection, fails, from_source};
+
+collection!({
+    struct Times {
+        system: Option<SystemTime>,
+        jiff: Option<jiff::Timestamp>,
+        jiff_civil: Option<jiff::civil::DateTime>,
+        jiff_date: Option<jiff::civil::Date>,
+        chrono: Option<chrono::DateTime<chrono::FixedOffset>>,
+        chrono_civil: Option<chrono::NaiveDateTime>,
+        chrono_date: Option<chrono::NaiveDate>,
+        time: Option<time::OffsetDateTime>,
+        time_civil: Option<time::PrimitiveDateTime>,
+        time_date: Option<time::Date>,
+        time_of_day: Option<time::Time>,
+        list: Option<Vec<SystemTime>>,
+    }
+});
+
+const SECONDS: i64 = 1_700_000_040;
+
+fn system_time() -> SystemTime {
+    SystemTime::UNIX_EPOCH + Duration::from_secs(SECONDS.unsigned_abs())
+}
+
+#[test]
+fn each_representation_gives_the_same_instant_in_each_type() {
+    let forms = [
+        Text("2023-11-14 22:14:00"),
+        Text("2023-11-14 22:14"),
+        Text("2023-11-14T22:14:00.000Z"),
+        Untyped("2023-11-14 22:14:00+00"),
+        Integer(SECONDS),
+        Untyped("1700000040"),
+        Real(1_700_000_040.),
+        Real(2_460_263.426_388_889),
+    ];
+    let cells = forms.map(|cell| [cell; 7]).concat();
+    let rows = from_source::<Times>(&mut Cells(
+        "system jiff jiff_civil chrono chrono_civil time time_civil",
+        &cells,
+    ))
+    .unwrap();
+    let first = &rows[0];
+    assert_eq!(first.system, Some(system_time()));
+    assert_eq!(first.jiff_civil.unwrap().to_string(), "2023-11-14T22:14:00");
+    let seconds = [
+        first.jiff.unwrap().as_second(),
+        first.chrono.unwrap().timestamp(),
+        first.chrono_civil.unwrap().and_utc().timestamp(),
+        first.time.unwrap().unix_timestamp(),
+        first.time_civil.unwrap().assume_utc().unix_timestamp(),
+    ];
+    assert_eq!(seconds, [SECONDS; 5]);
+    assert_eq!(rows, vec![first.clone(); forms.len()]);
+}
+
+#[test]
+fn an_offset_is_kept() {
+    let cells = [[Text("2023-11-14"); 3], [Text("2023-11-14 18:44-03:30"); 3]].concat();
+    let row = from_source::<Times>(&mut Cells("system chrono time", &cells))
+        .unwrap()
+        .remove(1);
+    let (chrono, time) = (row.chrono.unwrap(), row.time.unwrap());
+    assert_eq!(row.system, Some(system_time()));
+    assert_eq!(
+        (chrono.timestamp(), chrono.offset().local_minus_utc()),
+        (SECONDS, -12_600)
+    );
+    assert_eq!(
+        (time.unix_timestamp(), time.offset().whole_seconds()),
+        (SECONDS, -12_600)
+    );
+}
+
+#[test]
+fn a_date_takes_midnight() {
+    for cell in [
+        Text("2024-03-01"),
+        Text("2024-03-01 00:00:00"),
+        Real(2_460_370.5),
+    ] {
+        let row = from_source::<Times>(&mut Cells(
+            "jiff_date chrono_date time_date time_of_day",
+            &[cell, cell, cell, Text("04:05")],
+        ))
+        .unwrap()
+        .remove(0);
+        assert_eq!(
+            [
+                row.jiff_date.unwrap().to_string(),
+                row.chrono_date.unwrap().to_string(),
+                row.time_date.unwrap().to_string()
+            ],
+            ["2024-03-01"; 3]
+        );
+        assert_eq!(row.time_of_day.unwrap().as_hms(), (4, 5, 0));
+    }
+}
+
+#[test]
+fn no_conversion_changes_a_time() {
+    for (name, cell) in [
+        ("system", Integer(1_000 * SECONDS)),
+        ("system", Integer(-1)),
+        ("system", Real(1e300)),
+        ("system", Text("2023-02-30")),
+        ("jiff_date", Integer(SECONDS)),
+        ("time_date", Integer(SECONDS)),
+        ("chrono_civil", Text("2023-11-14 22:14:00+01:00")),
+    ] {
+        fails(
+            from_source::<Times>(&mut Cells(name, &[cell])),
+            &format!("row 1: column `{name}` has {cell}"),
+        );
+    }
+}
+
+#[test]
+fn foreign_json_is_converted_at_any_depth() {
+    let import = |json| from_source::<Times>(&mut Cells("", &[Untyped(json)]));
+    assert_eq!(
+        import(r#"{"list": ["2023-11-14T22:14:00Z", 1700000040]}"#).unwrap()[0].list,
+        Some(vec![system_time(); 2])
+    );
+    fails(
+        import(r#"{"list": [0, "soon"]}"#),
+        "row 1: list[1]: invalid type: string \"soon\"",
+    );
+}
