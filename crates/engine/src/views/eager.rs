@@ -12,6 +12,7 @@ use bonsaidb_core::transaction::Operation;
 use bonsaidb_store::{Plan, Read};
 
 use crate::context::Context;
+use crate::index::multi_get;
 use crate::sync::Latch;
 use crate::views::mapping::{Emissions, map};
 use crate::views::single_flight::FlightGuard;
@@ -19,6 +20,9 @@ use crate::views::unique_repair::check_repairs;
 use crate::views::write::EntryWriter;
 use crate::views::{ViewIndex, emitted};
 use crate::{Error, Result};
+
+/// The fewest ascending documents for which one scan of the reverse index is cheaper than a lookup for each.
+const SCANNED_DOCUMENTS_MIN: usize = 64;
 
 /// The updates of one transaction to the eager views of one collection.
 pub struct EagerUpdates<'a> {
@@ -190,7 +194,8 @@ fn plan_end_state(
     plan: &mut Plan<'_>,
     mut mapped: Vec<(DocumentId, Emissions)>,
 ) -> Result<()> {
-    if !mapped.is_sorted_by(|(one, _), (next, _)| one < next) {
+    let is_sorted = mapped.is_sorted_by(|(one, _), (next, _)| one < next);
+    if !is_sorted {
         // Of several writes of one document, the last one counts.
         let mut seen = HashSet::new();
         mapped.reverse();
@@ -198,10 +203,18 @@ fn plan_end_state(
         mapped.reverse();
     }
     let tables = index.tables()?;
-    let before = mapped
-        .iter()
-        .map(|(id, _)| plan.get(tables.emitted, id))
-        .collect::<Result<Vec<_>, _>>()?;
+    let scanned = (is_sorted && mapped.len() >= SCANNED_DOCUMENTS_MIN).then(|| {
+        let ids = mapped.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>();
+        multi_get::values(plan, tables.emitted, &ids)
+    });
+    let before = match scanned {
+        Some(Ok(rows)) => rows,
+        // A scan also fails on the damaged row of another document.
+        _ => mapped
+            .iter()
+            .map(|(id, _)| plan.get(tables.emitted, id))
+            .collect::<Result<Vec<_>, _>>()?,
+    };
     let only_repairs = before
         .iter()
         .all(|row| row.as_deref().is_some_and(emitted::is_unreadable));
