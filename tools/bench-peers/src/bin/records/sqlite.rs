@@ -9,6 +9,10 @@ use rusqlite::{Connection, Params, Row, Statement, params};
 use crate::Result;
 use crate::record::{Database, Group, PAGE, STATUSES};
 
+pub const INDEXES: &str = "CREATE INDEX IF NOT EXISTS by_author ON records (author, created_at);
+    CREATE INDEX IF NOT EXISTS by_group ON records (project, status, priority);
+    CREATE UNIQUE INDEX IF NOT EXISTS by_reference ON records (reference);";
+
 /// A record as a row.
 pub trait Columns: Sized {
     /// The column definitions after the id.
@@ -46,9 +50,7 @@ impl<R: Columns> Database<R> for Sqlite {
         connection.execute_batch(&format!(
             "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -{cache_kib};
             CREATE TABLE IF NOT EXISTS records (id INTEGER PRIMARY KEY, {});
-            CREATE INDEX IF NOT EXISTS by_author ON records (author, created_at);
-            CREATE INDEX IF NOT EXISTS by_group ON records (project, status, priority);
-            CREATE UNIQUE INDEX IF NOT EXISTS by_reference ON records (reference);",
+            {INDEXES}",
             R::COLUMNS
         ))?;
         let insert = format!(
