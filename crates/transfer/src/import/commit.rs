@@ -79,6 +79,8 @@ pub(super) struct Committer<'a> {
     pub database: &'a dyn Service,
     pub collection: &'a CollectionName,
     pub commit: Commit,
+    /// The [contents](Converted::contents) of the batch.
+    pub contents: Vec<u8>,
 }
 
 impl Committer<'_> {
@@ -205,9 +207,9 @@ impl Committer<'_> {
         let name = || self.collection.clone();
         let operations = part.iter().map(|document| match document.id.clone() {
             Some(id) if self.commit.existing == Existing::Replace => {
-                Operation::overwrite(name(), id, document.contents.clone())
+                Operation::overwrite(name(), id, &self.contents[document.contents.clone()])
             }
-            id => Operation::insert(name(), id, document.contents.clone()),
+            id => Operation::insert(name(), id, &self.contents[document.contents.clone()]),
         });
         let skip = self
             .commit

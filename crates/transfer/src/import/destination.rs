@@ -54,6 +54,12 @@ impl<'a> Typed<'a> {
         })
     }
 
+    /// Lifts the bound on the work of conversions, for rows of this program.
+    pub const fn trusting(mut self) -> Self {
+        self.types.is_trusted = true;
+        self
+    }
+
     /// Updates the lazy indexes that the session may query, and returns a sentence for each failure.
     pub fn update_indexes(&self) -> Vec<String> {
         let failures = self
@@ -88,10 +94,11 @@ impl Destination for Typed<'_> {
         Converted::new(self.types, mapping, &batch)
     }
 
-    fn store(&self, converted: Converted, commit: Commit) -> Result<Outcome> {
+    fn store(&self, mut converted: Converted, commit: Commit) -> Result<Outcome> {
         Ok(Committer {
             database: self.database,
             collection: self.name,
+            contents: std::mem::take(&mut converted.contents),
             commit,
         }
         .store(converted))

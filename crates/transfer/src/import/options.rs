@@ -98,7 +98,7 @@ impl Import {
     ) -> Result<Report> {
         self.run_typed(
             source,
-            &Typed::find(database, database.schematic(), collection)?,
+            &Typed::find(database, database.schematic(), collection)?.trusting(),
             &mut progress,
         )
     }

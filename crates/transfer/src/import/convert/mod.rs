@@ -13,6 +13,7 @@ mod time;
 mod types;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bonsaidb_core::document::DocumentId;
@@ -34,13 +35,16 @@ const GROWTH_BYTES_MAX: usize = 64 << 20;
 pub(super) struct Document {
     pub number: u64,
     pub id: Option<DocumentId>,
-    pub contents: Vec<u8>,
+    /// The position in [`Converted::contents`].
+    pub contents: Range<usize>,
 }
 
 /// The documents of a batch.
 #[derive(Default)]
 pub(super) struct Converted {
     pub documents: Vec<Document>,
+    /// The contents of all documents. Separate buffers would be slow to free on the committing thread.
+    pub contents: Vec<u8>,
     pub ignored: BTreeSet<String>,
     /// The number and the error of the row at which the conversion has stopped.
     pub bad_row: Option<(u64, Error)>,
@@ -50,6 +54,7 @@ impl Converted {
     pub fn new(types: Types<'_>, mapping: &Mapping, batch: &Batch) -> Self {
         let mut this = Self {
             documents: Vec::with_capacity(batch.numbers.len()),
+            contents: Vec::with_capacity(batch.bytes()),
             ..Self::default()
         };
         let codec = Codec::new(types, batch.bytes());
@@ -99,10 +104,12 @@ impl Converted {
             codec.check_budget()?;
             let document = document?;
             record_ignored(&mut self.ignored, document.ignored);
+            let start = self.contents.len();
+            self.contents.extend_from_slice(&document.contents);
             self.documents.push(Document {
                 number,
                 id: document.id,
-                contents: document.contents,
+                contents: start..self.contents.len(),
             });
         }
         Ok(())

@@ -25,8 +25,9 @@ const NOISE: [Form; 2] = [
 struct Learned {
     /// Set after the first row that has text in the field.
     kind: Option<Kind>,
-    /// The first form to try, for each [class](class) of cell.
+    /// The first form to try, for each [`class`] of cell.
     forms: [Option<Form>; 10],
+    is_searched_in_each_row: bool,
 }
 
 /// Returns a number that is equal for cells with the same candidates.
@@ -126,6 +127,8 @@ impl<'a> Search<'a> {
             _ if strip_path(&refusal, &self.fields[index].path).is_some_and(is_enum) => {
                 Kind::Dynamic
             }
+            // A buffered enum, or a type that takes any value.
+            _ if refusal.ends_with("expected string or map") => Kind::Dynamic,
             "" => Kind::Dynamic,
             _ => Kind::Other,
         }
@@ -173,7 +176,11 @@ impl<'a> Search<'a> {
 
     /// Returns a buffered field that the type reads, and whose value it refuses.
     fn find_buffered(&mut self, cells: &[Cell<'_>], is_settled: &mut [bool]) -> Option<usize> {
-        (0..self.fields.len()).find(|&index| {
+        let mut suspects = (0..self.fields.len())
+            .filter(|index| self.forms[*index] != Form::Absent)
+            .collect::<Vec<_>>();
+        suspects.sort_by_key(|index| !self.learned[*index].is_searched_in_each_row);
+        suspects.into_iter().find(|&index| {
             if is_settled[index] || !is_noise(&message(self.attempt_with(cells, index, &NOISE))) {
                 return false;
             }
@@ -211,6 +218,8 @@ impl<'a> Search<'a> {
         };
         if is_reusable && kind != Kind::Dynamic {
             self.learned[index].forms[class(cell)] = Some(self.forms[index]);
+        } else {
+            self.learned[index].is_searched_in_each_row = true;
         }
         Ok(())
     }

@@ -1,5 +1,7 @@
 //! The conversion of a table's rows: the contents, the id, and the check that no value is left out.
 
+use std::collections::BTreeSet;
+
 use bonsaidb_core::Result;
 use bonsaidb_core::hex;
 use bonsaidb_core::json::Json;
@@ -45,8 +47,8 @@ impl<'a> Table<'a> {
     }
 
     pub fn convert(&mut self, cells: &[Cell<'_>]) -> Result<FromJson> {
-        let (mut document, mut unused) = (self.read(cells)?, Vec::new());
-        while self.take_unused(&mut document, cells, &mut unused)? {
+        let (mut document, mut unused) = (self.read(cells)?, BTreeSet::new());
+        while !document.ignored.is_empty() && self.take_unused(&mut document, cells, &mut unused)? {
             // The search for unknown fields stops after a few, so empty ones could hide another.
             document = self.read(&without(cells, &unused))?;
         }
@@ -92,7 +94,7 @@ impl<'a> Table<'a> {
             return self.search.read(cells);
         }
         // A nested struct whose cells are all empty is `None`, if the type allows that.
-        let mut empty = Vec::new();
+        let mut empty = BTreeSet::new();
         for depth in 1..self
             .search
             .fields
@@ -122,13 +124,16 @@ impl<'a> Table<'a> {
         &self,
         document: &mut FromJson,
         cells: &[Cell<'_>],
-        unused: &mut Vec<usize>,
+        unused: &mut BTreeSet<usize>,
     ) -> Result<bool> {
-        let before = unused.len();
+        let (before, mut ignored) = (
+            unused.len(),
+            document.ignored.drain(..).collect::<BTreeSet<_>>(),
+        );
         for (index, field) in self.search.fields.iter().enumerate() {
-            let Some(at) = document.ignored.iter().position(|path| *path == field.path) else {
+            if !ignored.remove(&field.path) {
                 continue;
-            };
+            }
             if !cells[field.column].is_null() && !self.mapping.ids.contains(&field.column) {
                 return Err(self.search.bad_cell(
                     cells,
@@ -136,11 +141,9 @@ impl<'a> Table<'a> {
                     "the type has no such field. Use `rename` or `ignore`",
                 ));
             }
-            document.ignored.remove(at);
-            if !unused.contains(&field.column) {
-                unused.push(field.column);
-            }
+            unused.insert(field.column);
         }
+        document.ignored.extend(ignored);
         Ok(unused.len() > before + 1)
     }
 
@@ -176,7 +179,7 @@ impl<'a> Table<'a> {
 }
 
 /// Returns a row in which these columns are missing.
-fn without<'c>(cells: &[Cell<'c>], columns: &[usize]) -> Vec<Cell<'c>> {
+fn without<'c>(cells: &[Cell<'c>], columns: &BTreeSet<usize>) -> Vec<Cell<'c>> {
     let mut cells = cells.to_vec();
     for column in columns {
         cells[*column] = Cell::Missing;

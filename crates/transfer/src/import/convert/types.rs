@@ -12,7 +12,7 @@ use bonsaidb_core::{Error, Result};
 
 use crate::error::{invalid, reason};
 
-/// The bytes of JSON that the attempts for a batch may read: a constant, and a multiple of the batch.
+/// The bytes of JSON that the attempts for a client's batch may read: a constant, and a multiple of the batch.
 const BUDGET_BYTES: usize = 512 << 20;
 const BUDGET_FACTOR: usize = 64;
 
@@ -21,6 +21,8 @@ const BUDGET_FACTOR: usize = 64;
 pub(in crate::import) struct Types<'a> {
     documents: JsonDocuments,
     pub(super) id: &'a KeyLayout,
+    /// Whether the rows come from this program, so that their work needs no bound.
+    pub is_trusted: bool,
 }
 
 impl<'a> Types<'a> {
@@ -29,6 +31,7 @@ impl<'a> Types<'a> {
         Some(Self {
             documents: schematic.json_documents(name)?,
             id: schematic.collection_key_layout(name)?,
+            is_trusted: false,
         })
     }
 
@@ -103,8 +106,8 @@ impl<'a> Codec<'a> {
 
     pub fn check_budget(&self) -> Result<()> {
         match self.budget_bytes.get() {
-            0 => Err(Error::limit_exceeded(
-                "too many values of the batch need a conversion",
+            0 if !self.types.is_trusted => Err(Error::limit_exceeded(
+                "too many values of the batch need a conversion: import into the folder while no server runs",
             )),
             _ => Ok(()),
         }
