@@ -222,7 +222,7 @@ fn a_deletion_removes_the_folder_or_changes_nothing() {
     assert!(!it.folder.exists("test").unwrap());
 }
 
-/// Regression: the WAL failed for good, or forgot the segment.
+/// Regression: the WAL failed permanently, or forgot the segment.
 #[test]
 fn a_held_segment_stops_no_write_and_is_removed_later() {
     let it = Fixture::new();

@@ -10,7 +10,7 @@ use crate::fs::WAL_FOLDER;
 use crate::instance::Instance;
 use crate::registry::Registry;
 use crate::sync::lock;
-use crate::wal::WalClient;
+use crate::wal::{Wal, WalClient};
 
 /// Encrypts a database. A crash leaves it as it was, or encrypted.
 ///
@@ -23,17 +23,26 @@ pub(crate) fn encrypt(inner: &Instance, store: &Registry, progress: OnProgress<'
         store.folder.sync_folder(&inner.name)?;
     }
     inner.encrypt_streams()?;
-    rotate_wal(store, |inner| {
-        if let Ok(_file_lock) = inner.checkpointer.file_lock.try_lock() {
-            return flush(inner);
+    rotate_wal(store, |other| {
+        let file_lock = &other.checkpointer.file_lock;
+        // Its own checkpoint may be running, as after a recovery. Another database may be busy for hours.
+        let file_lock = if other.name == inner.name {
+            Some(lock(file_lock))
+        } else {
+            file_lock.try_lock().ok()
+        };
+        if file_lock.is_some() {
+            return flush(other);
         }
-        inner.checkpointer.request_checkpoint();
+        other.checkpointer.request_checkpoint();
         Ok(())
     })?;
     if let Some(raft_log) = inner.raft_log() {
         raft_log.discard_interrupted_snapshot(&inner.files, None);
     }
-    compact::compact(inner, true, progress)
+    compact::compact(inner, true, progress)?;
+    // Busy databases may have released their segments meanwhile.
+    store.wal().map_or(Ok(()), Wal::remove_obsolete_durably)
 }
 
 /// Rotates all encrypted files and the WAL to the current master key.

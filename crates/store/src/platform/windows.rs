@@ -248,6 +248,9 @@ mod tests {
         assert!(admits_everyone(&root.path().join("plain")));
         create_private_folder(&folder).unwrap();
         create_private_file(&file).unwrap();
-        assert!(!admits_everyone(&folder) && !admits_everyone(&file));
+        // Wine ignores `PROTECTED_DACL_SECURITY_INFORMATION`, and always adds the parent's entries.
+        if std::env::var_os("WINECONFIGDIR").is_none() {
+            assert!(!admits_everyone(&folder) && !admits_everyone(&file));
+        }
     }
 }

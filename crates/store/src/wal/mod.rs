@@ -128,9 +128,13 @@ impl Wal {
     /// Removes the segments before this one, durably, unless some database needs them. Returns whether they were
     /// removed.
     pub(crate) fn remove_before(&self, segment: u64) -> Result<bool> {
-        self.remove_segments(true)?;
-        self.folder.sync_folder(WAL_FOLDER)?;
+        self.remove_obsolete_durably()?;
         Ok(lock(&self.retention).first() >= segment)
+    }
+
+    pub(crate) fn remove_obsolete_durably(&self) -> Result<()> {
+        self.remove_segments(true)?;
+        self.folder.sync_folder(WAL_FOLDER)
     }
 
     /// Starts a new segment durably, and returns its number. Older ones are removed once no database needs them.
